@@ -45,6 +45,8 @@ export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = Object
   CORRUPTION: row(ErrorCode.CORRUPTION, 'data_loss', 15, 500, false),
   INTERNAL: row(ErrorCode.INTERNAL, 'internal', 13, 500, false),
   UNIMPLEMENTED: row(ErrorCode.UNIMPLEMENTED, 'unimplemented', 12, 501, false),
+  UNAUTHENTICATED: row(ErrorCode.UNAUTHENTICATED, 'unauthenticated', 16, 401, false),
+  PERMISSION_DENIED: row(ErrorCode.PERMISSION_DENIED, 'permission_denied', 7, 403, false),
 });
 
 const NAMES: readonly ErrorCodeName[] = Object.freeze(

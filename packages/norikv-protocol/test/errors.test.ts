@@ -22,12 +22,14 @@ test('connect codes agree with the gRPC statuses', () => {
     invalid_argument: 3,
     deadline_exceeded: 4,
     already_exists: 6,
+    permission_denied: 7,
     resource_exhausted: 8,
     failed_precondition: 9,
     unimplemented: 12,
     internal: 13,
     unavailable: 14,
     data_loss: 15,
+    unauthenticated: 16,
   };
   for (const row of Object.values(ERROR_TABLE)) expect(row.grpcStatus).toBe(grpc[row.connectCode]);
 });

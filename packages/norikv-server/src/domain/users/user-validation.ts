@@ -1,0 +1,80 @@
+// Checks of a command that do not depend on the current users. The messages never repeat invalid text, which may be a
+// token that was passed by mistake.
+import { LIMITS } from 'norikv-protocol';
+import {
+  type Permissions,
+  ROOT_USER,
+  type StoredToken,
+  TOKEN_HASH_BYTES,
+  TOKEN_ID_BYTES,
+  USER_LIMITS,
+  type UserChange,
+  type UserCommand,
+} from './user.js';
+
+const NAME = new RegExp(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,${USER_LIMITS.nameLengthMax - 1}}$`);
+const TOKEN_ID = new RegExp(`^[0-9a-f]{${2 * TOKEN_ID_BYTES}}$`);
+const TOKEN_HASH = new RegExp(`^[0-9a-f]{${2 * TOKEN_HASH_BYTES}}$`);
+
+export const nameProblem = (name: string): string | undefined => {
+  if (name.startsWith('nkv_')) return 'A user name cannot start with nkv_, as tokens do.';
+  if (name.toLowerCase() === ROOT_USER) {
+    return `The user ${ROOT_USER} is defined by root-token.sha256 in each node's certificate directory.`;
+  }
+  if (NAME.test(name)) return undefined;
+  return (
+    `A user name has 1 to ${USER_LIMITS.nameLengthMax} ASCII letters, digits and the characters ._@- ` +
+    'and starts with a letter or digit.'
+  );
+};
+
+const tokenIdProblem = (id: string): string | undefined =>
+  TOKEN_ID.test(id) ? undefined : `A token ID has ${2 * TOKEN_ID_BYTES} lower-case hexadecimal digits.`;
+
+const tokenProblem = ({ id, hash }: StoredToken): string | undefined =>
+  tokenIdProblem(id) ?? (TOKEN_HASH.test(hash) ? undefined : `A token's hash has ${TOKEN_HASH_BYTES} bytes.`);
+
+export const grantCountProblem = (count: number): string | undefined =>
+  count > USER_LIMITS.grantsPerUserMax
+    ? `The user would have ${count} grants; the limit is ${USER_LIMITS.grantsPerUserMax}. Use shorter prefixes.`
+    : undefined;
+
+export const tokenCountProblem = (count: number): string | undefined =>
+  count > USER_LIMITS.tokensPerUserMax
+    ? `The user would have ${count} tokens; the limit is ${USER_LIMITS.tokensPerUserMax}. Drop unused ones first.`
+    : undefined;
+
+const grantsProblem = ({ grants }: Permissions): string | undefined => {
+  const long = grants.find(({ prefix }) => prefix.length > LIMITS.keyBytesMax);
+  if (long === undefined) return grantCountProblem(grants.length);
+  return `A prefix has ${long.prefix.length} bytes; the limit is ${LIMITS.keyBytesMax}.`;
+};
+
+const argumentProblem = (change: UserChange): string | undefined => {
+  switch (change.kind) {
+    case 'add':
+      return (
+        grantsProblem(change) ??
+        tokenCountProblem(change.tokens.length) ??
+        change.tokens.map(tokenProblem).find((problem) => problem !== undefined)
+      );
+    case 'remove':
+      return undefined;
+    case 'grant':
+    case 'revoke':
+      return change.isAdmin || change.grants.length > 0 ? grantsProblem(change) : 'The change names no permission.';
+    case 'add-token':
+      return tokenProblem(change.token);
+    case 'drop-token':
+      return tokenIdProblem(change.tokenId);
+  }
+};
+
+export const changeProblem = (change: UserChange): string | undefined =>
+  nameProblem(change.name) ?? argumentProblem(change);
+
+export const commandProblem = ({ expectedRevision, changeId, change }: UserCommand): string | undefined => {
+  if (!Number.isSafeInteger(expectedRevision)) return 'The expected revision must be below 2^53.';
+  if (!Number.isSafeInteger(changeId) || changeId < 1) return 'The change ID must be from 1 to 2^53 - 1.';
+  return changeProblem(change);
+};

@@ -1,4 +1,4 @@
-/** The file that holds the meta group's applied state. It has a few KiB and is replaced atomically. */
+/** The file that holds the meta group's applied state. It has a few KiB plus the users, and is replaced atomically. */
 export interface MetaFile {
   /** The last saved bytes, or undefined if there are none. @throws StartupError `DATA_CORRUPT` */
   load(): Promise<Uint8Array | undefined>;

@@ -2,9 +2,9 @@
 
 /** The methods, with their numbers on the wire. */
 export const PEER_METHOD = {
-  /** Body: empty. Response: the callee's meta state. */
+  /** Body: empty. Response: the callee's meta state, without the users. */
   fetchMeta: 1,
-  /** Body: a meta command. Response: its result, and the meta state after it. */
+  /** Body: a meta command. Response: its result, and the meta state after it, without the users. */
   proposeMeta: 2,
   /** Body and response: domain/peer-calls/scan-part.ts. */
   scanPart: 3,

@@ -19,6 +19,7 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
+import type { UserService } from '../core/users/user-service.js';
 import { asGroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart } from '../domain/cluster/incarnation.js';
 import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
@@ -46,6 +47,8 @@ const INSTALLED_METHODS: ReadonlySet<number> = new Set([
   PEER_METHOD.report,
   PEER_METHOD.readClock,
   PEER_METHOD.readIndexes,
+  PEER_METHOD.readUsersRevision,
+  PEER_METHOD.awaitUsersRevision,
 ]);
 
 type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
@@ -165,7 +168,12 @@ export class ClusterRuntime {
           policy: guard,
         });
     if (membership !== undefined) guard.listensAt(membership.address);
-    const directory = new ClusterDirectory({ nodeId: config.nodeId, descriptor, membership });
+    const directory = new ClusterDirectory({
+      nodeId: config.nodeId,
+      descriptor,
+      membership,
+      featureLevel: options.host.featureLevel,
+    });
     if (membership !== undefined) directory.announce({ ...advertisedAddresses(options, membership.address) });
     try {
       const { isMoved, ignored } = await relocate(options, meta?.state, membership);
@@ -231,6 +239,20 @@ export class ClusterRuntime {
     if (result.ok) return { replicas: shardsOn(state, nodeId), removed: false };
     if (isLeaving && result.code === 'NODE_REMOVED') return { replicas: 0, removed: true };
     throw new NodeError('INVALID_ARGUMENT', result.why);
+  }
+
+  /** Gives `users` the meta group, which holds them. */
+  serveUsers(users: UserService): void {
+    const replica = users.open({
+      nodeId: this.#directory.nodeId,
+      meta: this.#meta,
+      client: this.#client,
+      control: () => this.#log?.control(META_GROUP),
+      log: () => this.#log,
+      calls: () => this.#transport,
+    });
+    this.serve(PEER_METHOD.readUsersRevision, () => replica.serveCommittedRevision());
+    this.serve(PEER_METHOD.awaitUsersRevision, (body) => replica.serveAwaitRevision(body));
   }
 
   /** Installs the handler of one of {@link INSTALLED_METHODS}. */
@@ -310,15 +332,17 @@ export class ClusterRuntime {
     const levelGauge = meter.gauge(
       'cluster_feature_level',
       {},
-      { help: 'Feature level that all members support. It rises when the last one is upgraded.' },
+      { help: 'Feature level in use. It rises when the last member is upgraded, and to 4 with the first user.' },
     );
     let epoch = 0;
     let level = 0;
+    const updateLevel = () => {
+      if (this.#meta.state.level === level) return;
+      level = this.#meta.state.level;
+      levelGauge.set(level);
+    };
     const update = () => {
-      if (this.#meta.state.level !== level) {
-        level = this.#meta.state.level;
-        levelGauge.set(level);
-      }
+      updateLevel();
       if (this.#meta.state.epoch !== epoch) {
         epoch = this.#meta.state.epoch;
         epochGauge.set(epoch);
@@ -332,6 +356,7 @@ export class ClusterRuntime {
     this.#directory.onChange(update);
     logPresence(this.#directory, this.#options.logger);
     this.#meta.onChange(update);
+    this.#meta.onUsersChange(updateLevel);
     update();
     this.#startGossipRejoin();
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);

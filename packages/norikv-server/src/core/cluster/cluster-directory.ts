@@ -17,6 +17,8 @@ export interface DirectoryDependencies {
   readonly descriptor: NodeDescriptor;
   /** Undefined: the node runs alone, without gossip. */
   readonly membership: Membership | undefined;
+  /** The level that the node registers. Default: that of this build. */
+  readonly featureLevel?: number | undefined;
 }
 
 /** Another node's gossip record. */
@@ -41,6 +43,7 @@ const seenNode = ({ nodeId, address, state, descriptor }: Peer): SeenNode => ({
 export class ClusterDirectory {
   readonly nodeId: string;
   readonly membership: Membership | undefined;
+  readonly #featureLevel: number | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #unsubscribe: (() => void) | undefined;
   #descriptor: NodeDescriptor;
@@ -58,7 +61,8 @@ export class ClusterDirectory {
   /** Whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
   #isUnresponsive: (nodeId: string) => boolean = () => false;
 
-  constructor({ nodeId, descriptor, membership }: DirectoryDependencies) {
+  constructor({ nodeId, descriptor, membership, featureLevel }: DirectoryDependencies) {
+    this.#featureLevel = featureLevel;
     this.nodeId = nodeId;
     this.membership = membership;
     this.#descriptor = descriptor;
@@ -92,7 +96,7 @@ export class ClusterDirectory {
   describe(incarnation: string): NodeDescription {
     const { version, http, stores } = this.#descriptor;
     const gossip = this.membership?.address ?? '';
-    return { id: this.nodeId, incarnation, version: registeredVersion(version), gossip, http, stores };
+    return { id: this.nodeId, incarnation, version: registeredVersion(version, this.#featureLevel), gossip, http, stores };
   }
 
   /** The other nodes that gossip knows, except those of other clusters. */

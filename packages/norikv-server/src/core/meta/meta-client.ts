@@ -24,7 +24,7 @@ export interface MetaClientDependencies {
   readonly calls: PeerCalls | undefined;
 }
 
-/** The result of a command, and the meta state after it. */
+/** The result of a command, and the meta state after it. A state from another node has no users. */
 export interface MetaResponse {
   readonly result: MetaResult;
   readonly state: MetaState;
@@ -51,6 +51,9 @@ export class MetaClient {
       } catch (error) {
         const failure = asNodeError(error);
         if (failure.code === 'UNIMPLEMENTED') throw failure;
+        // A leader that is too old cannot decode the command.
+        const refusal = failure.code === 'INTERNAL' ? checkFeatureLevel(command, this.#deps.meta.state) : undefined;
+        if (refusal?.code === 'UNIMPLEMENTED') throw refusal;
         if (clock.monotonic() + RETRY_DELAY_MS > deadlineMs) {
           throw new NodeError('UNAVAILABLE', `The meta group did not commit the change in time: ${failure.message}`, {
             cause: error,
@@ -91,7 +94,7 @@ export class MetaClient {
     });
   }
 
-  /** Fetches another node's meta state. @throws NodeError */
+  /** Fetches another node's meta state, without the users. @throws NodeError */
   async fetch(nodeId: string): Promise<MetaState> {
     const { calls } = this.#deps;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
@@ -103,7 +106,7 @@ export class MetaClient {
     const { meta } = this.#deps;
     if (method === PEER_METHOD.fetchMeta) {
       if (meta.state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node has no meta state yet.');
-      return meta.state.encode();
+      return meta.state.encodeWithoutUsers();
     }
     if (method !== PEER_METHOD.proposeMeta) throw new NodeError('UNIMPLEMENTED', `Unknown peer call method ${method}.`);
     const control = this.#deps.control();
@@ -116,11 +119,12 @@ export class MetaClient {
   }
 }
 
-/** Refuses a command above the cluster's feature level: an older node would exit when it read the entry. */
-const checkFeatureLevel = ({ type }: MetaCommand, { level, nodes }: MetaState): NodeError | undefined => {
+/** Refuses a command above a member's feature level: an older node would exit when it read the entry. */
+const checkFeatureLevel = ({ type }: MetaCommand, { supportedLevel, nodes }: MetaState): NodeError | undefined => {
   const needed = COMMAND_LEVELS[type];
-  if (needed <= level) return undefined;
+  if (needed <= supportedLevel) return undefined;
   const old = [...nodes.values()].find(({ version }) => levelOf(version) < needed);
+  if (old?.version === '') return new NodeError('UNAVAILABLE', `Node ${old.id} has not registered its version yet.`);
   const why =
     old === undefined
       ? 'The cluster is not bootstrapped yet'
@@ -135,7 +139,7 @@ const encodeResponse = ({ result, state }: MetaResponse): Uint8Array => {
     writeText(result.code, to);
     writeText(result.why, to);
   }
-  to.blob(state.encode());
+  to.blob(state.encodeWithoutUsers());
   return to.view().slice();
 };
 

@@ -6,6 +6,7 @@ import { type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { UserTable } from '../../domain/users/user-table.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 import type {
   EntryPosition,
@@ -34,24 +35,27 @@ export class MetaProposal {
 /**
  * The state machine of Raft group 0, which replicates the {@link MetaState} to every node.
  *
- * 1. `apply` changes the state in memory, and notifies the listeners if the epoch has changed.
+ * 1. `apply` changes the state in memory, and notifies the listeners if the epoch or the users have changed.
  * 2. `advance` starts a save of the whole state and its log position. The file is replaced atomically.
  * 3. `durableIndex` reports the saved position, up to which the log may be truncated.
  *
  * Invariants:
  * - The file and the log together hold every applied command, so a failed save loses nothing.
  * - A received snapshot is durable before it replaces the state.
- * - A borrowed state ({@link MetaGroup.borrow}) is never saved, and commands are never applied to it.
+ * - A borrowed state ({@link MetaGroup.borrow}) is never saved, and commands are never applied to it. The users are
+ *   always those of the local replica.
  */
 export class MetaGroup implements ReplicatedStateMachine {
   readonly #file: MetaFile;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
+  readonly #userListeners = new Set<() => void>();
   #state = new MetaState();
   /** A newer state from another node, used until the local replica reaches its epoch. */
   #borrowed: MetaState | undefined;
   #position: AppliedPosition | undefined;
   #savedIndex = 0;
+  #savedUsersRevision = 0;
   #dirty = false;
   #saving: Promise<void> | undefined;
   #isClosed = false;
@@ -74,10 +78,25 @@ export class MetaGroup implements ReplicatedStateMachine {
     return this.#borrowed ?? this.#state;
   }
 
-  /** Calls `listener` after each change of the state. Returns a function that unsubscribes. */
+  /** Calls `listener` after each change of the epoch. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  get users(): UserTable {
+    return this.#state.users;
+  }
+
+  /** The revision of the users that a restart would begin with. */
+  get savedUsersRevision(): number {
+    return this.#savedUsersRevision;
+  }
+
+  /** Calls `listener` when `users` or `savedUsersRevision` may have changed. Returns a function that unsubscribes. */
+  onUsersChange(listener: () => void): () => void {
+    this.#userListeners.add(listener);
+    return () => this.#userListeners.delete(listener);
   }
 
   /** Uses another node's state until the local replica has caught up with it, so that a joining node can start. */
@@ -95,6 +114,10 @@ export class MetaGroup implements ReplicatedStateMachine {
     for (const listener of [...this.#listeners]) listener();
   }
 
+  #notifyUsers(): void {
+    for (const listener of [...this.#userListeners]) listener();
+  }
+
   // --- the state machine
 
   position(): GroupPosition | undefined {
@@ -102,9 +125,10 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   apply({ index }: EntryPosition, data: Uint8Array): MetaResult {
-    const { epoch } = this.#state;
+    const { epoch, users } = this.#state;
     const result = this.#state.apply(decodeMetaCommand(data), index);
     if (this.#state.epoch !== epoch) this.#changed();
+    if (this.#state.users !== users) this.#notifyUsers();
     return result;
   }
 
@@ -164,6 +188,7 @@ export class MetaGroup implements ReplicatedStateMachine {
         await this.#saveWhenSpaceIsFree(bytes);
         this.#restore(bytes);
         this.#changed();
+        this.#notifyUsers();
       },
       discard: async () => {},
     };
@@ -186,6 +211,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#position = position;
     this.#state = state;
     this.#savedIndex = position.index;
+    this.#savedUsersRevision = state.users.revision;
   }
 
   /** A received snapshot must be durable before the log restarts after it. */
@@ -216,12 +242,17 @@ export class MetaGroup implements ReplicatedStateMachine {
     while (this.#dirty && this.#position !== undefined) {
       this.#dirty = false;
       const { index } = this.#position;
+      const { revision } = this.#state.users;
       try {
         await this.#file.save(this.#encode(this.#position));
         this.#savedIndex = Math.max(this.#savedIndex, index);
       } catch {
         // Nothing is lost: the log keeps what the file lacks, and the next change tries again.
         return;
+      }
+      if (revision > this.#savedUsersRevision) {
+        this.#savedUsersRevision = revision;
+        this.#notifyUsers();
       }
     }
   }

@@ -6,16 +6,24 @@
 // - Level 1: entry format 1, applied state format 2, and the meta commands from `form` to `replicate`.
 // - Level 2: entry format 2 and applied state format 3, which track evicted client sessions.
 // - Level 3: groups of several shards (meta state format 3, applied state format 4), and snapshots sent in parts.
+// - Level 4: users (the meta command `change-user`, meta state format 4).
+//
+// A cluster rises to level 3 as soon as all members have it. It rises to level 4 only with its first user, so that a
+// cluster without users can still be rolled back, and admits nodes of level 3.
 //
 // The meta group refuses nodes below the cluster's level (meta-state.ts), so the level never falls.
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 3;
+export const FEATURE_LEVEL = 4;
+/** The highest level that a cluster reaches by upgrades alone. */
+export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
 export const EVICTED_CLIENTS_LEVEL = 2;
 /** The level that allows snapshots to be sent in parts. */
 export const SNAPSHOT_PARTS_LEVEL = 3;
+/** The level that allows users. */
+export const USERS_LEVEL = 4;
 
 /** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
@@ -28,16 +36,26 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   prefer: 1,
   decommission: 1,
   replicate: 1,
+  'change-user': USERS_LEVEL,
 };
 
-const SUFFIX = /[+.]level\.(\d+)$/;
+const SUFFIX = /[+.](?:supports\.(\d+)\.)?level\.(\d+)$/;
 
-/** A version with the level appended as semver build metadata, as nodes register it. */
-export const registeredVersion = (version: string, level = FEATURE_LEVEL): string =>
-  `${version}${version.includes('+') ? '.' : '+'}level.${level}`;
+/**
+ * A version with the level appended as semver build metadata, as nodes register it. Older releases read only `level.N`,
+ * and refuse a node below the lowest such number. They must decide as this release does, so a higher level is written
+ * where they do not look: `0.1.0+supports.4.level.3`.
+ */
+export const registeredVersion = (version: string, level = FEATURE_LEVEL): string => {
+  const suffix = level > AUTOMATIC_LEVEL_MAX ? `supports.${level}.level.${AUTOMATIC_LEVEL_MAX}` : `level.${level}`;
+  return `${version}${version.includes('+') ? '.' : '+'}${suffix}`;
+};
 
 /** A registered version without its level. */
 export const plainVersion = (registered: string): string => registered.replace(SUFFIX, '');
 
 /** The level in a registered version, or 1 if it has none. */
-export const levelOf = (registered: string): number => Number(SUFFIX.exec(registered)?.[1] ?? 1);
+export const levelOf = (registered: string): number => {
+  const [, supported, automatic] = SUFFIX.exec(registered) ?? [];
+  return Number(supported ?? automatic ?? 1);
+};

@@ -2,6 +2,8 @@
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import type { UserCommand } from '../users/user.js';
+import { readUserCommand, writeUserCommand } from '../users/user-codec.js';
 
 /** The addresses of one store of a node, as host:port. */
 export interface StoreAddresses {
@@ -58,7 +60,9 @@ export type MetaCommand =
   /** Starts or cancels the decommission of a node. */
   | { readonly type: 'decommission'; readonly id: string; readonly isLeaving: boolean }
   /** Raises the replication factor. */
-  | { readonly type: 'replicate'; readonly replicationFactor: number };
+  | { readonly type: 'replicate'; readonly replicationFactor: number }
+  /** Adds, changes or removes a user. */
+  | ({ readonly type: 'change-user' } & UserCommand);
 
 const FORMAT = 1;
 /** The positions are stored in the log, so only append. */
@@ -72,6 +76,8 @@ const TYPES: readonly MetaCommand['type'][] = [
   'prefer',
   'decommission',
   'replicate',
+  'form',
+  'change-user',
 ];
 /** The type number of a `form` with several shards per group, which older nodes must reject rather than misread. */
 const FORM_WITH_GROUPS = 9;
@@ -143,6 +149,9 @@ export const encodeMetaCommand = (command: MetaCommand): Uint8Array => {
     case 'replicate':
       to.varint(command.replicationFactor);
       break;
+    case 'change-user':
+      writeUserCommand(command, to);
+      break;
   }
   return to.view().slice();
 };
@@ -153,7 +162,7 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
   const format = from.u8();
   if (format !== FORMAT) throw new RangeError(`unknown meta command format ${format}`);
   const number = from.u8();
-  const type = number === FORM_WITH_GROUPS ? 'form' : TYPES[number];
+  const type = TYPES[number];
   switch (type) {
     case 'form': {
       const groups = number === FORM_WITH_GROUPS ? from.varint() : undefined;
@@ -179,6 +188,8 @@ export const decodeMetaCommand = (bytes: Uint8Array): MetaCommand => {
       return { type, id: readText(from), isLeaving: from.u8() === 1 };
     case 'replicate':
       return { type, replicationFactor: from.varint() };
+    case 'change-user':
+      return { type, ...readUserCommand(from) };
     default:
       throw new RangeError(`unknown meta command ${number}`);
   }

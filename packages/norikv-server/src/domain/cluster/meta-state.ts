@@ -1,7 +1,9 @@
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
-import { levelOf, plainVersion } from './features.js';
+import type { UserCommand } from '../users/user.js';
+import { type UserRefusal, UserTable } from '../users/user-table.js';
+import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
 import { mayFollow } from './incarnation.js';
 import { initialLayout } from './layout.js';
@@ -50,21 +52,24 @@ export type MetaRefusal =
   | 'NODE_BUSY'
   | 'TOO_FEW_NODES'
   | 'TOO_OLD'
-  | 'INVALID';
+  | 'INVALID'
+  | UserRefusal['code'];
 
 /** The format of a cluster with one group per shard. */
 const FORMAT = 2;
 /** The format that includes the map from shards to groups. */
 const FORMAT_WITH_GROUPS = 3;
+/** The format of a cluster that has had a user: the users, then the rest in one of the formats above. */
+const FORMAT_WITH_USERS = 4;
 const DONE: MetaResult = Object.freeze({ ok: true });
 const refuse = (code: MetaRefusal, why: string): MetaResult => ({ ok: false, code, why });
 
 /**
- * The cluster's metadata: members, replica placement and settings. Only {@link MetaState.apply} changes it, and it is
- * deterministic: the same commands in the same order give the same state on every node.
+ * The cluster's metadata: members, replica placement, settings and users. Only {@link MetaState.apply} changes it, and
+ * it is deterministic: the same commands in the same order give the same state on every node.
  */
 export class MetaState {
-  /** The index of the last entry that changed the state. 0 before the bootstrap. */
+  /** The index of the last entry that changed anything but the users. 0 before the bootstrap. */
   #epoch = 0;
   #settings: ClusterSettings | undefined;
   #nextNumber = 1;
@@ -73,8 +78,9 @@ export class MetaState {
   readonly #leaving = new Set<string>();
   #groups: GroupDescriptor[] = [];
   #groupOfShard: Uint16Array = new Uint16Array(0);
+  #users = UserTable.EMPTY;
   /** A cache, cleared when a node changes. */
-  #level: number | undefined;
+  #supportedLevel: number | undefined;
 
   get epoch(): number {
     return this.#epoch;
@@ -119,10 +125,20 @@ export class MetaState {
     return this.#groupOfShard;
   }
 
+  /** Has its own revision, because every change of the epoch sends each client a view of the cluster. */
+  get users(): UserTable {
+    return this.#users;
+  }
+
   /** The lowest feature level of all members. Those that are down count, because they return and read the log. */
+  get supportedLevel(): number {
+    this.#supportedLevel ??= this.#nodes.size === 0 ? 1 : Math.min(...Array.from(this.#nodes.values(), levelOfNode));
+    return this.#supportedLevel;
+  }
+
+  /** The feature level whose formats the cluster writes, and which every node therefore needs. */
   get level(): number {
-    this.#level ??= this.#nodes.size === 0 ? 1 : Math.min(...Array.from(this.#nodes.values(), levelOfNode));
-    return this.#level;
+    return this.#users.revision > 0 ? USERS_LEVEL : Math.min(this.supportedLevel, AUTOMATIC_LEVEL_MAX);
   }
 
   /** Applies the command of the entry at `index`. A command that is refused changes nothing. */
@@ -153,6 +169,8 @@ export class MetaState {
         return this.#decommission(command.id, command.isLeaving, index);
       case 'replicate':
         return this.#replicate(command.replicationFactor, index);
+      case 'change-user':
+        return this.#changeUser(command);
     }
   }
 
@@ -212,7 +230,7 @@ export class MetaState {
 
   #setNode(node: MetaNode): void {
     this.#nodes.set(node.id, node);
-    this.#level = undefined;
+    this.#supportedLevel = undefined;
   }
 
   #unknownNode(id: string): MetaResult {
@@ -232,7 +250,7 @@ export class MetaState {
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
     if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of Raft group ${groupIdAt(busy)}.`);
     this.#nodes.delete(id);
-    this.#level = undefined;
+    this.#supportedLevel = undefined;
     this.#leaving.delete(id);
     this.#removed.set(id, node.number);
     this.#epoch = index;
@@ -305,8 +323,28 @@ export class MetaState {
     return DONE;
   }
 
+  #changeUser(command: UserCommand): MetaResult {
+    // An older node may have registered since the leader checked.
+    if (this.supportedLevel < USERS_LEVEL) return refuse('TOO_OLD', 'A node does not support users. Upgrade it first.');
+    const after = this.#users.apply(command);
+    if (!(after instanceof UserTable)) return refuse(after.code, after.why);
+    this.#users = after;
+    return DONE;
+  }
+
   /** The whole state (docs/formats/meta-group.md). */
   encode(): Uint8Array {
+    const rest = this.encodeWithoutUsers();
+    if (this.#users.revision === 0) return rest;
+    const to = new ByteWriter();
+    to.u8(FORMAT_WITH_USERS);
+    to.blob(this.#users.encode());
+    to.bytes(rest);
+    return to.view().slice();
+  }
+
+  /** For peer calls, whose callers need no users. An older node can read it, and so learns why it is refused. */
+  encodeWithoutUsers(): Uint8Array {
     const to = new ByteWriter(16 * 1024);
     const settings = this.#settings;
     const hasGroups = settings !== undefined && settings.groupCount !== settings.shardCount;
@@ -349,9 +387,13 @@ export class MetaState {
   /** @throws RangeError if the bytes are malformed */
   static decode(bytes: Uint8Array): MetaState {
     const from = new ByteReader(bytes);
-    const format = from.u8();
-    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS) throw new RangeError(`unknown meta state format ${format}`);
     const state = new MetaState();
+    let format = from.u8();
+    if (format === FORMAT_WITH_USERS) {
+      state.#users = UserTable.decode(from.blob());
+      format = from.u8();
+    }
+    if (format !== FORMAT && format !== FORMAT_WITH_GROUPS) throw new RangeError(`unknown meta state format ${format}`);
     state.#epoch = from.varint();
     if (from.u8() === 0) return state;
     const shardCount = from.varint();

@@ -18,10 +18,8 @@ export const PEER_METHOD = {
   reportSlowNode: 7,
   /** Body and response: domain/peer-calls/read-indexes.ts. */
   readIndexes: 8,
-  /** Body: empty. Response: the committed revision of the users (varint). See core/users/user-replica.ts. */
-  readUsersRevision: 9,
   /** Body: a revision of the users to wait for (varint). Response: the revision that the callee has stored (varint). */
-  awaitUsersRevision: 10,
+  awaitUsers: 9,
 } as const;
 
 export type PeerMethod = (typeof PEER_METHOD)[keyof typeof PEER_METHOD];

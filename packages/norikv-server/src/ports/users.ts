@@ -7,17 +7,17 @@ export interface UserDirectory {
   /** Immutable, and replaced by each change. Empty until the node has loaded its meta state. */
   readonly table: UserTable;
   /**
-   * Whether `table` has every change that was committed before this node started. Until then it may lack a token, or
-   * still have a dropped one. Later changes normally arrive within a heartbeat, but not during a partition.
+   * Whether a `refresh` has succeeded since this node started. Until then `table` may still have a token that was
+   * dropped while the node was down. Later changes normally arrive within a heartbeat, but not during a partition.
    */
   readonly isCaughtUp: boolean;
   /** Calls `listener` after `table` was replaced. Returns the function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /**
-   * Resolves with true once `table` has every change that was acknowledged before the call, which also sets
-   * `isCaughtUp`. Resolves with false after at most about 3 s if the node cannot confirm that: it is starting, far
-   * behind, or cut off from the meta group's quorum. Never rejects. Concurrent callers share one request to the
-   * leader, and a node sends at most ten a second, so it is safe to call for every unknown token.
+   * Resolves with true once `table` has every change that was acknowledged before the call. Resolves with false after
+   * at most 3 s if the node cannot confirm that: it is starting, far behind, or cut off from the meta group's quorum.
+   * Never rejects. Concurrent callers share one request to the leader, and a node sends at most ten a second, so it is
+   * safe to call for every unknown token.
    */
   refresh(): Promise<boolean>;
 }

@@ -47,8 +47,7 @@ const INSTALLED_METHODS: ReadonlySet<number> = new Set([
   PEER_METHOD.report,
   PEER_METHOD.readClock,
   PEER_METHOD.readIndexes,
-  PEER_METHOD.readUsersRevision,
-  PEER_METHOD.awaitUsersRevision,
+  PEER_METHOD.awaitUsers,
 ]);
 
 type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
@@ -247,12 +246,10 @@ export class ClusterRuntime {
       nodeId: this.#directory.nodeId,
       meta: this.#meta,
       client: this.#client,
-      control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
       calls: () => this.#transport,
     });
-    this.serve(PEER_METHOD.readUsersRevision, () => replica.serveCommittedRevision());
-    this.serve(PEER_METHOD.awaitUsersRevision, (body) => replica.serveAwaitRevision(body));
+    this.serve(PEER_METHOD.awaitUsers, (body) => replica.handle(body));
   }
 
   /** Installs the handler of one of {@link INSTALLED_METHODS}. */

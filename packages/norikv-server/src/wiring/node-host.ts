@@ -11,6 +11,8 @@ import type { ListenerDependencies, Listeners } from './listeners.js';
  * randomness are injected separately, through `NodeDependencies`.
  */
 export interface NodeHost {
+  /** Lets a simulated node register as an older release. Default: the level of this build. */
+  readonly featureLevel?: number;
   /** Creates the client-facing listeners. */
   ports(deps: ListenerDependencies): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'listen' | 'drain' | 'close'>;
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */

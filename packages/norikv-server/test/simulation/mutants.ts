@@ -325,4 +325,26 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'A node with a wrong clock campaigns although another voter could lead.',
     raft('core/election', 'candidacy === undefined || r.isSoleVoter', 'candidacy === undefined || r.id > 0'),
   ),
+  mutant(
+    'user-change-applied-again',
+    'users',
+    'A late copy of a change of users is applied again, which brings back a dropped token or a removed user.',
+    patch(
+      'domain/users/user-table',
+      'if (expectedRevision !== this.revision) return',
+      'if (expectedRevision !== this.revision && !this.#recentChanges.includes(changeId)) return',
+    ),
+  ),
+  mutant(
+    'users-confirmed-before-saved',
+    'users',
+    'A node confirms a revision of the users that a crash can still undo.',
+    patch('core/users/user-replica', '=> meta.savedUsersRevision;', '=> meta.users.revision;'),
+  ),
+  mutant(
+    'users-refreshed-without-a-barrier',
+    'users',
+    'A refresh of the users succeeds on a node that is behind.',
+    patch('core/users/user-replica', 'await log.readBarrier(META_GROUP);', ''),
+  ),
 ];

@@ -28,6 +28,8 @@ export interface Profile {
   readonly hasWrongClocks?: boolean;
   /** Reads of tables are asynchronous, and the block cache holds almost nothing. */
   readonly hasSlowReads?: boolean;
+  /** Admins change users meanwhile, and a node may need an upgrade first. */
+  readonly changesUsers?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -121,6 +123,17 @@ export const PROFILES = {
     callers: { write: FEW, watch: ['forwarded'] },
     hasSlowReads: true,
   },
+  users: {
+    nodes: [3, 3, 5],
+    faults: [
+      ['partitioned', 'peerLinkHeld', 'peerLinkHeld', 'stopped', 'peersReset'],
+      ['powerLost', 'allRestarted', 'slowDisk', 'slowDisk', 'jitter'],
+    ],
+    // No log is kept for a node that is down, so it may learn the users from a snapshot.
+    replaceAfterMs: 0,
+    callers: { write: ['forwarded'] },
+    changesUsers: true,
+  },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
@@ -138,7 +151,7 @@ const ROTATION: readonly ProfileName[] = [
   'slowFollower',
   ...COMMON,
   'returningFollower',
-  ...COMMON,
+  ...COMMON.map((name) => (name === 'mixed' ? 'users' : name)),
   'rebuiltFollower',
   'slowReads',
   'slowReadsAndMoves',

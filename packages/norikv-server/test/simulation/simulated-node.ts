@@ -11,10 +11,12 @@ import { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
+import type { NodeUsers } from '../../src/ports/users.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
@@ -104,6 +106,7 @@ interface NodeProcess {
   node: KvNode | undefined;
   forwarder: KvOperations | undefined;
   running: RunningNode | undefined;
+  users?: NodeUsers;
   registry?: MetricRegistry;
   transport?: TcpTransport;
 }
@@ -123,6 +126,10 @@ export class SimulatedNode {
   #readMs = 0;
   /** Sees each frame that arrives from a peer. */
   onFrame: ((frame: Uint8Array) => void) | undefined;
+  /** Sees the users of each process from its start. */
+  onUsers: ((users: NodeUsers) => void) | undefined;
+  /** What the next process registers. Only users need more than the automatic level. */
+  featureLevel: number;
   /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
@@ -130,6 +137,7 @@ export class SimulatedNode {
     this.nodeId = nodeId;
     this.#shared = shared;
     this.#rng = rng;
+    this.featureLevel = shared.profile.changesUsers ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
     this.#fs = new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 
@@ -145,6 +153,10 @@ export class SimulatedNode {
   /** The entry point that forwards requests to the leader. */
   get forwarder(): KvOperations | undefined {
     return this.#current?.forwarder;
+  }
+
+  get users(): NodeUsers | undefined {
+    return this.#current?.users;
   }
 
   /** Runs `fn` in the process, if there is one. */
@@ -230,7 +242,8 @@ export class SimulatedNode {
     const { clock, process } = current;
     const own = net.of(process);
     return {
-      ports: ({ config, node, forwarder, meter, logger }) => {
+      featureLevel: this.featureLevel,
+      ports: ({ config, node, forwarder, meter, logger, users }) => {
         const { rpcAddr: address, httpAddr } = config;
         const readiness = new Readiness(node, clock);
         const metrics = new RequestMetrics(meter);
@@ -249,6 +262,8 @@ export class SimulatedNode {
         current.port = port;
         current.node = node;
         current.forwarder = forwarder;
+        current.users = users;
+        this.onUsers?.(users);
         return {
           rpcAddress: formatAddress(address),
           httpAddress: formatAddress(httpAddr),

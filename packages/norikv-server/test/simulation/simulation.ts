@@ -12,6 +12,7 @@ import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.j
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
 import { type SharedState, SimulatedNode } from './simulated-node.js';
 import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
+import { UserChanges } from './user-changes.js';
 import { VirtualNet } from './virtual-net.js';
 import { useClock } from './virtual-time.js';
 import { Wires } from './wires.js';
@@ -198,8 +199,9 @@ export class Simulation {
   }
 
   /** Starts a new node that joins the cluster. */
-  async join(): Promise<SimulatedNode> {
+  async join(featureLevel?: number): Promise<SimulatedNode> {
     const node = new SimulatedNode(`n${++this.#joined}`, this.#shared, this.rng.fork());
+    node.featureLevel = featureLevel ?? node.featureLevel;
     this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
     await node.start();
@@ -233,6 +235,7 @@ export class Simulation {
     const { hasWrongClocks, scenario } = this.profile;
     const rng = this.rng.fork();
     if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
+    const userChanges = this.profile.changesUsers ? new UserChanges(this, rng.fork()) : undefined;
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.log('the cluster serves');
@@ -244,6 +247,7 @@ export class Simulation {
       callers.map(({ job, number }, i) => this.#work(job, this.callers[i]!, new Rng(seed * 100 + 50 + number))),
     );
     const faults = sequences.map((queue) => this.#injectFaults(queue));
+    if (userChanges !== undefined) this.background(userChanges.run());
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
     await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();
@@ -255,6 +259,7 @@ export class Simulation {
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
     await checkLongLivedKeys?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
+    await userChanges?.check();
     this.#checkHistory();
   }
 

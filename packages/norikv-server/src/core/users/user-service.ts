@@ -28,7 +28,7 @@ export interface UserBackend extends UserReplicaDependencies {
 /**
  * Reads and changes the cluster's users through this node. A change takes these steps:
  *
- * 1. Validate it, and refresh the local replica ({@link UserReplica}).
+ * 1. Validate it, and refresh the local replica ({@link UserReplica}) if it lacks the expected revision.
  * 2. Try it on the local table. That answers a retry, and keeps refused changes out of the log: an older node could not
  *    read even a refused one, and the cluster would no longer admit it although there are no users.
  * 3. Propose it to the meta group, where every replica applies it to its {@link UserTable}.
@@ -96,7 +96,8 @@ export class UserService implements NodeUsers, UserDirectory, UserAdmin {
   async change(requested: UserCommand): Promise<number> {
     const problem = commandProblem(requested);
     if (problem !== undefined) throw new NodeError('INVALID_ARGUMENT', problem);
-    const before = await this.#currentTable();
+    const isBehind = this.#opened === undefined || this.#table.revision < requested.expectedRevision;
+    const before = isBehind ? await this.#currentTable() : this.#table;
     const command = { ...requested, change: withCreationTime(requested.change, this.#nowMs()) };
     const after = before.apply(command);
     if (!(after instanceof UserTable)) throw refusalError(after);

@@ -1,35 +1,16 @@
-// Checks of a command that do not depend on the current users. The messages never repeat invalid text, which may be a
-// token that was passed by mistake.
+// Checks of a command that do not depend on the current users.
 import { LIMITS } from 'norikv-protocol';
 import {
   type Permissions,
-  ROOT_USER,
   type StoredToken,
   TOKEN_HASH_BYTES,
-  TOKEN_ID_BYTES,
   USER_LIMITS,
   type UserChange,
   type UserCommand,
 } from './user.js';
+import { nameProblem, tokenIdProblem } from './user-names.js';
 
-const NAME = new RegExp(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,${USER_LIMITS.nameLengthMax - 1}}$`);
-const TOKEN_ID = new RegExp(`^[0-9a-f]{${2 * TOKEN_ID_BYTES}}$`);
 const TOKEN_HASH = new RegExp(`^[0-9a-f]{${2 * TOKEN_HASH_BYTES}}$`);
-
-export const nameProblem = (name: string): string | undefined => {
-  if (name.startsWith('nkv_')) return 'A user name cannot start with nkv_, as tokens do.';
-  if (name.toLowerCase() === ROOT_USER) {
-    return `The user ${ROOT_USER} is defined by root-token.sha256 in each node's certificate directory.`;
-  }
-  if (NAME.test(name)) return undefined;
-  return (
-    `A user name has 1 to ${USER_LIMITS.nameLengthMax} ASCII letters, digits and the characters ._@- ` +
-    'and starts with a letter or digit.'
-  );
-};
-
-const tokenIdProblem = (id: string): string | undefined =>
-  TOKEN_ID.test(id) ? undefined : `A token ID has ${2 * TOKEN_ID_BYTES} lower-case hexadecimal digits.`;
 
 const tokenProblem = ({ id, hash }: StoredToken): string | undefined =>
   tokenIdProblem(id) ?? (TOKEN_HASH.test(hash) ? undefined : `A token's hash has ${TOKEN_HASH_BYTES} bytes.`);
@@ -70,11 +51,8 @@ const argumentProblem = (change: UserChange): string | undefined => {
   }
 };
 
-export const changeProblem = (change: UserChange): string | undefined =>
-  nameProblem(change.name) ?? argumentProblem(change);
-
 export const commandProblem = ({ expectedRevision, changeId, change }: UserCommand): string | undefined => {
   if (!Number.isSafeInteger(expectedRevision)) return 'The expected revision must be below 2^53.';
   if (!Number.isSafeInteger(changeId) || changeId < 1) return 'The change ID must be from 1 to 2^53 - 1.';
-  return changeProblem(change);
+  return nameProblem(change.name) ?? argumentProblem(change);
 };

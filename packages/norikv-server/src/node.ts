@@ -29,6 +29,7 @@ import { Router } from './core/service/router.js';
 import type { Store } from './core/store/store.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
+import { UserService } from './core/users/user-service.js';
 import { asGroupId, SHARD_COUNT } from './domain/cluster/groups.js';
 import { hexToBytes, toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
@@ -168,6 +169,7 @@ class NodeLifecycle {
   readonly #service: KvService;
   /** Serves callers that do not route requests to leaders themselves. */
   readonly #forwarder: RequestForwarder;
+  readonly #users: UserService;
   #listeners!: ReturnType<NodeHost['ports']>;
   #dataDir!: DataDir;
   #opened: OpenedStore | undefined;
@@ -225,6 +227,7 @@ class NodeLifecycle {
     this.#startedMs = this.#clock.monotonic();
     this.#service = new KvService({ clock: this.#clock, status: () => this.#status(), cluster: () => this.#view() });
     this.#forwarder = new RequestForwarder(this.#service, this.#clock, this.#meter);
+    this.#users = new UserService(this.#clock, () => this.#nowMs());
     this.#watcher = new ClusterWatcher({
       clock: { now: () => this.#nowMs(), monotonic: () => this.#clock.monotonic() },
       nodeId,
@@ -255,6 +258,7 @@ class NodeLifecycle {
     this.#undo.push(() => cluster.close());
     const time = this.#time;
     cluster.serve(PEER_METHOD.readClock, async () => encodeClockReading(time.reading()));
+    cluster.serveUsers(this.#users);
     const opened = await this.#openStore(cluster);
     this.#opened = opened;
     this.#undo.push(() => opened.store.close({ flush: false }));
@@ -329,6 +333,7 @@ class NodeLifecycle {
       config: this.#config,
       node: this.#service,
       forwarder: this.#forwarder,
+      users: this.#users,
       clock: this.#clock,
       meter: this.#meter,
       registry: this.#registry,

@@ -14,6 +14,7 @@ import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterWatch } from '../ports/monitoring.js';
 import type { Tracing } from '../ports/trace.js';
+import type { NodeUsers } from '../ports/users.js';
 
 export interface ListenerDependencies {
   readonly config: NodeConfig;
@@ -21,6 +22,7 @@ export interface ListenerDependencies {
   readonly node: KvNode;
   /** Serves all other callers, by forwarding. */
   readonly forwarder: KvOperations;
+  readonly users: NodeUsers;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;

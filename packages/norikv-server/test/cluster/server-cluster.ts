@@ -169,6 +169,16 @@ export class ServerCluster {
   /** Stops a node with SIGTERM and restarts it with this build. */
   async upgrade(number: number): Promise<void> {
     this.#upgraded.add(number);
+    await this.#stopAndStart(number);
+  }
+
+  /** Undoes {@link ServerCluster.upgrade}. */
+  async rollBack(number: number): Promise<void> {
+    this.#upgraded.delete(number);
+    await this.#stopAndStart(number);
+  }
+
+  async #stopAndStart(number: number): Promise<void> {
     const node = this.expectExit(number)!;
     node.signal('SIGTERM');
     const exit = await node.exited;

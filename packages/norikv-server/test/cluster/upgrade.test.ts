@@ -1,12 +1,12 @@
 // A cluster of each released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
-// new formats are written only once all nodes can read them.
+// new formats are written only once all nodes can read them. Without new formats, a node can be rolled back.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
-import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
+import { AUTOMATIC_LEVEL_MAX } from '../../src/domain/cluster/features.js';
 import { Load } from './load.js';
 import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
@@ -23,6 +23,7 @@ afterEach(async () => {
 });
 
 const LEVEL = 'cluster_feature_level';
+const EPOCH = 'cluster_epoch';
 
 const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
   for (;;) {
@@ -46,7 +47,7 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
   const binary = await buildReleased(commit, dir);
   cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
   const one = cluster;
-  const hasNewFormats = level < FEATURE_LEVEL;
+  const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;
   const load = new Load(one, new Rng(seedFromEnv()), 'upgrade');
   let isUpgraded = false;
   const running = load.run(() => isUpgraded && load.isEnough());
@@ -59,12 +60,13 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
       await Promise.race([untilReady(one, number), one.broken, running]);
       if (number < one.numbers.length) expect(await one.metric(number, LEVEL)).toBe(level);
     }
-    await Promise.race([untilLevel(one, FEATURE_LEVEL), one.broken]);
+    await Promise.race([untilLevel(one, AUTOMATIC_LEVEL_MAX), one.broken]);
     await pause(1000);
     isUpgraded = true;
     await Promise.race([running, one.broken]);
     // Restart all nodes, so that they read what they wrote in the new formats.
     if (hasNewFormats) for (const number of one.numbers) await one.upgrade(number);
+    else await Promise.race([rollBack(one, 1), one.broken]);
     await Promise.race([load.readEverything(), one.broken]);
     load.check();
   } finally {
@@ -72,6 +74,14 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
     await load.close();
   }
   if (hasNewFormats) await expectRefused(one, binary);
+};
+
+/** The epoch rises with the old node's registration only if its own state machine accepts that entry too. */
+const rollBack = async (one: ServerCluster, number: number): Promise<void> => {
+  const before = await one.metric(number, EPOCH);
+  await one.rollBack(number);
+  await untilReady(one, number);
+  while ((await one.metric(number, EPOCH)) <= before) await pause(100);
 };
 
 const untilReady = async (one: ServerCluster, number: number): Promise<void> => {

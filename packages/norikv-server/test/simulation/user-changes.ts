@@ -170,9 +170,12 @@ export class UserChanges {
 
   #checkTables(): void {
     const model: (readonly string[])[] = [[]];
-    for (const [, change] of [...this.#changes].sort(([a], [b]) => a - b)) model.push(factsAfter(model.at(-1)!, change));
+    for (const [, change] of [...this.#changes].sort(([a], [b]) => a - b))
+      model.push(factsAfter(model.at(-1)!, change));
     for (const { nodeId, table } of this.#seen) {
-      const [found, expected] = [factsOf(table), model[table.revision]].map((facts) => facts && [...facts].sort().join());
+      const [found, expected] = [factsOf(table), model[table.revision]].map(
+        (facts) => facts && [...facts].sort().join(),
+      );
       if (found === expected) continue;
       throw new Error(`At revision ${table.revision}, ${nodeId} has the users [${found}] instead of [${expected}]`);
     }

@@ -16,7 +16,12 @@ const tokenOf = ({ id, sha256 }: NewToken): StoredToken => ({ id, hash: toHex(sh
 const changeOf = ({ name, change }: ChangeUserRequest): UserChange => {
   switch (change.case) {
     case 'add':
-      return { kind: 'add', name, ...permissionsOf(change.value.permissions), tokens: change.value.tokens.map(tokenOf) };
+      return {
+        kind: 'add',
+        name,
+        ...permissionsOf(change.value.permissions),
+        tokens: change.value.tokens.map(tokenOf),
+      };
     case 'remove':
       return { kind: 'remove', name };
     case 'grant':

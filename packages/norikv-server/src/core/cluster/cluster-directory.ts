@@ -96,7 +96,14 @@ export class ClusterDirectory {
   describe(incarnation: string): NodeDescription {
     const { version, http, stores } = this.#descriptor;
     const gossip = this.membership?.address ?? '';
-    return { id: this.nodeId, incarnation, version: registeredVersion(version, this.#featureLevel), gossip, http, stores };
+    return {
+      id: this.nodeId,
+      incarnation,
+      version: registeredVersion(version, this.#featureLevel),
+      gossip,
+      http,
+      stores,
+    };
   }
 
   /** The other nodes that gossip knows, except those of other clusters. */

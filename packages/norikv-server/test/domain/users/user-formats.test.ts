@@ -56,7 +56,12 @@ describe('a cluster without users', () => {
 });
 
 test('a cluster that has had users refuses nodes of level 3, in a format that they can read', () => {
-  const removal: MetaCommand = { type: 'change-user', expectedRevision: 7, changeId: 1, change: { kind: 'remove', name: 'shop' } };
+  const removal: MetaCommand = {
+    type: 'change-user',
+    expectedRevision: 7,
+    changeId: 1,
+    change: { kind: 'remove', name: 'shop' },
+  };
   const state = MetaState.decode(stateAfter([...COMMANDS, removal]).encode());
   expect([state.level, state.users.users.size]).toEqual([4, 0]);
   expect(state.apply({ type: 'register', node: describeNode('n1', OLD) }, 20)).toMatchObject({ code: 'TOO_OLD' });

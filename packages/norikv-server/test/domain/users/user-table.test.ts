@@ -107,7 +107,8 @@ describe('limits', () => {
   test('of users holds', () => {
     const to = new ByteWriter();
     for (const number of [1, 0, USER_LIMITS.usersMax - 1]) to.varint(number);
-    for (let i = 1; i < USER_LIMITS.usersMax; i++) writeUser({ name: `u${i}`, isAdmin: false, grants: [], tokens: [] }, to);
+    for (let i = 1; i < USER_LIMITS.usersMax; i++)
+      writeUser({ name: `u${i}`, isAdmin: false, grants: [], tokens: [] }, to);
     const full = after(UserTable.decode(to.view()), add('last'));
     expect(next(full, add('more'))).toMatchObject(refusal(USER_LIMITS.usersMax));
   });

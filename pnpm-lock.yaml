@@ -24,6 +24,9 @@ importers:
       '@msgpack/msgpack':
         specifier: 3.1.3
         version: 3.1.3
+      '@peculiar/x509':
+        specifier: 3.1.0
+        version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
       abstract-level:
         specifier: 3.1.1
         version: 3.1.1
@@ -42,6 +45,9 @@ importers:
       pino:
         specifier: 10.4.0
         version: 10.4.0
+      reflect-metadata:
+        specifier: 0.2.2
+        version: 0.2.2
       ws:
         specifier: 8.23.0
         version: 8.23.0

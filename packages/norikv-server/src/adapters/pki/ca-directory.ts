@@ -21,7 +21,7 @@ import {
 import { PkiError } from './pki-error.js';
 import { type Files, readIfPresent, withLock, writeFiles } from './secret-files.js';
 
-export const SHARED_FILES = ['ca.crt', 'gossip.key', 'root-token.sha256'] as const;
+const SHARED_FILES = ['ca.crt', 'gossip.key', 'root-token.sha256'] as const;
 /** The names by which a node is reached from its own machine. */
 export const LOOPBACK_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 
@@ -143,7 +143,7 @@ const currentHosts = async (path: string, nodeId: string): Promise<readonly stri
 };
 
 /** The certificates of a PEM text, without damaged ones. */
-const certificatesOf = (text: string): X509Certificate[] =>
+export const certificatesOf = (text: string): X509Certificate[] =>
   (text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((pem) => {
     try {
       return [new X509Certificate(pem)];

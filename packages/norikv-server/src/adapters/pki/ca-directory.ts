@@ -5,7 +5,7 @@
 //   NAME/                                     a node's `certs-dir`: the shared files, tls.crt and tls.key
 //   .next/, .retired/                         secrets that a rotation has added, and has replaced
 import { createHash, createPrivateKey, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -73,6 +73,9 @@ export interface NodeDirectoryOptions extends Validity, Pick<CertificateRequest,
 export const writeNodeDirectory = (dir: string, nodeId: string, options: NodeDirectoryOptions = {}): Promise<string> =>
   changeCaDirectory(dir, async () => {
     const nodeDir = join(dir, nodeId);
+    if (statSync(nodeDir, { throwIfNoEntry: false })?.isDirectory() === false) {
+      throw new PkiError('ALREADY_EXISTS', `${nodeDir} is a file. Choose another node ID.`);
+    }
     const ca = signerOf(dir, await readRequired(dir, 'ca.crt'), await readRequired(dir, 'ca.key'));
     const files = [...(await nodeFiles(dir, ca, nodeId, options))];
     for (const name of SHARED_FILES) files.unshift([join(nodeDir, name), await readRequired(dir, name)]);
@@ -98,6 +101,17 @@ export const readRequired = async (dir: string, name: string): Promise<string> =
 /** The IDs of the nodes that have a directory below `dir`. */
 export const nodeIdsOf = async (dir: string): Promise<string[]> =>
   (await readdir(dir)).filter((name) => !name.startsWith('.') && existsSync(join(dir, name, 'tls.crt'))).sort();
+
+/** When the certificate in a node's directory expires. Undefined if it is missing or damaged. */
+export const expiryOf = async (nodeDir: string): Promise<number | undefined> => {
+  const [cert] = certificatesOf((await readIfPresent(join(nodeDir, 'tls.crt'))) ?? '');
+  return cert && Date.parse(cert.validTo);
+};
+
+export const describeNodeCertificate = async (nodeDir: string): Promise<{ hosts: string[]; expiresMs: number }> => ({
+  hosts: await hostsOf(await readRequired(nodeDir, 'tls.crt')),
+  expiresMs: (await expiryOf(nodeDir))!,
+});
 
 /** A copy of a private key that is about to be replaced. */
 export const retiredCopy = (dir: string, name: string, text: string): Files[number] => [

@@ -3,15 +3,18 @@
 import type { AddressInfo } from 'node:net';
 import { RaftError } from './errors.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js';
+import { ConnectionRenewer } from './tcp/connection-renewer.js';
 import { IncomingConnection } from './tcp/incoming-connection.js';
-import { resolveTcpOptions, type TcpTransportOptions } from './tcp/options.js';
+import { type PeerCertificates, resolveTcpOptions, type TcpTransportOptions } from './tcp/options.js';
 import { OutgoingLink } from './tcp/outgoing-link.js';
 import { formatPeerAddress, parsePeerAddress } from './tcp/peer-address.js';
 import type { DropReason, TransportCounters } from './tcp/peer-events.js';
+import { PeerTls } from './tcp/peer-tls.js';
 import { addressOf, createListener, describeError, type Server, type Socket } from './tcp/sockets.js';
+import { TlsGate } from './tcp/tls-gate.js';
 import { TransportContext } from './tcp/transport-context.js';
 
-export type { PeerTlsOptions, TcpTransportOptions } from './tcp/options.js';
+export type { PeerCertificates, PeerTlsOptions, TcpTransportOptions } from './tcp/options.js';
 export type {
   ConnectionDirection,
   DisconnectReason,
@@ -20,6 +23,7 @@ export type {
   RefusalReason,
   TransportCounters,
 } from './tcp/peer-events.js';
+export type { TlsProblem } from './tcp/tls-problem.js';
 
 const LANES: readonly Lane[] = ['control', 'bulk'];
 
@@ -40,9 +44,14 @@ interface Peer {
  *
  * A frame is written at once; frames sent during a write are batched into the next. A received frame is a view of a
  * buffer that is never reused.
+ *
+ * With TLS, accepted connections first pass the {@link TlsGate}, and a change of CAs starts the
+ * {@link ConnectionRenewer}.
  */
 export class TcpTransport implements PeerTransport {
   readonly #context: TransportContext;
+  readonly #gate: TlsGate;
+  readonly #renewer: ConnectionRenewer;
   readonly #incoming = new Set<IncomingConnection>();
   readonly #paused = new Set<Lane>();
   #addresses: ReadonlyMap<NodeId, string> = new Map();
@@ -57,7 +66,13 @@ export class TcpTransport implements PeerTransport {
 
   /** @throws RaftError RAFT_INVALID_OPTION */
   constructor(options: TcpTransportOptions) {
-    this.#context = new TransportContext(resolveTcpOptions(options));
+    const context = new TransportContext(resolveTcpOptions(options));
+    this.#context = context;
+    this.#gate = new TlsGate(context, (socket, tls) => this.#greet(socket, tls));
+    this.#renewer = new ConnectionRenewer(context, () => [...this.#links(), ...this.#incoming]);
+    if (options.tls === undefined) return;
+    context.observer = (event) => this.#renewer.onEvent(event);
+    this.setCertificates(options.tls);
   }
 
   get nodeId(): NodeId {
@@ -118,6 +133,18 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
+   * Replaces the certificates for new connections. If `ca` has changed, open connections are replaced one at a time,
+   * so a peer whose CA was removed loses them.
+   * @throws RaftError RAFT_INVALID_OPTION, in which case nothing changes; RAFT_MISUSE if the transport has no TLS
+   */
+  setCertificates({ ca, cert, key }: PeerCertificates): void {
+    const { tls, connectTimeoutMs } = this.#context.options;
+    if (tls === undefined) throw new RaftError('RAFT_MISUSE', 'The transport was created without the option tls.');
+    this.#context.tls = new PeerTls({ ...tls, ca, cert, key }, connectTimeoutMs, this.#gate);
+    this.#renewer.wake();
+  }
+
+  /**
    * Sends a frame, or drops it and returns false. The frame must not be modified afterwards.
    * @throws RaftError RAFT_MISUSE if it is empty or exceeds `frameBytesMax`
    */
@@ -169,13 +196,13 @@ export class TcpTransport implements PeerTransport {
     await this.close();
   }
 
+  #links(): OutgoingLink[] {
+    return [...this.#peers.values()].flatMap(({ links }) => [links.control, links.bulk]);
+  }
+
   async #listen(): Promise<void> {
     const { options } = this.#context;
-    const server = createListener(options, {
-      onConnection: (raw) => this.#accept(raw),
-      onSocket: (socket) => this.#greet(socket),
-      onTlsError: (error, address) => this.#refuseUnknown('tls', describeError(error), address),
-    });
+    const server = createListener(options.net, (raw) => this.#accept(raw));
     const { host, port } = parsePeerAddress(options.listen);
     await new Promise<void>((resolve, reject) => {
       server.once('error', (error) => {
@@ -195,11 +222,12 @@ export class TcpTransport implements PeerTransport {
     const context = this.#context;
     const { clock, closeTimeoutMs } = context.options;
     context.closing = true;
+    this.#renewer.stop();
     await this.#starting?.catch(() => {});
     const server = this.#server;
     const stopped = server === undefined ? undefined : new Promise((resolve) => server.close(resolve));
     for (const connection of this.#incoming) connection.end('closed', '');
-    const links = [...this.#peers.values()].flatMap((peer) => [peer.links.control, peer.links.bulk]);
+    const links = this.#links();
     let timer: { cancel(): void } | undefined;
     const timeout = new Promise<void>((resolve) => {
       timer = clock.setTimer(closeTimeoutMs, resolve);
@@ -219,7 +247,15 @@ export class TcpTransport implements PeerTransport {
       return;
     }
     if (this.#accepted - this.#incoming.size >= UNKNOWN_CONNECTIONS_MAX) {
-      this.#refuseUnknown('busy', 'too many connections have not completed the handshake', addressOf(raw));
+      const why = { reason: 'busy', detail: 'too many connections have not completed the handshake' } as const;
+      this.#context.emit({
+        type: 'refused',
+        by: 'us',
+        direction: 'in',
+        peer: undefined,
+        address: addressOf(raw),
+        ...why,
+      });
       raw.destroy();
       return;
     }
@@ -230,9 +266,11 @@ export class TcpTransport implements PeerTransport {
     raw.once('close', () => {
       this.#accepted--;
     });
+    if (this.#context.tls === undefined) this.#greet(raw, undefined);
+    else this.#gate.admit(raw);
   }
 
-  #greet(socket: Socket): void {
+  #greet(socket: Socket, tls: PeerTls | undefined): void {
     if (this.#closed !== undefined) {
       socket.destroy();
       return;
@@ -247,6 +285,7 @@ export class TcpTransport implements PeerTransport {
         ended: (connection) => this.#incoming.delete(connection),
       },
       socket,
+      tls,
     );
   }
 
@@ -259,9 +298,5 @@ export class TcpTransport implements PeerTransport {
     // The peer is up, so skip the remaining backoff and dial it.
     const links = this.#peers.get(peer)?.links;
     if (links !== undefined) for (const each of LANES) links[each].dial();
-  }
-
-  #refuseUnknown(reason: 'tls' | 'busy', detail: string, address: string): void {
-    this.#context.emit({ type: 'refused', by: 'us', direction: 'in', peer: undefined, reason, detail, address });
   }
 }

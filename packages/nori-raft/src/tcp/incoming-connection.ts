@@ -1,5 +1,6 @@
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
+import type { Renewable } from './connection-renewer.js';
 import { FrameStreamReader, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
 import {
   decodeHello,
@@ -11,9 +12,13 @@ import {
   type Verdict,
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
-import type { DisconnectReason, RefusalReason } from './peer-events.js';
-import { addressOf, certificateProblem, describeError, plainBytes, type Socket } from './sockets.js';
+import type { DisconnectReason, RefusalDetails, RefusalReason } from './peer-events.js';
+import type { PeerTls } from './peer-tls.js';
+import { addressOf, describeError, plainBytes, type Socket } from './sockets.js';
+import { codedDetail, describeRefusal, encodeTlsRefusal, TLS_FIRST_BYTE, type TlsProblem } from './tls-problem.js';
 import type { TransportContext } from './transport-context.js';
+
+type Problem = [verdict: Exclude<Verdict, 'accepted'>, detail: string, tlsProblem?: TlsProblem];
 
 export interface IncomingHost {
   isPeer(nodeId: NodeId): boolean;
@@ -29,10 +34,12 @@ export interface IncomingHost {
  *     hello ──reply──▶ confirmation ──▶ open ──▶ ended
  *       └──────refused──────┴──────────────────▶ ended
  */
-export class IncomingConnection {
+export class IncomingConnection implements Renewable {
+  readonly direction = 'in';
   readonly #context: TransportContext;
   readonly #host: IncomingHost;
   readonly #socket: Socket;
+  readonly #tls: PeerTls | undefined;
   readonly #address: string;
   readonly #frames: FrameStreamReader;
   #state: 'hello' | 'confirmation' | 'open' | 'ended' = 'hello';
@@ -42,15 +49,17 @@ export class IncomingConnection {
   #keepalive: Keepalive | undefined;
   #lastError = '';
 
-  constructor(context: TransportContext, host: IncomingHost, socket: Socket) {
+  /** @param tls the certificates that verified `socket`; undefined for plaintext */
+  constructor(context: TransportContext, host: IncomingHost, socket: Socket, tls: PeerTls | undefined) {
     this.#context = context;
     this.#host = host;
     this.#socket = socket;
+    this.#tls = tls;
     this.#address = addressOf(socket);
     const { clock, connectTimeoutMs, frameBytesMax } = context.options;
     this.#frames = new FrameStreamReader(frameBytesMax, (frame) => this.#receive(frame));
     this.#timer = clock.setTimer(connectTimeoutMs, () => {
-      this.#refused('us', 'timeout', `handshake timed out after ${connectTimeoutMs} ms`);
+      this.#refused('us', 'timeout', { detail: `handshake timed out after ${connectTimeoutMs} ms` });
       socket.destroy();
     });
     socket.on('error', (error) => {
@@ -67,6 +76,14 @@ export class IncomingConnection {
 
   get lane(): Lane {
     return this.#hello!.lane;
+  }
+
+  get verifiedBy(): string | undefined {
+    return this.#state === 'open' ? this.#tls?.ca : undefined;
+  }
+
+  renew(): void {
+    this.end('renewed', 'the trusted CAs have changed');
   }
 
   pauseReading(): void {
@@ -97,8 +114,15 @@ export class IncomingConnection {
   #readHandshake(bytes: Uint8Array): void {
     const message = this.#handshake.push(bytes);
     if (message === undefined) return;
+    if (message === 'bad' && bytes[0] === TLS_FIRST_BYTE && this.#context.tls === undefined) {
+      // The dialler cannot read this, but can tell it from a dropped connection.
+      const failure = { tlsProblem: 'no-tls', detail: 'TLS is not enabled' } as const;
+      this.#sendRefusal(encodeTlsRefusal(failure));
+      this.#refused('us', 'tls', failure);
+      return;
+    }
     if (message === 'bad') {
-      this.#refused('us', 'malformed', 'the data is not a handshake');
+      this.#refused('us', 'malformed', { detail: 'the data is not a handshake' });
       this.#socket.destroy();
       return;
     }
@@ -116,7 +140,7 @@ export class IncomingConnection {
     }
     const hello = decodeHello(body);
     if (hello === undefined) {
-      this.#refuse('malformed', 'the hello is malformed');
+      this.#notGreeted(body);
       return;
     }
     this.#hello = hello;
@@ -129,7 +153,18 @@ export class IncomingConnection {
     this.#socket.write(this.#context.reply('accepted', ''));
   }
 
-  #problemOf({ clusterId, from, to, incarnation }: Hello): [Exclude<Verdict, 'accepted'>, string] | undefined {
+  /** A dialler that does not accept this node's certificate sends a refusal instead of the hello. */
+  #notGreeted(body: Uint8Array): void {
+    const reply = this.#tls === undefined ? undefined : decodeReply(body);
+    if (reply?.verdict !== 'certificate') {
+      this.#refuse('malformed', 'the hello is malformed');
+      return;
+    }
+    this.#refused('peer', 'certificate', describeRefusal(reply), reply.nodeId);
+    this.#socket.destroy();
+  }
+
+  #problemOf({ clusterId, from, to, incarnation }: Hello): Problem | undefined {
     const { options } = this.#context;
     const { nodeId } = options;
     if (clusterId !== options.clusterId) {
@@ -138,26 +173,26 @@ export class IncomingConnection {
     if (from === nodeId) return ['self', `"${nodeId}" has reached itself, or another node with its id`];
     if (to !== nodeId) return ['wrong-node', `this is "${nodeId}", not "${to}"`];
     if (!this.#host.isPeer(from)) return ['unknown-node', `"${nodeId}" does not know "${from}"`];
-    const problem = certificateProblem(options, this.#socket, from);
-    if (problem !== undefined) return ['certificate', problem];
+    const failure = this.#tls?.verifyName(this.#socket, from);
+    if (failure !== undefined) return ['certificate', failure.detail, failure.tlsProblem];
     return this.#context.incarnationProblem(from, incarnation);
   }
 
   #confirm({ version, body }: HandshakeMessage): void {
     const reply = version === PROTOCOL_VERSION ? decodeReply(body) : undefined;
     if (reply === undefined) {
-      this.#refused('us', 'malformed', 'the confirmation is malformed');
+      this.#refused('us', 'malformed', { detail: 'the confirmation is malformed' });
       this.#socket.destroy();
       return;
     }
     if (reply.verdict !== 'accepted') {
-      this.#refused('peer', reply.verdict, reply.detail);
+      this.#refused('peer', reply.verdict, describeRefusal(reply));
       this.#socket.destroy();
       return;
     }
     // The list of peers may have changed since the hello.
     if (!this.#host.isPeer(this.peer)) {
-      this.#refused('us', 'unknown-node', `"${this.peer}" is not a peer any more`);
+      this.#refused('us', 'unknown-node', { detail: `"${this.peer}" is not a peer any more` });
       this.#socket.destroy();
       return;
     }
@@ -182,7 +217,7 @@ export class IncomingConnection {
     this.#context.remember(peer, this.#hello!.incarnation);
     if (this.#host.isReadingPaused(lane)) this.#socket.pause();
     this.#host.opened(this);
-    this.#context.emit({ type: 'connected', peer, lane, direction: 'in' });
+    this.#context.emit({ type: 'connected', peer, lane, direction: 'in', ...(this.#tls && { encrypted: true }) });
   }
 
   #readFrames(bytes: Uint8Array): void {
@@ -203,16 +238,20 @@ export class IncomingConnection {
   }
 
   /** Sends the reason, then closes. */
-  #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
-    this.#socket.end(this.#context.reply(reason, detail));
-    this.#context.destroyLater(this.#socket);
-    this.#refused('us', reason, detail);
+  #refuse(...[reason, detail, tlsProblem]: Problem): void {
+    const failure = tlsProblem && { tlsProblem, detail };
+    this.#sendRefusal(this.#context.reply(reason, failure ? codedDetail(failure) : detail));
+    this.#refused('us', reason, failure ?? { detail });
   }
 
-  #refused(by: 'us' | 'peer', reason: RefusalReason, detail: string): void {
+  #sendRefusal(refusal: Uint8Array): void {
+    this.#socket.end(refusal);
+    this.#context.destroyLater(this.#socket);
+  }
+
+  #refused(by: 'us' | 'peer', reason: RefusalReason, why: RefusalDetails, peer = this.#hello?.from): void {
     this.#stop();
-    const peer = this.#hello?.from;
-    this.#context.emit({ type: 'refused', by, direction: 'in', peer, reason, detail, address: this.#address });
+    this.#context.emit({ type: 'refused', by, direction: 'in', peer, reason, address: this.#address, ...why });
   }
 
   #closed(): void {

@@ -7,19 +7,34 @@ import { parsePeerAddress } from './peer-address.js';
 import type { PeerEvent } from './peer-events.js';
 
 /** Certificates for mutual TLS 1.3. */
-export interface PeerTlsOptions {
+export interface PeerCertificates {
   /** The trusted CA certificates, as PEM. */
   readonly ca: string | Uint8Array;
   /** This node's certificate, as PEM. It is used both as server and as client. */
   readonly cert: string | Uint8Array;
   /** Its private key, as PEM. */
   readonly key: string | Uint8Array;
-  /**
-   * Whether a peer's certificate must contain its node ID, as a DNS subject alternative name or, if it has none, as its
-   * common name. Default true. Otherwise any certificate from the trusted CAs is valid for any node.
-   */
-  readonly checkNodeName?: boolean;
 }
+
+/** Certificates, and how they are used. */
+export interface PeerTlsOptions extends PeerCertificates {
+  /**
+   * How a peer's certificate must name its node ID. Default true.
+   *
+   * - `true`: as a host name. Case is ignored, wildcards match, and the common name counts if there is no DNS name.
+   * - `'exact'`: as a DNS subject alternative name, character for character, even if the ID looks like an IP address.
+   * - `false`: any certificate from the trusted CAs is valid for any node.
+   */
+  readonly checkNodeName?: boolean | 'exact';
+  /**
+   * `allow` accepts TLS and plaintext, and dials plaintext. `prefer` accepts both, and dials TLS. `require`, the
+   * default, uses only TLS. A running cluster adopts TLS by giving all nodes each mode in turn. Only `require`
+   * authenticates peers.
+   */
+  readonly mode?: 'allow' | 'prefer' | 'require';
+}
+
+export type ResolvedTlsOptions = Required<PeerTlsOptions>;
 
 /** Options of `TcpTransport`. */
 export interface TcpTransportOptions {
@@ -72,7 +87,7 @@ export interface TcpTransportOptions {
 const MIB = 1024 * 1024;
 
 export interface ResolvedTcpOptions extends Required<Omit<TcpTransportOptions, 'tls' | 'onEvent'>> {
-  readonly tls: Required<PeerTlsOptions> | undefined;
+  readonly tls: ResolvedTlsOptions | undefined;
   readonly onEvent: ((event: PeerEvent) => void) | undefined;
 }
 
@@ -82,7 +97,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
   const frameBytesMax = options.frameBytesMax ?? 8 * MIB;
   const resolved: ResolvedTcpOptions = {
     ...options,
-    tls: tls === undefined ? undefined : { ...tls, checkNodeName: tls.checkNodeName ?? true },
+    tls: tls === undefined ? undefined : resolveTls(tls),
     onEvent: options.onEvent,
     acceptIncarnation:
       acceptIncarnation ?? ((_peer, incarnation, known) => known === undefined || known === incarnation),
@@ -95,7 +110,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
     retryDelayMaxMs: options.retryDelayMaxMs ?? 2_000,
     lifeIntervalMs: options.lifeIntervalMs ?? 2_000,
     closeTimeoutMs: options.closeTimeoutMs ?? 500,
-    net: options.net ?? systemNet,
+    net: (tls === undefined ? options.net : undefined) ?? systemNet,
   };
   if (options.nodeId === '') throw new RaftError('RAFT_INVALID_OPTION', 'nodeId must not be empty.');
   checkHandshakeString('nodeId', options.nodeId);
@@ -110,6 +125,14 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
     checkRange(name, resolved[name], 1, DELAY_MAX_MS);
   }
   return resolved;
+}
+
+function resolveTls(tls: PeerTlsOptions): ResolvedTlsOptions {
+  const { mode = 'require' } = tls;
+  if (mode !== 'allow' && mode !== 'prefer' && mode !== 'require') {
+    throw new RaftError('RAFT_INVALID_OPTION', `tls.mode must be allow, prefer or require; it is ${mode}.`);
+  }
+  return { ...tls, mode, checkNodeName: tls.checkNodeName ?? true };
 }
 
 /** The longest delay that timers support. */

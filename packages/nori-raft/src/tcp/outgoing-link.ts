@@ -1,5 +1,6 @@
 import { RaftError } from '../errors.js';
 import type { Lane, NodeId } from '../multi/ports.js';
+import type { Renewable } from './connection-renewer.js';
 import { FrameStreamReader, framesToWrite, KEEPALIVE_FRAME, LENGTH_BYTES } from './frame-stream.js';
 import {
   decodeReply,
@@ -11,8 +12,10 @@ import {
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
 import type { PeerAddress } from './peer-address.js';
-import type { DisconnectReason, RefusalReason } from './peer-events.js';
+import type { DisconnectReason, RefusalDetails, RefusalReason } from './peer-events.js';
+import type { PeerTls } from './peer-tls.js';
 import { addressOf, describeError, dial, plainBytes, type Socket } from './sockets.js';
+import { describeRefusal, dialProblem, encodeTlsRefusal, type TlsProblem } from './tls-problem.js';
 import type { TransportContext } from './transport-context.js';
 
 /** Limit of one socket write, which has at least one frame. */
@@ -27,20 +30,24 @@ const WRITE_BYTES_MAX = 1024 * 1024;
  *
  * Frames are accepted while connecting and while open. The queue is lost with the connection, and Raft resends.
  */
-export class OutgoingLink {
+export class OutgoingLink implements Renewable {
+  readonly direction = 'out';
+  readonly peer: NodeId;
+  readonly lane: Lane;
   readonly #context: TransportContext;
-  readonly #peer: NodeId;
-  readonly #lane: Lane;
   readonly #address: PeerAddress;
   readonly #queueBytesMax: number;
   #state: 'waiting' | 'connecting' | 'open' | 'closed' = 'waiting';
   #socket: Socket | undefined;
+  /** The certificates of `#socket`. Undefined: plaintext. */
+  #tls: PeerTls | undefined;
   /** The reconnect timer or the handshake timeout. */
   #timer: { cancel(): void } | undefined;
   #keepalive: Keepalive | undefined;
   #failures = 0;
   #openedMs = 0;
   #lastError = '';
+  #tlsProblem: TlsProblem | undefined;
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #writing = false;
@@ -49,8 +56,8 @@ export class OutgoingLink {
 
   constructor(context: TransportContext, peer: NodeId, lane: Lane, address: PeerAddress) {
     this.#context = context;
-    this.#peer = peer;
-    this.#lane = lane;
+    this.peer = peer;
+    this.lane = lane;
     this.#address = address;
     const { controlQueueBytesMax, bulkQueueBytesMax } = context.options;
     this.#queueBytesMax = lane === 'control' ? controlQueueBytesMax : bulkQueueBytesMax;
@@ -62,6 +69,10 @@ export class OutgoingLink {
 
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  get verifiedBy(): string | undefined {
+    return this.#state === 'open' ? this.#tls?.ca : undefined;
   }
 
   send(frame: Uint8Array): boolean {
@@ -81,9 +92,13 @@ export class OutgoingLink {
     this.#timer?.cancel();
     this.#state = 'connecting';
     this.#lastError = '';
-    const { options } = this.#context;
-    const socket = dial(options, this.#peer, this.#address, () => {
-      if (this.#socket === socket) socket.write(encodeHello(this.#context.hello(this.#peer, this.#lane)));
+    this.#tlsProblem = undefined;
+    const { options, tls } = this.#context;
+    this.#tls = tls?.options.mode === 'allow' ? undefined : tls;
+    let isConnected = false;
+    const socket = dial(this.#tls ?? options.net, this.#address, () => {
+      isConnected = true;
+      if (this.#socket === socket) this.#greet(socket);
     });
     this.#socket = socket;
     this.#context.track(socket);
@@ -94,7 +109,9 @@ export class OutgoingLink {
     const handshake = new HandshakeReader();
     let keepalives: FrameStreamReader | undefined;
     socket.on('error', (error) => {
-      if (this.#lastError === '') this.#lastError = describeError(error);
+      if (this.#socket !== socket || this.#lastError !== '') return;
+      this.#lastError = describeError(error);
+      if (this.#tls !== undefined && !isConnected) this.#tlsProblem = dialProblem(error);
     });
     socket.on('close', () => {
       if (this.#socket === socket) this.#disconnected(this.#lastError === '' ? 'closed' : 'error', this.#lastError);
@@ -155,20 +172,41 @@ export class OutgoingLink {
     if (wasOpen) this.#emitDisconnected('removed', '');
   }
 
+  /** Redials without a delay, so that `send` keeps accepting frames. */
+  renew(): void {
+    if (this.#state !== 'open') return;
+    this.#failures = 0;
+    this.#fail('renewed', 'the trusted CAs have changed');
+    this.dial();
+  }
+
+  /** Sends the hello, unless the peer's certificate is unacceptable. */
+  #greet(socket: Socket): void {
+    const failure = this.#tls?.verify(socket) ?? this.#tls?.verifyName(socket, this.peer);
+    if (failure === undefined) {
+      socket.write(encodeHello(this.#context.hello(this.peer, this.lane)));
+      return;
+    }
+    socket.end(encodeTlsRefusal(failure, this.#context.options.nodeId));
+    this.#context.destroyLater(socket);
+    this.#tlsProblem = failure.tlsProblem;
+    this.#disconnected('error', failure.detail);
+  }
+
   /** @returns whether the handshake succeeded */
   #checkReply(reply: Reply): boolean {
     const { clusterId } = this.#context.options;
     const { nodeId, incarnation, verdict } = reply;
     if (verdict !== 'accepted') {
-      this.#refused('peer', verdict, reply.detail, { incarnation });
+      this.#refused('peer', verdict, { ...describeRefusal(reply), incarnation });
       return false;
     }
     if (reply.clusterId !== clusterId) {
-      this.#refuse('cluster', `"${this.#peer}" is of cluster "${reply.clusterId}", this node of "${clusterId}"`);
+      this.#refuse('cluster', `"${this.peer}" is of cluster "${reply.clusterId}", this node of "${clusterId}"`);
       return false;
     }
-    if (nodeId !== this.#peer) {
-      this.#refuse('wrong-node', `the node at this address is "${nodeId}", not "${this.#peer}"`);
+    if (nodeId !== this.peer) {
+      this.#refuse('wrong-node', `the node at this address is "${nodeId}", not "${this.peer}"`);
       return false;
     }
     const incarnationProblem = this.#context.incarnationProblem(nodeId, incarnation);
@@ -195,9 +233,10 @@ export class OutgoingLink {
       },
       () => this.#fail('silent', 'keepalive timed out'),
     );
-    this.#context.remember(this.#peer, incarnation);
-    if (this.#lane === 'control') this.#context.connected.set(this.#peer, incarnation);
-    this.#context.emit({ type: 'connected', peer: this.#peer, lane: this.#lane, direction: 'out' });
+    this.#context.remember(this.peer, incarnation);
+    if (this.lane === 'control') this.#context.connected.set(this.peer, incarnation);
+    const security = this.#tls && ({ encrypted: true } as const);
+    this.#context.emit({ type: 'connected', peer: this.peer, lane: this.lane, direction: 'out', ...security });
     this.#flush();
   }
 
@@ -263,17 +302,17 @@ export class OutgoingLink {
   /** Sends the reason, then closes. */
   #refuse(reason: Exclude<Verdict, 'accepted'>, detail: string): void {
     this.#socket?.end(this.#context.reply(reason, detail));
-    this.#refused('us', reason, detail);
+    this.#refused('us', reason, { detail });
   }
 
-  #refused(by: 'us' | 'peer', reason: RefusalReason, detail: string, shown: { incarnation?: string } = {}): void {
+  #refused(by: 'us' | 'peer', reason: RefusalReason, why: RefusalDetails): void {
     const socket = this.#socket!;
     const address = addressOf(socket);
-    const peer = this.#peer;
+    const peer = this.peer;
     if (by === 'peer') socket.destroy();
     else this.#context.destroyLater(socket);
     this.#retry();
-    this.#context.emit({ type: 'refused', by, direction: 'out', peer, reason, detail, address, ...shown });
+    this.#context.emit({ type: 'refused', by, direction: 'out', peer, reason, address, ...why });
     this.#context.unreachable(peer);
   }
 
@@ -289,13 +328,14 @@ export class OutgoingLink {
     if (wasOpen) this.#emitDisconnected(reason, detail);
     else {
       const why = detail === '' ? 'it was closed' : detail;
-      this.#context.emit({ type: 'dial-failed', peer: this.#peer, lane: this.#lane, detail: why, retryMs });
+      const problem = this.#tlsProblem && { tlsProblem: this.#tlsProblem };
+      this.#context.emit({ type: 'dial-failed', peer: this.peer, lane: this.lane, detail: why, retryMs, ...problem });
     }
-    this.#context.unreachable(this.#peer);
+    this.#context.unreachable(this.peer);
   }
 
   #emitDisconnected(reason: DisconnectReason, detail: string): void {
-    this.#context.emit({ type: 'disconnected', peer: this.#peer, lane: this.#lane, direction: 'out', reason, detail });
+    this.#context.emit({ type: 'disconnected', peer: this.peer, lane: this.lane, direction: 'out', reason, detail });
   }
 
   /**
@@ -321,7 +361,7 @@ export class OutgoingLink {
   }
 
   #reset(): void {
-    if (this.#lane === 'control' && this.#keepalive !== undefined) this.#context.connected.delete(this.#peer);
+    if (this.lane === 'control' && this.#keepalive !== undefined) this.#context.connected.delete(this.peer);
     this.#timer?.cancel();
     this.#keepalive?.stop();
     this.#keepalive = undefined;
@@ -333,7 +373,7 @@ export class OutgoingLink {
   }
 
   #drop(bytes: number, reason: 'unreachable' | 'queue-full'): false {
-    this.#context.emit({ type: 'dropped', peer: this.#peer, lane: this.#lane, bytes, reason });
+    this.#context.emit({ type: 'dropped', peer: this.peer, lane: this.lane, bytes, reason });
     return false;
   }
 }

@@ -1,5 +1,6 @@
 // Events and counters of the TCP transport.
 import type { Lane, NodeId } from '../multi/ports.js';
+import type { TlsProblem } from './tls-problem.js';
 
 /** `out`: dialled by this node, for sending. `in`: accepted by it, for receiving. */
 export type ConnectionDirection = 'in' | 'out';
@@ -16,7 +17,7 @@ export type RefusalReason =
   | 'incarnation'
   /** Not accepted for now, for example because another process is connected under this node id. */
   | 'deferred'
-  /** The TLS handshake failed. */
+  /** The TLS handshake failed, or only one side uses TLS. */
   | 'tls'
   /** The handshake timed out. */
   | 'timeout'
@@ -35,13 +36,22 @@ export type DisconnectReason =
   /** The same node has opened a new connection. */
   | 'replaced'
   /** The node is no longer a peer, or has a new address. */
-  | 'removed';
+  | 'removed'
+  /** The trusted CAs have changed, so the peer must present its certificate again. */
+  | 'renewed';
 
 export type DropReason = 'unknown-peer' | 'unreachable' | 'queue-full';
 
 /** An event of the transport's connections. */
 export type PeerEvent =
-  | { readonly type: 'connected'; readonly peer: NodeId; readonly lane: Lane; readonly direction: ConnectionDirection }
+  | {
+      readonly type: 'connected';
+      readonly peer: NodeId;
+      readonly lane: Lane;
+      readonly direction: ConnectionDirection;
+      /** Set if the connection uses TLS. */
+      readonly encrypted?: true;
+    }
   | {
       readonly type: 'disconnected';
       readonly peer: NodeId;
@@ -57,6 +67,7 @@ export type PeerEvent =
       readonly lane: Lane;
       readonly detail: string;
       readonly retryMs: number;
+      readonly tlsProblem?: TlsProblem;
     }
   /**
    * A handshake failed; `by` is the side that refused. With direction `in`, `peer` is the unverified ID that was
@@ -72,6 +83,7 @@ export type PeerEvent =
       readonly address: string;
       /** The incarnation of a peer that refused this node's dial. */
       readonly incarnation?: string;
+      readonly tlsProblem?: TlsProblem;
     }
   /** `send` dropped a frame. */
   | {
@@ -81,6 +93,9 @@ export type PeerEvent =
       readonly bytes: number;
       readonly reason: DropReason;
     };
+
+/** The fields of a `refused` event that explain it. */
+export type RefusalDetails = Pick<Extract<PeerEvent, { type: 'refused' }>, 'detail' | 'incarnation' | 'tlsProblem'>;
 
 /** Totals since the transport was created. */
 export interface TransportCounters {

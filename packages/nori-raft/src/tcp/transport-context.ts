@@ -2,12 +2,17 @@ import type { Lane, NodeId, PeerReceiver } from '../multi/ports.js';
 import { encodeReply, type Hello, type Reply, type Verdict } from './handshake-codec.js';
 import type { ResolvedTcpOptions } from './options.js';
 import type { PeerEvent, TransportCounters } from './peer-events.js';
+import type { PeerTls } from './peer-tls.js';
 import type { Socket } from './sockets.js';
 
 /** The state that a transport's connections share: options, known incarnations, counters and callbacks. */
 export class TransportContext {
   readonly options: ResolvedTcpOptions;
   receiver: PeerReceiver | undefined;
+  /** The current certificates. A connection keeps those with which it began. */
+  tls: PeerTls | undefined;
+  /** Sees each event after `options.onEvent`. */
+  observer: ((event: PeerEvent) => void) | undefined;
   /** Set by `close`. Suppresses all further callbacks. */
   closing = false;
   readonly counters: TransportCounters = {
@@ -90,5 +95,6 @@ export class TransportContext {
       if (event.reason === 'bad-bytes') counters.badConnections++;
     }
     this.options.onEvent?.(event);
+    this.observer?.(event);
   }
 }

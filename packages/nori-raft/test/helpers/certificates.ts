@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 
 interface PemTexts {
   readonly ca: string;
@@ -19,8 +19,14 @@ export function hasOpenssl(): boolean {
   }
 }
 
-/** Creates a certificate authority, and a certificate signed by it for each name. */
-export function makeCertificates<Name extends string>(names: readonly Name[]): Record<Name, PemTexts> {
+/**
+ * Creates a certificate authority, and a certificate signed by it for each name.
+ * @param extensions replaces a certificate's extensions, which by default make its name a DNS name
+ */
+export function makeCertificates<Name extends string>(
+  names: readonly Name[],
+  extensions: Partial<Record<Name, string>> = {},
+): Record<Name, PemTexts> {
   const directory = mkdtempSync(join(tmpdir(), 'nori-raft-tls-'));
   const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'ignore' });
   const read = (name: string) => readFileSync(join(directory, name), 'utf8');
@@ -37,11 +43,11 @@ export function makeCertificates<Name extends string>(names: readonly Name[]): R
       '-days',
       '2',
       '-subj',
-      '/CN=test authority',
+      `/CN=${basename(directory)}`,
     );
     const made = names.map((name) => {
-      openssl('req', ...newKey, '-keyout', 'node.key', '-out', 'node.csr', '-subj', '/CN=node');
-      writeFileSync(join(directory, 'node.ext'), `subjectAltName=DNS:${name}\n`);
+      openssl('req', ...newKey, '-keyout', 'node.key', '-out', 'node.csr', '-subj', `/CN=${name}`);
+      writeFileSync(join(directory, 'node.ext'), `${extensions[name] ?? `subjectAltName=DNS:${name}`}\n`);
       const by = ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-CAcreateserial', '-days', '2', '-extfile', 'node.ext'];
       openssl('x509', '-req', '-in', 'node.csr', ...by, '-out', 'node.pem');
       return [name, { ca: read('ca.pem'), cert: read('node.pem'), key: read('node.key') }] as const;

@@ -9,6 +9,7 @@ export { SwimError, type SwimErrorCode } from './errors.js';
 export type * from './member.js';
 export type * from './membership-events.js';
 export { type JoinAttempt, type JoinResult, SwimJoinError } from './node/joins.js';
+export type { KeyMismatch } from './node/key-mismatch.js';
 export type { DropReason, SwimStats } from './node/metrics.js';
 export type { SwimOptions } from './node/options.js';
 export { Swim } from './node/swim.js';

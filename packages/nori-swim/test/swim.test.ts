@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RecordingMeter } from 'nori-observe';
-import { type MembershipEvent, PacketCodec, Swim, SwimJoinError, type SwimOptions } from 'nori-swim';
+import { type KeyMismatch, type MembershipEvent, PacketCodec, Swim, SwimJoinError, type SwimOptions } from 'nori-swim';
 import { freePort } from 'nori-testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { until } from './helpers/processes.js';
@@ -402,6 +402,56 @@ describe('keys', () => {
     const plain = await start('plain');
     await expect(plain.join([nodes[0]!.address])).rejects.toMatchObject({ code: 'SWIM_JOIN_FAILED' });
     expect(nodes[0]!.stats().dropped['not-encrypted']).toBeGreaterThan(0);
+  });
+
+  test('are replaced at once by setKeys, or not at all', async () => {
+    const [old, next] = [Array.from({ length: 16 }, key), Array.from({ length: 16 }, key)];
+    const a = await start('a', { keys: old });
+    const ids = a.setKeys(next);
+    for (const wrong of [[], [key(), new Uint8Array(31)], [...old, key()]]) {
+      expect(() => a.setKeys(wrong)).toThrow(expect.objectContaining({ code: 'SWIM_BAD_KEY' }));
+    }
+    expect(a.rotateKey('install', next[0]!)).toEqual(ids);
+    await (await start('b', { keys: [next[15]!, next[0]!] })).join([a.address]);
+    await expect((await start('c', { keys: old })).join([a.address])).rejects.toThrow('wrong key');
+  });
+
+  const [one, two] = [key(), key()];
+  test.each<[string, Partial<SwimOptions>, Partial<SwimOptions>, string, string]>([
+    ['another key', { keys: [two] }, { keys: [one] }, 'unknown-key', 'unknown-key'],
+    ['no key', {}, { keys: [one] }, 'unknown-key', 'not-encrypted'],
+    ['a key that nobody else has', { keys: [one] }, {}, 'not-encrypted', 'unknown-key'],
+    ['a key promoted too early', { keys: [two, one] }, { keys: [one] }, 'rejected', 'unknown-key'],
+    ['plaintext', { keys: [one], encryptOutgoing: false }, { keys: [one] }, 'rejected', 'not-encrypted'],
+    ['encryption too early', { keys: [one], requireEncrypted: false }, {}, 'rejected', 'unknown-key'],
+  ])('that differ are reported on both sides of a join: %s', async (_, joining, seeding, atJoiner, atSeed) => {
+    const [joinerSaw, seedSaw]: [KeyMismatch[], KeyMismatch[]] = [[], []];
+    const joiner = await start('joiner', { ...joining, onKeyMismatch: (each) => joinerSaw.push(each) });
+    const seed = await start('seed', { ...seeding, onKeyMismatch: (each) => seedSaw.push(each) });
+    const attempts = [{ error: { code: 'SWIM_SEED_UNREACHABLE' } }];
+    await expect(joiner.join([seed.address])).rejects.toMatchObject({ code: 'SWIM_JOIN_FAILED', attempts });
+    expect(joinerSaw[0]).toEqual({ address: seed.address, problem: atJoiner });
+    expect(seedSaw[0]).toMatchObject({ problem: atSeed });
+    expect([joiner.members().length, seed.members().length]).toEqual([1, 1]);
+  });
+
+  test('count the plaintext that a node still accepts', async () => {
+    const a = await start('a', { keys: [one], requireEncrypted: false });
+    await (await start('sealed', { keys: [one] })).join([a.address]);
+    expect(a.stats().plaintextReceived).toBe(0);
+    await (await start('plain', { keys: [one], encryptOutgoing: false })).join([a.address]);
+    expect(a.stats().plaintextReceived).toBeGreaterThan(0);
+  });
+
+  test('appear in neither the state file nor an error', async ({ onTestFinished }) => {
+    const dir = await mkdtemp(join(tmpdir(), 'nori-swim-'));
+    onTestFinished(() => rm(dir, { recursive: true }));
+    const stateFile = join(dir, 'state');
+    const a = await start('a', { keys: [one], stateFile });
+    a.setKeys([two, one]);
+    await a.close();
+    expect(Object.keys(JSON.parse(await readFile(stateFile, 'utf8')))).toEqual(['format', 'id', 'boot', 'incarnation']);
+    await expect(start('b', { keys: 'a secret' as never })).rejects.toThrow(/not a value of type string\.$/);
   });
 
   test('are rejected if invalid', async () => {

@@ -9,8 +9,10 @@ import { SwimError } from '../errors.js';
 import type { Address, NodeId } from '../member.js';
 import type { MembershipEvent } from '../membership-events.js';
 import type { ProtocolOptions } from '../protocol-options.js';
+import { emptyEnvelope, isEmptyEnvelope, isPlain } from '../wire/envelope.js';
 import { PacketCodec } from '../wire/packet-codec.js';
 import { type RequestOutcome, requestFrame } from './frames.js';
+import { JOIN_FAILURES, type KeyMismatch, mismatchOf } from './key-mismatch.js';
 import type { Keyring } from './keyring.js';
 import { LoopDelay } from './loop-delay.js';
 import { dropReason, type Metrics } from './metrics.js';
@@ -28,6 +30,7 @@ export interface DriverDependencies {
   /** Whether datagrams may be tagged with a realm. */
   readonly hasRealms?: boolean;
   readonly keyring: Keyring | undefined;
+  readonly onKeyMismatch?: ((mismatch: KeyMismatch) => void) | undefined;
   readonly sockets: Sockets;
   readonly server: StreamServer;
   readonly metrics: Metrics;
@@ -128,15 +131,17 @@ export class Driver implements StreamReceiver {
   }
 
   frame(stream: number, from: Address, frame: Uint8Array): void {
-    const { server } = this.#dependencies;
+    const { server, keyring } = this.#dependencies;
     try {
       const message = this.#codec.decodeRequest(frame);
+      this.#accepted(frame);
       this.step({ type: 'request', stream, from, message });
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
-      this.metrics.dropped(dropReason(error.code));
+      const mismatch = this.#dropped(error, from);
       // A peer with another version can at least read the version byte of the reply.
       if (error.code === 'SWIM_WIRE_VERSION') this.#reply(stream, { type: 'refusal', reason: 'version', address: '' });
+      else if (mismatch !== undefined) server.reply(stream, emptyEnvelope(keyring));
       else server.drop(stream);
     }
   }
@@ -156,11 +161,23 @@ export class Driver implements StreamReceiver {
       const packet = this.#dependencies.hasRealms
         ? this.#codec.decodeTaggedPacket(bytes)
         : { messages: this.#codec.decodePacket(bytes) };
+      this.#accepted(bytes);
       this.step({ type: 'packet', from, ...packet });
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
-      this.metrics.dropped(dropReason(error.code));
+      this.#dropped(error, from);
     }
+  }
+
+  #accepted(envelope: Uint8Array): void {
+    if (isPlain(envelope)) this.metrics.acceptedPlaintext();
+  }
+
+  /** Counts input that could not be decoded. Reports and returns the key mismatch, if that was the cause. */
+  #dropped(error: SwimError, address: Address, problem = mismatchOf(error.code)): KeyMismatch['problem'] | undefined {
+    this.metrics.dropped(dropReason(error.code));
+    if (problem !== undefined) this.#dependencies.onKeyMismatch?.({ address, problem });
+    return problem;
   }
 
   #act(action: CoreAction): void {
@@ -219,21 +236,35 @@ export class Driver implements StreamReceiver {
   }
 
   #requestDone(exchange: number, to: Address, outcome: RequestOutcome): void {
-    if ('failure' in outcome) {
-      this.#failures.set(to, new SwimError('SWIM_SEED_UNREACHABLE', `${outcome.message}.`));
-      this.step({ type: 'no-reply', exchange, reason: outcome.failure });
+    const { keyring, onKeyMismatch } = this.#dependencies;
+    if ('reply' in outcome) this.#replied(exchange, to, outcome.reply);
+    else if (outcome.failure === 'closed') {
+      if (keyring?.sealsOutgoing && this.#isJoining(to)) onKeyMismatch?.({ address: to, problem: 'closed' });
+      this.#failures.set(to, unreachable(JOIN_FAILURES.closed));
+      this.step({ type: 'no-reply', exchange, reason: 'failed' });
     } else {
-      try {
-        const message = this.#codec.decodeReply(outcome.reply);
-        this.step({ type: 'reply', exchange, message });
-      } catch (error) {
-        if (!(error instanceof SwimError)) throw error;
-        this.metrics.dropped(dropReason(error.code));
-        this.#failures.set(to, error);
-        this.step({ type: 'no-reply', exchange, reason: 'failed' });
-      }
+      this.#failures.set(to, unreachable(`${outcome.message}.`));
+      this.step({ type: 'no-reply', exchange, reason: outcome.failure });
     }
-    if (![...this.#joinTargets.values()].includes(to)) this.#failures.delete(to);
+    if (!this.#isJoining(to)) this.#failures.delete(to);
+  }
+
+  #replied(exchange: number, to: Address, reply: Uint8Array): void {
+    try {
+      const message = this.#codec.decodeReply(reply);
+      this.#accepted(reply);
+      this.step({ type: 'reply', exchange, message });
+    } catch (error) {
+      if (!(error instanceof SwimError)) throw error;
+      const isRejected = error.code === 'SWIM_BAD_PACKET' && isEmptyEnvelope(reply);
+      const mismatch = this.#dropped(error, to, isRejected ? 'rejected' : mismatchOf(error.code));
+      this.#failures.set(to, mismatch === undefined ? error : unreachable(JOIN_FAILURES[mismatch]));
+      this.step({ type: 'no-reply', exchange, reason: 'failed' });
+    }
+  }
+
+  #isJoining(seed: Address): boolean {
+    return [...this.#joinTargets.values()].includes(seed);
   }
 
   #reply(stream: number, message: StreamReply): void {
@@ -244,7 +275,7 @@ export class Driver implements StreamReceiver {
     const to = this.#joinTargets.get(ticket);
     this.#joinTargets.delete(ticket);
     if (to === undefined) return;
-    const failure = this.#failures.get(to) ?? new SwimError('SWIM_SEED_UNREACHABLE', `${to} did not respond.`);
+    const failure = this.#failures.get(to) ?? unreachable(`${to} did not respond.`);
     this.#handlers?.joinFailed(ticket, typeof reason === 'string' ? failure : this.#refusal(reason));
   }
 
@@ -283,6 +314,10 @@ export class Driver implements StreamReceiver {
     if (this.core.nextWakeMs <= monotonic()) this.step({ type: 'tick' });
     else this.#arm();
   }
+}
+
+function unreachable(why: string): SwimError {
+  return new SwimError('SWIM_SEED_UNREACHABLE', why);
 }
 
 /** The error for a live node that has this node's ID. */

@@ -46,7 +46,8 @@ export function writeFrame(socket: Socket, frame: Uint8Array): void {
 
 export type RequestOutcome =
   | { readonly reply: Uint8Array }
-  | { readonly failure: 'failed' | 'no-answer'; readonly message: string };
+  | { readonly failure: 'failed' | 'no-answer'; readonly message: string }
+  | { readonly failure: 'closed' };
 
 /** Sends one request and calls `done` once with the result. Returns a function that cancels it. */
 export function requestFrame(
@@ -79,8 +80,6 @@ export function requestFrame(
     }
   });
   socket.on('error', (error) => finish({ failure: 'failed', message: error.message }));
-  socket.on('close', () =>
-    finish({ failure: 'failed', message: 'closed without a response (wrong key, or not a member)' }),
-  );
+  socket.on('close', () => finish({ failure: 'closed' }));
   return () => finish(undefined);
 }

@@ -78,6 +78,17 @@ export class Keyring implements Sealer {
     this.#keys.delete(key.id);
   }
 
+  /** Replaces all keys. The first becomes the primary. @throws SwimError SWIM_BAD_KEY, in which case nothing changes */
+  replace(keys: readonly Uint8Array[]): void {
+    const ids = new Set(keys.map(keyId));
+    if (ids.size === 0 || ids.size > KEYS_MAX) {
+      throw new SwimError('SWIM_BAD_KEY', `A keyring needs 1 to ${KEYS_MAX} keys, not ${ids.size}.`);
+    }
+    for (const id of this.#keys.keys()) if (!ids.has(id)) this.#keys.delete(id);
+    for (const key of keys) this.install(key);
+    this.use(keys[0]!);
+  }
+
   seal(payload: Uint8Array): Uint8Array {
     const key = this.#primary;
     const out = new Uint8Array(HEAD_BYTES + payload.length + TAG_BYTES);

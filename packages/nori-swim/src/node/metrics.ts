@@ -22,6 +22,8 @@ export interface SwimStats {
   readonly packetsReceived: number;
   readonly bytesSent: number;
   readonly bytesReceived: number;
+  /** Unencrypted datagrams and frames that a node with keys has accepted. */
+  readonly plaintextReceived: number;
   /** Dropped packets, frames and messages, by reason. */
   readonly dropped: Readonly<Record<DropReason, number>>;
 }
@@ -51,12 +53,14 @@ const RTT_BUCKETS_SECONDS = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 
 export class Metrics {
   readonly #meter: Meter;
   readonly #nowMs: () => number;
-  readonly #counts = { packetsSent: 0, packetsReceived: 0, bytesSent: 0, bytesReceived: 0 };
+  readonly #counts = { packetsSent: 0, packetsReceived: 0, bytesSent: 0, bytesReceived: 0, plaintextReceived: 0 };
   readonly #dropped = Object.fromEntries(REASONS.map((reason) => [reason, 0])) as Record<DropReason, number>;
   readonly #sent: Counter;
   readonly #received: Counter;
   readonly #bytesSent: Counter;
   readonly #bytesReceived: Counter;
+  /** Undefined without keys. */
+  readonly #plaintext: Counter | undefined;
   readonly #drops: Readonly<Record<DropReason, Counter>>;
   readonly #probes: Readonly<Record<(typeof PROBE_RESULTS)[number], Counter>>;
   readonly #members: Readonly<Record<MemberState, Gauge>>;
@@ -65,7 +69,7 @@ export class Metrics {
   readonly #health: Gauge;
   readonly #rtt: Histogram;
 
-  constructor(meter: Meter, nowMs: () => number) {
+  constructor(meter: Meter, nowMs: () => number, hasKeys = false) {
     this.#meter = meter;
     this.#nowMs = nowMs;
     const packets = { help: 'Gossip datagrams sent and received.' };
@@ -74,6 +78,8 @@ export class Metrics {
     const bytes = { help: 'Bytes of gossip datagrams sent and received, without UDP and IP headers.' };
     this.#bytesSent = meter.counter('swim_bytes_total', { operation: 'send' }, bytes);
     this.#bytesReceived = meter.counter('swim_bytes_total', { operation: 'receive' }, bytes);
+    const plaintext = { help: 'Unencrypted gossip packets and frames accepted by a node that has keys.' };
+    this.#plaintext = hasKeys ? meter.counter('swim_plaintext_received_total', undefined, plaintext) : undefined;
     const help = 'Gossip packets, frames and messages dropped, by reason.';
     this.#drops = byName(REASONS, (result) => meter.counter('swim_dropped_total', { result }, { help }));
     const probes = { help: 'Probes by result: direct ack, indirect ack (helper), TCP ack, or failed.' };
@@ -101,6 +107,12 @@ export class Metrics {
     this.#counts.bytesReceived += bytes;
     this.#received.inc();
     this.#bytesReceived.inc(bytes);
+  }
+
+  acceptedPlaintext(): void {
+    if (this.#plaintext === undefined) return;
+    this.#counts.plaintextReceived++;
+    this.#plaintext.inc();
   }
 
   dropped(reason: DropReason): void {

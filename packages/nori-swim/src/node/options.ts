@@ -7,6 +7,7 @@ import { METADATA_BYTES_MAX, type ProtocolOptions, resolveProtocol } from '../pr
 import { CLUSTER_BYTES_MAX, ID_BYTES_MAX, REALM_BYTES_MAX, ZONE_BYTES_MAX } from '../wire/limits.js';
 import { isValidId } from '../wire/message-codec.js';
 import { utf8Bytes } from '../wire/msgpack-writer.js';
+import type { KeyMismatch } from './key-mismatch.js';
 
 /** Options of `Swim.start`. */
 export interface SwimOptions {
@@ -30,6 +31,8 @@ export interface SwimOptions {
   readonly encryptOutgoing?: boolean;
   /** With keys, whether to drop plaintext. Enable it in the last step of a rollout. Default: `encryptOutgoing`. */
   readonly requireEncrypted?: boolean;
+  /** Called when a packet or an exchange fails because keys differ. Any host can cause calls. Must not throw. */
+  readonly onKeyMismatch?: (mismatch: KeyMismatch) => void;
   /** File in which the node persists its incarnation. Without one, it relearns it from the other members. */
   readonly stateFile?: string;
   /** Protocol parameters. Use the same values on all nodes. */
@@ -72,7 +75,7 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
   checkText('cluster', cluster, CLUSTER_BYTES_MAX - (admission === undefined ? 0 : 1 + REALM_BYTES_MAX));
   checkMetadata(metadata, admission);
   // An empty string, as from an unset variable, would otherwise mean no keys and silently disable encryption.
-  if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', `keys must be an array, not ${shown(keys)}.`);
+  if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', `keys must be an array, not ${kindOf(keys)}.`);
   for (const name of ['encryptOutgoing', 'requireEncrypted'] as const) {
     const value: unknown = options[name];
     if (value === undefined || typeof value === 'boolean') continue;
@@ -108,6 +111,11 @@ export function checkMetadata(metadata: Uint8Array, admission: AdmissionPolicy |
   if (metadata.length <= METADATA_BYTES_MAX) return;
   const what = `The metadata has ${metadata.length} bytes; the limit is ${METADATA_BYTES_MAX}`;
   throw new SwimError('SWIM_METADATA_TOO_LARGE', `${what}. Store a reference to larger data instead.`);
+}
+
+/** Describes a value that may be a secret. */
+function kindOf(value: unknown): string {
+  return value === null ? 'null' : `a value of type ${typeof value}`;
 }
 
 function checkText(name: string, text: unknown, maxBytes: number): void {

@@ -79,10 +79,11 @@ export class Swim implements AsyncDisposable {
       await stateFile?.write({ id, boot, incarnation });
       const self = { id, address, boot, incarnation, zone, metadata, cluster, admission };
       const core = new SwimCore(self, protocol, monotonic(), Math.random);
-      const metrics = new Metrics(given.meter ?? noopMeter, now);
+      const metrics = new Metrics(given.meter ?? noopMeter, now, keyring !== undefined);
       const state = stateFile === undefined ? undefined : { file: stateFile, boot };
       const hasRealms = admission !== undefined;
-      const driver = new Driver({ core, protocol, cluster, hasRealms, keyring, sockets, server, metrics, state });
+      const encryption = { keyring, onKeyMismatch: given.onKeyMismatch };
+      const driver = new Driver({ core, protocol, cluster, hasRealms, ...encryption, sockets, server, metrics, state });
       return new Swim(driver, keyring, bind.host, admission);
     } catch (error) {
       sockets.udp.close();
@@ -197,13 +198,23 @@ export class Swim implements AsyncDisposable {
    * @throws SwimError SWIM_INVALID_OPTION, SWIM_BAD_KEY, SWIM_UNKNOWN_KEY, SWIM_NOT_ENCRYPTED if the node has no keys
    */
   rotateKey(step: 'install' | 'use' | 'remove', key: Uint8Array): readonly string[] {
-    this.#assertOpen();
-    const keyring = this.#keyring;
-    if (keyring === undefined) throw new SwimError('SWIM_NOT_ENCRYPTED', 'This node was started without keys.');
+    const keyring = this.#openKeyring();
     if (step !== 'install' && step !== 'use' && step !== 'remove') {
       throw new SwimError('SWIM_INVALID_OPTION', `step must be install, use or remove, not ${shown(step)}.`);
     }
     keyring[step](key);
+    return keyring.ids;
+  }
+
+  /**
+   * Replaces all keys at once, for applications that keep them in a file. The first encrypts, and all decrypt.
+   * @returns the key IDs, primary first; they are not secret
+   * @throws SwimError SWIM_INVALID_OPTION, SWIM_BAD_KEY, SWIM_NOT_ENCRYPTED; the keys then stay as they were
+   */
+  setKeys(keys: readonly Uint8Array[]): readonly string[] {
+    const keyring = this.#openKeyring();
+    if (!Array.isArray(keys)) throw new SwimError('SWIM_INVALID_OPTION', 'keys must be an array.');
+    keyring.replace(keys);
     return keyring.ids;
   }
 
@@ -260,6 +271,12 @@ export class Swim implements AsyncDisposable {
     await this.#driver.close();
     for (const stream of this.#streams) stream.end();
     this.#streams.clear();
+  }
+
+  #openKeyring(): Keyring {
+    this.#assertOpen();
+    if (this.#keyring === undefined) throw new SwimError('SWIM_NOT_ENCRYPTED', 'This node was started without keys.');
+    return this.#keyring;
   }
 
   #assertOpen(): void {

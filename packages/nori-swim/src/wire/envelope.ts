@@ -7,6 +7,7 @@
 import { crc32 } from 'node:zlib';
 import { WIRE_VERSION } from '../core/messages.js';
 import { SwimError } from '../errors.js';
+import { ENVELOPE_BYTES_MAX } from './limits.js';
 
 /** Encrypts and decrypts; see node/keyring.ts. */
 export interface Sealer {
@@ -39,6 +40,21 @@ export function wrap(bytes: Uint8Array, sealer: Sealer | undefined): Uint8Array 
   bytes[1] = PLAIN;
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(2, crc32(payload));
   return bytes;
+}
+
+/** Whether a packet or a frame claims to be unencrypted. */
+export function isPlain(bytes: Uint8Array): boolean {
+  return bytes[1] === PLAIN;
+}
+
+/** The reply to a request that cannot be decrypted: an empty payload. Its envelope shows how this node encrypts. */
+export function emptyEnvelope(sealer: Sealer | undefined): Uint8Array {
+  return wrap(new Uint8Array(PLAIN_HEAD_BYTES), sealer);
+}
+
+/** Whether a valid envelope has no payload. */
+export function isEmptyEnvelope(bytes: Uint8Array): boolean {
+  return bytes.length === (isPlain(bytes) ? PLAIN_HEAD_BYTES : ENVELOPE_BYTES_MAX);
 }
 
 /**

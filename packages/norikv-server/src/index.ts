@@ -4,5 +4,6 @@ export { type ConfigSources, type LoadedConfig, loadConfig } from './config/load
 export type { NodeConfig } from './config/node-config.js';
 export { StartupError, type StartupErrorCode } from './domain/startup-error.js';
 export { type NodeDependencies, type RunningNode, startNode } from './node.js';
+export { CredentialsError } from './ports/credentials.js';
 export { type Logger, silentLogger } from './ports/logger.js';
 export { ListenError, type ListenErrorCode } from './ports/transport.js';

@@ -2,10 +2,11 @@ import type { z } from 'zod';
 import { type Address, formatAddress, isLoopback } from './address.js';
 import { ConfigError } from './config-error.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
-import { budgetBytesOf, type MemoryPlan, planMemory } from './memory-budget.js';
+import { budgetBytesOf, planMemory } from './memory-budget.js';
 import type { MemorySize } from './memory-size.js';
-import type { NodeConfig } from './node-config.js';
+import type { AuthMode, NodeConfig, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
+import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
 import { pathProblem, shown, trimmed } from './text.js';
 import type { ConfigFile } from './yaml-file.js';
@@ -52,7 +53,7 @@ export interface LoadedConfig {
  * 1. Reads the YAML file, if one is named.
  * 2. Validates every source with the same schema, including values that another source overrides.
  * 3. Takes each setting from the first source that has it: flags, `NORIKV_*` variables, the file, defaults.
- * 4. Derives the sizes that are `auto` from the memory budget.
+ * 4. Derives the settings that are `auto`: sizes from the memory budget, and `tls` and `auth` from `certs-dir`.
  * 5. Checks the rules that span settings (addresses, `join` and `expect`) and freezes the result.
  *
  * @throws ConfigError with all problems of the first step that failed
@@ -66,12 +67,16 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     checkLayer(file?.values ?? {}, (key) => ({ kind: 'file', name: fileLocation(file, key) }), problems),
     checkLayer({ ...defaultValues(), ...sources.defaults }, () => ({ kind: 'default', name: '' }), problems),
   ];
+  // An unset shell variable must not turn security off.
+  if (layers[0]!.values.get('certs-dir') === '') {
+    problems.push('certs-dir (--certs-dir): the path is empty; to run without TLS, use --tls off');
+  }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);
   const layerOf = ({ key }: Setting): Layer | undefined => layers.find(({ values }) => values.has(key));
   const settings = SETTINGS.filter(layerOf);
   const config: Record<string, unknown> = {};
   for (const setting of settings) config[setting.field] = deepFreeze(layerOf(setting)!.values.get(setting.key));
-  Object.assign(config, memoryPlanOf(config, sources.memory ?? machineMemory()));
+  Object.assign(config, derivedSettings(config, sources.memory ?? machineMemory()));
   const resolved = settings.map((setting) => ({
     setting,
     value: written(setting, config[setting.field]),
@@ -83,12 +88,15 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   return { config: checked, resolved, file: file?.path };
 };
 
-const memoryPlanOf = (config: Readonly<Record<string, unknown>>, machine: MachineMemory): MemoryPlan => {
+/** The effective values of the settings that may be `auto`. */
+const derivedSettings = (config: Readonly<Record<string, unknown>>, machine: MachineMemory): Partial<NodeConfig> => {
   const given = <T>(field: keyof NodeConfig) => (config[field] === AUTO ? undefined : (config[field] as T));
-  return planMemory(budgetBytesOf(given<MemorySize>('memoryBudgetBytes'), machine), {
+  const sizes = planMemory(budgetBytesOf(given<MemorySize>('memoryBudgetBytes'), machine), {
     memtableBytes: given<number>('memtableBytes'),
     blockCacheBytes: given<number>('blockCacheBytes'),
   });
+  const modes = { certsDir: given<string>('certsDir'), tls: given<TlsMode>('tls'), auth: given<AuthMode>('auth') };
+  return { ...sizes, ...securityModesOf(modes) };
 };
 
 /** The valid values of one source. */
@@ -186,13 +194,20 @@ const checkAddresses = (config: NodeConfig): void => {
     address: config[setting.field] as Address,
   }));
   const problems: string[] = [];
+  const exposed = addresses.filter(({ address }) => !isLoopback(address.host));
+  // `auth=require` implies `tls=require`.
+  if (exposed.length > 0 && config.auth !== 'require' && !config.insecure) {
+    const keys = exposed.map(({ setting }) => setting.key).join(', ');
+    const values = exposed.map(({ address }) => formatAddress(address)).join(', ');
+    const fix = config.certsDir
+      ? `tls is ${config.tls} and auth is ${config.auth}; set both to require`
+      : 'the node has no encryption or authentication; set --certs-dir (see `norikv cert --help`)';
+    problems.push(
+      `${keys}: ${values} ${exposed.length === 1 ? 'is not a loopback address' : 'are not loopback addresses'}, and ` +
+        `${fix}, listen on loopback only, or accept the risk with --insecure`,
+    );
+  }
   for (const [at, { setting, address }] of addresses.entries()) {
-    if (!config.insecure && !isLoopback(address.host)) {
-      problems.push(
-        `${setting.key}: ${formatAddress(address)} is not a loopback address, and NoriKV has no encryption or ` +
-          'authentication; listen on a loopback address, or allow this one with --insecure',
-      );
-    }
     const twin = addresses
       .slice(0, at)
       .find((other) => address.port !== 0 && formatAddress(other.address) === formatAddress(address));

@@ -12,13 +12,22 @@ export type MetricNames = 'all' | 'norikv';
 /** `batch` and `always` acknowledge a write after fsync; `batch` shares one fsync among writes. `os` does not wait. */
 export type FsyncPolicy = 'batch' | 'always' | 'os';
 
+/**
+ * `off`: plaintext only. `allow`: accepts plaintext and TLS, and dials peers in plaintext. `prefer`: accepts both, and
+ * dials with TLS. `require`: TLS only.
+ */
+export type TlsMode = 'off' | 'allow' | 'prefer' | 'require';
+
+/** `off`: tokens are ignored. `permissive`: requests that `require` would deny are counted and served. */
+export type AuthMode = 'off' | 'permissive' | 'require';
+
 /** The validated configuration of one node. `loadConfig` builds and freezes it. */
 export interface NodeConfig {
   /** The node ID. It must be unique in the cluster and cannot change for a data directory. */
   readonly nodeId: string;
   /** The data directory. A relative path is resolved against the working directory. */
   readonly dataDir: string;
-  /** The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and h2c. Port 0 selects a free port. */
+  /** The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and HTTP/2. Port 0 selects a free port. */
   readonly rpcAddr: Address;
   /** The peer port, for Raft and forwarded requests. */
   readonly peerAddr: Address;
@@ -39,7 +48,13 @@ export interface NodeConfig {
   readonly join: readonly string[];
   /** The number of initial members. */
   readonly expect: number;
-  /** Allows listening on non-loopback addresses. There is no TLS or authentication. */
+  /** The directory with the node's certificates and keys. Default, or empty: none. */
+  readonly certsDir?: string;
+  /** Default: `require` with `certsDir`, otherwise `off`. */
+  readonly tls?: TlsMode;
+  /** Default: `require` if `tls` is `require`, otherwise `off`. */
+  readonly auth?: AuthMode;
+  /** Allows listening on non-loopback addresses without requiring TLS and authentication. It disables neither. */
   readonly insecure: boolean;
   /** Operations that take at least this long are logged. Default: 0, which disables the slow log. */
   readonly slowOperationMs?: number;

@@ -35,6 +35,11 @@ const SWITCH_WORDS: Readonly<Record<string, boolean>> = {
   '0': false,
 };
 
+const switchOf = (value: unknown): boolean | undefined => {
+  const word = String(value).toLowerCase();
+  return Object.hasOwn(SWITCH_WORDS, word) ? SWITCH_WORDS[word] : undefined;
+};
+
 /** Returns the value as `NodeConfig` holds it, or undefined if it is invalid. */
 const convert = (kind: SettingKind, given: unknown): unknown => {
   const text = typeof given === 'string' ? trimmed(given) : given;
@@ -74,10 +79,13 @@ const convert = (kind: SettingKind, given: unknown): unknown => {
       if (number === 0 && kind.zeroDisables) return 0;
       return number < kind.min || number > kind.max ? undefined : number * (kind.scale ?? 1);
     }
-    case 'choice':
+    case 'choice': {
+      const isOn = switchOf(value);
+      if (kind.switched !== undefined && isOn !== undefined) return kind.switched[isOn ? 1 : 0];
       return typeof value === 'string' ? kind.choices.find((choice) => choice === value.toLowerCase()) : undefined;
+    }
     case 'switch':
-      return SWITCH_WORDS[String(value).toLowerCase()];
+      return switchOf(value);
   }
 };
 

@@ -24,7 +24,12 @@ export type SettingKind =
       /** Accepts 0 as well, although it is below `min`. */
       readonly zeroDisables?: true;
     }
-  | { readonly type: 'choice'; readonly choices: readonly string[] }
+  | {
+      readonly type: 'choice';
+      readonly choices: readonly string[];
+      /** The choices that false and true stand for. YAML 1.1 tools, such as Helm, rewrite `off` as `false`. */
+      readonly switched?: readonly [off: string, on: string];
+    }
   | { readonly type: 'switch' };
 
 /** A setting. Its flag is `--key`, its variable `NORIKV_KEY` with underscores, and its YAML key `key`. */
@@ -42,7 +47,7 @@ export interface Setting {
 
 const MIB = 1024 * 1024;
 
-/** The value of a setting that follows the machine's memory. */
+/** The value of a setting that follows the machine's memory or another setting. */
 export const AUTO = 'auto';
 
 /** All settings, in the order in which they are shown. */
@@ -141,11 +146,39 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Number of initial members; must equal the number of addresses in --join',
   },
   {
+    key: 'certs-dir',
+    field: 'certsDir',
+    kind: { type: 'text', pattern: /^/, allowed: 'the path of a directory', isPath: true },
+    default: '',
+    placeholder: 'DIR',
+    description: "Directory with this node's certificates and keys, from norikv cert node; changes need no restart",
+  },
+  {
+    key: 'tls',
+    field: 'tls',
+    kind: { type: 'choice', choices: ['off', 'allow', 'prefer', 'require'], switched: ['off', 'require'] },
+    default: AUTO,
+    placeholder: 'MODE',
+    description:
+      'Encryption on all ports; allow and prefer also accept plaintext, for a migration. ' +
+      'auto is require with certs-dir, otherwise off',
+  },
+  {
+    key: 'auth',
+    field: 'auth',
+    kind: { type: 'choice', choices: ['off', 'permissive', 'require'], switched: ['off', 'require'] },
+    default: AUTO,
+    placeholder: 'MODE',
+    description:
+      'Token authentication and authorization; permissive only counts what require would deny. ' +
+      'auto is require with tls=require, otherwise off',
+  },
+  {
     key: 'insecure',
     field: 'insecure',
     kind: { type: 'switch' },
     default: false,
-    description: 'Allow listening on non-loopback addresses; there is no encryption or authentication',
+    description: 'Allow non-loopback addresses without tls=require and auth=require; it disables neither',
   },
   {
     key: 'allowed-hosts',
@@ -331,7 +364,7 @@ export const allowedOf = (setting: Setting): string => {
       return `${special}a whole number from ${kind.min} to ${kind.max}${unit}`;
     }
     case 'choice':
-      return kind.choices.join(', ');
+      return [...(setting.default === AUTO ? [AUTO] : []), ...kind.choices].join(', ');
     case 'switch':
       return 'true, false';
   }

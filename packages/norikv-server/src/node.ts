@@ -40,6 +40,7 @@ import type { NodeReport } from './ports/monitoring.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import type { NodeHost } from './wiring/node-host.js';
+import { NodeSecurity } from './wiring/security.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
 
@@ -98,7 +99,8 @@ export interface RunningNode {
 
 /**
  * Starts a node and resolves when it serves. A node that bootstraps a cluster waits for the other initial members.
- * @throws StartupError or ListenError, with one line for the operator. Everything that was opened is closed again.
+ * @throws StartupError, ListenError, CredentialsError or ConfigError, with one line for the operator. Everything that
+ *   was opened is closed again.
  */
 export const startNode = (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> =>
   startNodeOn(systemHost, config, dependencies);
@@ -132,7 +134,7 @@ const asStartupError = (dataDir: string, error: unknown): unknown => {
 /**
  * One node, from start to stop. The start has these steps:
  *
- * 1. Check and lock the data directory.
+ * 1. Load the credentials, if the node uses TLS. Check and lock the data directory.
  * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
  * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
  * 4. Open the store and replay its log.
@@ -171,6 +173,8 @@ class NodeLifecycle {
   readonly #forwarder: RequestForwarder;
   readonly #users: UserService;
   #listeners!: ReturnType<NodeHost['ports']>;
+  /** Undefined with `tls=off`. */
+  #security: NodeSecurity | undefined;
   #dataDir!: DataDir;
   #opened: OpenedStore | undefined;
   #router: Router | undefined;
@@ -241,6 +245,8 @@ class NodeLifecycle {
   async start(): Promise<RunningNode> {
     const { nodeId, dataDir } = this.#config;
     const clock = this.#clock;
+    this.#security = await NodeSecurity.open({ config: this.#config, clock, meter: this.#meter, logger: this.#logger });
+    this.#undo.push(() => this.#security?.credentials.close());
     const dir = await findDataDir(this.#fs, dataDir);
     if (dir !== dataDir) {
       this.#logger.warn({}, `The data is in ${shown(dir)}. Stop the node and rename that directory to ${dataDir}`);
@@ -305,6 +311,7 @@ class NodeLifecycle {
   async #stop(opened: OpenedStore, cluster: ClusterRuntime, stopProcessMetrics: () => void): Promise<void> {
     this.#meter.event({ type: 'node.draining', atMs: this.#clock.now(), nodeId: this.#config.nodeId });
     stopProcessMetrics();
+    this.#security?.credentials.close();
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
     // Before the drain, so that the listeners can still redirect clients to the new leaders.
@@ -343,6 +350,7 @@ class NodeLifecycle {
       logger: this.#logger,
       tracing: this.#telemetry.tracing,
       slow: this.#slow,
+      tls: this.#security?.frontEnd,
     });
     this.#undo.push(() => this.#listeners.close());
     await this.#listeners.listen();
@@ -480,13 +488,15 @@ class NodeLifecycle {
       refusals,
       isDiskFull: this.#opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
       measures,
+      security: this.#security?.sample(view, this.#cluster?.calls),
     };
     this.#exportHealth(facts);
     this.#monitor.sample(facts, readTotals(this.#registry, measures, process, atMs));
   }
 
   #report(sinceMs: number): NodeReport {
-    return this.#monitor.report(this.#status(), this.#view(), this.#nowMs(), sinceMs);
+    const report = this.#monitor.report(this.#status(), this.#view(), this.#nowMs(), sinceMs);
+    return this.#security === undefined ? report : { ...report, security: this.#security.modes };
   }
 
   #status(): NodeStatus {

@@ -54,7 +54,8 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
     if (startup.signal.aborted && error === startup.signal.reason) return;
     throw error;
   }
-  logger.info({ rpc: node.rpcAddress, http: node.httpAddress, data: config.dataDir, configFile: file }, 'Serving');
+  const { tls, auth, dataDir: data } = config;
+  logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');
   process.stdout.write(readyLine(config, node));
   const { releaseMemoryWhenIdle } = await import('../adapters/process/idle-collector.js');
   releaseMemoryWhenIdle(() => node.releaseMemory());
@@ -68,9 +69,10 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   logger.info({}, 'Stopped');
 };
 
-/** `norikv ready pid=1234 node=n1 rpc=127.0.0.1:7447 http=http://127.0.0.1:8080 data=./data`. */
+/** `norikv ready pid=1234 node=n1 rpc=127.0.0.1:7447 http=http://127.0.0.1:8080 data=./data`; https with TLS. */
 const readyLine = (config: NodeConfig, node: RunningNode): string => {
   const data = /\s/.test(config.dataDir) ? JSON.stringify(config.dataDir) : config.dataDir;
-  const addresses = `rpc=${node.rpcAddress} http=http://${node.httpAddress}`;
+  const scheme = config.tls === 'off' ? 'http' : 'https';
+  const addresses = `rpc=${node.rpcAddress} http=${scheme}://${node.httpAddress}`;
   return `norikv ready pid=${process.pid} node=${node.nodeId} ${addresses} data=${data}\n`;
 };

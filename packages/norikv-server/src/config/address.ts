@@ -62,3 +62,6 @@ export const isLoopback = (host: string): boolean => {
   const mapped = /^::ffff:(\d.*)$/.exec(name)?.[1] ?? name;
   return isIpv4(mapped) && mapped.startsWith('127.');
 };
+
+/** Whether the host stands for all addresses of the machine. */
+export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::';

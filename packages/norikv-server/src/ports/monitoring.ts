@@ -77,6 +77,12 @@ export interface HistoryEntry {
   readonly message: string;
 }
 
+/** A node's `tls` and `auth` settings. */
+export interface ReportedModes {
+  readonly tls: string;
+  readonly auth: string;
+}
+
 /** A node's report on itself. */
 export interface NodeReport {
   /** The current time on the node's clock. */
@@ -95,6 +101,8 @@ export interface NodeReport {
   /** Rows of {@link SAMPLE_FIELDS} from the requested part of the last hour. */
   readonly history: readonly (readonly number[])[];
   readonly incidents: readonly HistoryEntry[];
+  /** Absent if both are `off`. Older nodes do not send it. */
+  readonly security?: ReportedModes;
 }
 
 /** A member of the cluster. */

@@ -4,6 +4,7 @@ import type { EventHub } from '../adapters/http/event-hub.js';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
+import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import { Readiness } from '../adapters/requests/readiness.js';
 import { ClientPort } from '../adapters/rpc/client-port.js';
 import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
@@ -32,6 +33,8 @@ export interface ListenerDependencies {
   readonly logger: Logger;
   readonly tracing?: Tracing | undefined;
   readonly slow: SlowOperations;
+  /** Undefined with `tls=off`. */
+  readonly tls?: TlsFrontEnd | undefined;
 }
 
 /** The node's two client-facing listeners: the RPC port and the HTTP port. */
@@ -58,6 +61,7 @@ export class Listeners {
       tracing,
       metrics: new RequestMetrics(meter, slow),
       readiness: new Readiness(node, clock),
+      tls: deps.tls,
       allowedHosts: [...config.allowedHosts, ...advertised],
       allowedOrigins: config.allowedOrigins ?? [],
     };

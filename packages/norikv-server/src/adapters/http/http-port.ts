@@ -1,5 +1,5 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import net, { type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Meter } from 'nori-observe';
 import { NodeError } from '../../domain/node-error.js';
@@ -97,6 +97,7 @@ const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
 export class HttpPort implements Transport {
   readonly #options: HttpPortOptions;
   readonly #logger: Logger;
+  readonly #tcp: net.Server;
   readonly #server: http.Server;
   readonly #senders: Readonly<Record<NodePath, Sender>>;
   readonly #kv: KvRoutes;
@@ -115,7 +116,7 @@ export class HttpPort implements Transport {
     this.#options = options;
     this.#logger = logger;
     const connections = meter.gauge('http_connections', {}, { help: 'Open connections on the HTTP port.' });
-    this.#listener = new Listener(options, connections);
+    this.#listener = new Listener('http', options, connections);
     const status = () => healthReport(node, readiness);
     this.#events = new EventsSocket({ ...options, hub: options.events, status }, options.eventsLimits);
     this.#held = new BufferBudget(options.heldBytesMax ?? defaultBufferBudget(), clock, logger, () =>
@@ -131,16 +132,17 @@ export class HttpPort implements Transport {
     });
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();
+    this.#tcp = this.#createTcp();
   }
 
   listen(): Promise<ListenAddress> {
-    return this.#listener.listen(this.#server, '--http-addr');
+    return this.#listener.listen(this.#tcp);
   }
 
   async drain(timeoutMs: number): Promise<void> {
     if (this.#draining) return;
     this.#draining = true;
-    this.#server.close();
+    this.#tcp.close();
     this.#listener.requests.drain([...this.#listener.sockets].filter((socket) => !this.#upgraded.has(socket)));
     this.#events.close();
     if (this.#listener.sockets.size > 0) await this.#listener.lastClosed(timeoutMs);
@@ -152,23 +154,34 @@ export class HttpPort implements Transport {
     this.#closed = true;
     this.#draining = true;
     this.#events.close();
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const closed = new Promise<void>((resolve) => this.#tcp.close(() => resolve()));
     for (const socket of this.#listener.sockets) socket.destroy();
+    // Stops its timeout timer.
+    this.#server.close(() => {});
     await closed;
+  }
+
+  #createTcp(): net.Server {
+    // As in `http.Server`, the HTTP layer decides when to end a connection that the client has half-closed.
+    const server = net.createServer({ allowHalfOpen: true, noDelay: true });
+    server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
+    server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
+    server.on('connection', (tcp) =>
+      this.#listener.accept(tcp, (socket) => {
+        this.#server.emit('connection', socket);
+        socket.resume();
+      }),
+    );
+    // The HTTP server never listens by itself; this starts the check of its timeouts.
+    server.on('listening', () => this.#server.emit('listening'));
+    return server;
   }
 
   #createServer(): http.Server {
     const requestTimeoutMs = this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    const server = http.createServer({
-      ...OFFER_OPTIONS,
-      ...http1Limits(requestTimeoutMs),
-      noDelay: true,
-    });
+    const server = http.createServer({ ...OFFER_OPTIONS, ...http1Limits(requestTimeoutMs) });
     // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
-    server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
-    server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
-    server.on('connection', (socket) => this.#listener.track(socket));
     server.on('request', (request, response) => this.#serve(request, response));
     // `KvRoutes` sends 100 Continue only after it has validated the request.
     server.on('checkContinue', (request, response) => this.#serve(request, response));

@@ -1,11 +1,12 @@
 import { isIP } from 'node:net';
+import { isWildcard } from '../../config/address.js';
 
 /**
  * Validates `Host` and `Origin`, so that a page of another site cannot reach a node on its reader's machine, even
  * through a name that resolves to 127.0.0.1 (DNS rebinding).
  *
- * - The host must be a loopback name, the listen address or a configured name. An IP address cannot be rebound, so a
- *   node that listens on all addresses accepts any IP address.
+ * - The host must be a loopback name, the listen address, a configured name or a name in the node's certificate. An IP
+ *   address cannot be rebound, so a node that listens on all addresses accepts any IP address.
  * - An `Origin` must equal the host, or be a configured origin. A configured origin passes with any host, because a
  *   page cannot forge its origin.
  *
@@ -15,16 +16,24 @@ export class HostPolicy {
   readonly #names: ReadonlySet<string>;
   readonly #anyAddress: boolean;
   readonly #origins: ReadonlySet<string>;
+  readonly #isCertified: (name: string) => boolean;
 
   /**
    * @param boundHost the listen address, without brackets
    * @param allowedHosts further host names
    * @param allowedOrigins origins of other sites, as browsers send them
+   * @param isCertified whether the node's certificate covers a name
    */
-  constructor(boundHost: string, allowedHosts: readonly string[], allowedOrigins: readonly string[] = []) {
+  constructor(
+    boundHost: string,
+    allowedHosts: readonly string[],
+    allowedOrigins: readonly string[] = [],
+    isCertified: (name: string) => boolean = () => false,
+  ) {
+    this.#isCertified = isCertified;
     this.#origins = new Set(allowedOrigins);
     this.#names = new Set(['localhost', '127.0.0.1', '::1', boundHost, ...allowedHosts].map(hostName));
-    this.#anyAddress = boundHost === '0.0.0.0' || boundHost === '::';
+    this.#anyAddress = isWildcard(boundHost);
   }
 
   /** Whether any cross-origin access is configured. */
@@ -55,7 +64,7 @@ export class HostPolicy {
   }
 
   #allows(name: string): boolean {
-    return this.#names.has(name) || (this.#anyAddress && isIP(name) !== 0);
+    return this.#names.has(name) || (this.#anyAddress && isIP(name) !== 0) || this.#isCertified(name);
   }
 }
 

@@ -8,7 +8,10 @@ import { formatAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
 import { HostPolicy } from './host-policy.js';
+import type { Connection } from './is-tls.js';
 import { RequestTracker } from './request-tracker.js';
+import type { TlsFrontEnd } from './tls-front-end.js';
+import type { PortName } from './tls-reporter.js';
 
 const BACKLOG = 1024;
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
@@ -31,49 +34,75 @@ export interface ListenerOptions {
   readonly allowedHosts?: readonly string[];
   /** Origins allowed by CORS. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
+  /** Default: the port serves only plaintext. */
+  readonly tls?: TlsFrontEnd | undefined;
 }
 
 /** One port's open connections and host policy. */
 export class Listener {
+  /** One socket per connection: the TCP socket, until a `TLSSocket` replaces it at the end of a handshake. */
   readonly sockets = new Set<Socket>();
   readonly requests = new RequestTracker();
   /** Replaced by `listen`, which learns the bound address. */
   hosts: HostPolicy;
+  readonly #name: PortName;
   readonly #options: ListenerOptions;
   readonly #connections: Gauge;
   #onEmpty: (() => void) | undefined;
 
-  constructor(options: ListenerOptions, connections: Gauge) {
+  constructor(name: PortName, options: ListenerOptions, connections: Gauge) {
+    this.#name = name;
     this.#options = options;
     this.#connections = connections;
     this.hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
   }
 
-  /**
-   * Makes `server` listen and returns the bound address.
-   *
-   * @param flag the command line flag that sets the address, for messages
-   * @throws ListenError
-   */
-  async listen(server: Server, flag: string): Promise<ListenAddress> {
-    const { address, allowedHosts = [], allowedOrigins, logger } = this.#options;
+  /** Makes `server` listen and returns the bound address. @throws ListenError */
+  async listen(server: Server): Promise<ListenAddress> {
+    const { address, allowedHosts = [], allowedOrigins, logger, tls } = this.#options;
+    const flag = `--${this.#name}-addr`;
     const bound = await listenOn(server, address, flag);
     server.on('error', (error) => logger.error({ err: error }, `Failed to accept a connection on ${flag}`));
-    this.hosts = new HostPolicy(bound.host, [...allowedHosts, address.host.toLowerCase()], allowedOrigins);
+    this.hosts = new HostPolicy(bound.host, [...allowedHosts, address.host.toLowerCase()], allowedOrigins, tls?.covers);
     return bound;
   }
 
-  /** Counts a connection until it closes. Idempotent. */
-  track(socket: Socket): void {
-    if (this.sockets.has(socket)) return;
+  /**
+   * Counts a new connection until it closes, and calls `serve` with the socket that carries HTTP, which may be paused.
+   * A connection whose TLS handshake fails is never served.
+   */
+  accept(tcp: Socket, serve: (socket: Socket) => void): void {
+    const { tls } = this.#options;
+    this.#track(tcp);
+    if (tls === undefined) {
+      serve(tcp);
+      return;
+    }
+    tls.accept(this.#name, tcp, (socket) => {
+      if (socket !== tcp) {
+        this.#track(socket);
+        this.#forget(tcp);
+      }
+      serve(socket);
+    });
+  }
+
+  /** Call for each request other than a probe. A node with TLS counts the connections that do not use it. */
+  countPlaintext(connection: Connection): void {
+    this.#options.tls?.countPlaintext(this.#name, connection);
+  }
+
+  #track(socket: Socket): void {
     this.sockets.add(socket);
     this.#connections.add(1);
-    socket.on('close', () => {
-      this.sockets.delete(socket);
-      this.requests.forget(socket);
-      this.#connections.add(-1);
-      if (this.sockets.size === 0) this.#onEmpty?.();
-    });
+    socket.on('close', () => this.#forget(socket));
+  }
+
+  #forget(socket: Socket): void {
+    if (!this.sockets.delete(socket)) return;
+    this.requests.forget(socket);
+    this.#connections.add(-1);
+    if (this.sockets.size === 0) this.#onEmpty?.();
   }
 
   /** Resolves when the last connection closes, or after `timeoutMs`. At least one must be open. */

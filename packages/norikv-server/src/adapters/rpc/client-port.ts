@@ -86,7 +86,8 @@ interface Session {
 }
 
 /**
- * The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and cleartext HTTP/2, on one TCP port.
+ * The client port: Connect, gRPC and gRPC-web over HTTP/1.1 and HTTP/2, on one TCP port. `TlsFrontEnd`, if there is
+ * one, comes before `sniffProtocol`.
  *
  * ```text
  * TCP → sniffProtocol ─┬─ HTTP/2 ─┬─ gRPC Kv.Pipeline → PipelineStream
@@ -133,7 +134,7 @@ export class ClientPort implements Transport {
     this.#clock = clock;
     this.#logger = logger;
     const connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
-    this.#listener = new Listener(options, connections);
+    this.#listener = new Listener('rpc', options, connections);
     this.#pipelines = meter.gauge('rpc_pipeline_streams', {}, { help: 'Open Kv.Pipeline streams on HTTP/2.' });
     const drainSignal = this.#drainController.signal;
     const shutdownSignal = this.#shutdownController.signal;
@@ -158,12 +159,12 @@ export class ClientPort implements Transport {
     const createServer = options.createServer ?? net.createServer;
     this.#tcp = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_DELAY_MS });
     this.#tcp.maxConnections = this.#limits.connectionsMax;
-    this.#tcp.on('connection', (socket) => this.#accept(socket));
+    this.#tcp.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
     this.#tcp.on('drop', () => this.#logger.warn({}, 'Rejected a client connection: the connection limit is reached'));
   }
 
   async listen(): Promise<ListenAddress> {
-    const address = await this.#listener.listen(this.#tcp, '--rpc-addr');
+    const address = await this.#listener.listen(this.#tcp);
     this.#scheduleSweep();
     return address;
   }
@@ -240,7 +241,6 @@ export class ClientPort implements Transport {
       socket.destroy();
       return;
     }
-    this.#listener.track(socket);
     socket.on('error', (error) => this.#logger.debug({ err: error }, 'A client connection failed'));
     sniffProtocol(socket, this.#clock, this.#limits.sniffTimeoutMs, (version) => {
       this.#versions.set(socket, version);

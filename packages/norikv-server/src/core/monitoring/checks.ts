@@ -2,37 +2,9 @@
 //
 // Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
 import { describeSkew } from '../time/clock-reporter.js';
+import type { Condition } from './condition.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
-
-export type ProblemCode =
-  | 'NODE_AWAY'
-  | 'NODE_FLAPS'
-  | 'PEER_UNREACHABLE'
-  | 'NO_LEADER'
-  | 'FEW_COPIES'
-  | 'REPLICA_BEHIND'
-  | 'WRITES_REFUSED'
-  | 'DISK_FILLS'
-  | 'DISK_SLOW'
-  | 'WRITES_STALL'
-  | 'PROCESS_BUSY'
-  | 'CLOCKS_APART'
-  | 'SHARD_HOT'
-  | 'REQUESTS_FAIL';
-
-/** A condition that a check detects in one sample. It is reported as a `Problem` once it persists. */
-export interface Condition {
-  readonly code: ProblemCode;
-  /** The node, shard or status concerned. Empty if the code alone identifies the condition. */
-  readonly subject: string;
-  /** True: something is unavailable. False: a warning. */
-  readonly isCritical: boolean;
-  /** The condition becomes critical after lasting this long. */
-  readonly criticalAfterMs?: number;
-  readonly message: string;
-  /** What the operator should do. */
-  readonly advice: string;
-}
+import { securityConditions } from './security-checks.js';
 
 type Check = (now: HealthInput, before: HealthInput) => readonly Condition[];
 
@@ -315,10 +287,12 @@ const requestsFail: Check = (now, before) => {
     }));
 };
 
+const securityProblems: Check = ({ security }) => (security === undefined ? NONE : securityConditions(security));
+
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
   ...[lowDiskSpace, diskSlow, writesStall],
-  ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail],
+  ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems],
 ];
 
 /** Runs every check. */

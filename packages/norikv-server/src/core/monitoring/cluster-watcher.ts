@@ -70,7 +70,12 @@ const emptyCache = (report: NodeReport): NodeCache => ({
 /** Encodes the response to the `report` peer call. */
 export const encodeReport = (report: NodeReport): Uint8Array => new TextEncoder().encode(JSON.stringify(report));
 
-const decoder = new TextDecoder();
+/** Makes the `report` peer call. @param sinceMs older history is omitted */
+export const requestReport = async (peers: PeerCalls, nodeId: string, sinceMs: number): Promise<NodeReport> => {
+  const body = new TextEncoder().encode(JSON.stringify({ sinceMs }));
+  const response = await peers.call(nodeId, PEER_METHOD.report, body, CALL_TIMEOUT_MS);
+  return JSON.parse(new TextDecoder().decode(response)) as NodeReport;
+};
 
 /**
  * Builds the cluster-wide report for the dashboard and `norikv top`.
@@ -138,9 +143,8 @@ export class ClusterWatcher implements ClusterWatch {
       if (!nodes.some((node) => node.nodeId === nodeId)) this.#known.delete(nodeId);
     for (const { nodeId } of nodes) {
       if (peers === undefined || nodeId === own || !reachable.has(nodeId)) continue;
-      const body = new TextEncoder().encode(JSON.stringify({ sinceMs: this.#newestMs(nodeId) }));
-      peers.call(nodeId, PEER_METHOD.report, body, CALL_TIMEOUT_MS).then(
-        (response) => this.#store(nodeId, JSON.parse(decoder.decode(response)) as NodeReport, clock.monotonic()),
+      requestReport(peers, nodeId, this.#newestMs(nodeId)).then(
+        (report) => this.#store(nodeId, report, clock.monotonic()),
         // The node's report is hidden after a while. Older versions do not implement this call.
         () => {},
       );

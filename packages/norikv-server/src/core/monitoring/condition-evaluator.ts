@@ -1,5 +1,6 @@
 import type { Problem } from '../../ports/monitoring.js';
-import { type Condition, detectConditions } from './checks.js';
+import { detectConditions } from './checks.js';
+import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
 
 /** Checks compare the current input with the one this long ago, or with the oldest available. */

@@ -1,5 +1,6 @@
 // The input of the health checks.
 import type { ClusterSnapshot } from '../../ports/kv.js';
+import type { ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ReplicationHealth } from './replication.js';
@@ -29,6 +30,18 @@ export interface HealthCounters {
   readonly lateMs: number;
 }
 
+/** The state of a node with TLS. */
+export interface SecurityHealth {
+  /** The time until the node's certificate expires; negative once it has. */
+  readonly certificateLeftMs: number;
+  /** The same for the first CA above it to expire, if any is known. */
+  readonly caLeftMs: number | undefined;
+  /** Why files in `certs-dir` are not in use. */
+  readonly reloadFailures: readonly string[];
+  /** Of this node and its connected peers, by node ID. */
+  readonly modes: ReadonlyMap<string, ReportedModes>;
+}
+
 /** One sample of everything that the health checks read. */
 export interface HealthInput {
   /** Milliseconds since the epoch. It can jump; durations are measured with `monotonicMs`. */
@@ -46,4 +59,6 @@ export interface HealthInput {
   /** Writes are being rejected for lack of disk space. */
   readonly isDiskFull: boolean;
   readonly measures: HealthCounters;
+  /** Undefined with `tls=off`. */
+  readonly security?: SecurityHealth | undefined;
 }

@@ -1,0 +1,158 @@
+// Validates a node's certificate, key and CA bundle together. Every error names the file and the fix.
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { shown } from '../../config/text.js';
+import { CredentialsError, type TlsCredentials } from '../../ports/credentials.js';
+import { buildChain, isAmong, isSelfSigned, nameOf, notAfterMs, notBeforeMs } from './certificate-chain.js';
+import type { CredentialFile } from './credential-file.js';
+import { parseCertificates, parsePrivateKey } from './pem.js';
+import { trialHandshake } from './trial-handshake.js';
+
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+
+/** `tls.crt`, `tls.key` and `ca.crt`. A node without peers needs no CA, so it can use a public CA's certificate. */
+export interface CertificateFiles {
+  readonly cert: CredentialFile;
+  readonly key: CredentialFile;
+  readonly ca: CredentialFile | undefined;
+}
+
+/** The node that is to use a certificate. */
+export interface CertificateUser {
+  readonly nodeId: string;
+  /** Peers check the node ID in the certificate, and the node dials them with it as a TLS client. */
+  readonly hasPeers: boolean;
+}
+
+/** A certificate that has passed {@link checkCertificate}. */
+export interface NodeCertificate {
+  readonly tls: TlsCredentials;
+  readonly leaf: X509Certificate;
+  readonly expiresMs: number;
+  /** When the first CA above it expires. Undefined if the files hold none. */
+  readonly caExpiresMs: number | undefined;
+}
+
+/** Whether a client that dials `host`, a name or an IP address, accepts the certificate. */
+export const coversHost = (certificate: X509Certificate, host: string): boolean => {
+  const bare = host.replace(/%.*|\.$/, '');
+  if (isIP(bare) !== 0) return certificate.checkIP(bare) !== undefined;
+  // OpenSSL reads a leading dot as "any subdomain".
+  if (!/^\w[\w.-]*$/.test(bare)) return false;
+  return certificate.checkHost(bare, { subject: 'never', partialWildcards: false }) !== undefined;
+};
+
+/** @throws CredentialsError for the first problem found */
+export const checkCertificate = async (
+  files: CertificateFiles,
+  user: CertificateUser,
+  nowMs: number,
+): Promise<NodeCertificate> => {
+  const presented = parseCertificates(files.cert);
+  const key = parsePrivateKey(files.key);
+  const trusted = files.ca === undefined ? [] : parseCertificates(files.ca);
+  const leaf = presented.find((certificate) => certificate.checkPrivateKey(key));
+  if (leaf === undefined) {
+    throw new CredentialsError(
+      `${files.key.path} is not the key of ${files.cert.path}; install the certificate and its key together`,
+    );
+  }
+  const chain = buildChain(leaf, [...trusted, ...presented], nowMs);
+  const problem =
+    datesProblem(chain, files, user, nowMs) ??
+    trustProblem(chain, trusted, files, user) ??
+    namesProblem(leaf, files.cert.path, user) ??
+    usageProblem(leaf, files.cert.path, user);
+  if (problem !== undefined) throw new CredentialsError(problem);
+  const tls = {
+    ca: trusted.join(''),
+    // All that the file holds is sent: clients with other roots may need a cross-signed certificate from it.
+    cert: [leaf, ...presented.filter((certificate) => certificate !== leaf)].join(''),
+    key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+  };
+  const objection = await trialHandshake(tls, user.hasPeers);
+  if (objection !== undefined) {
+    throw new CredentialsError(
+      `${files.cert.path} fails a TLS handshake (${objection}); check it and its CAs with \`openssl verify\`, ` +
+        `or ${reissue(user)}`,
+    );
+  }
+  const caExpiresMs = chain.length > 1 ? Math.min(...chain.slice(1).map(notAfterMs)) : undefined;
+  return { tls, leaf, expiresMs: notAfterMs(leaf), caExpiresMs };
+};
+
+const reissue = ({ nodeId }: CertificateUser): string => `issue a new one with \`norikv cert node ${nodeId} HOST...\``;
+
+const dateOf = (atMs: number): string => new Date(atMs).toISOString().replace(/\.\d+Z$/, 'Z');
+
+const datesProblem = (
+  chain: readonly X509Certificate[],
+  { cert }: CertificateFiles,
+  user: CertificateUser,
+  nowMs: number,
+): string | undefined => {
+  // From the root down, because a new certificate from an expired CA would not help.
+  for (const certificate of chain.toReversed()) {
+    const isLeaf = certificate === chain[0];
+    const what = isLeaf ? cert.path : `The CA ${nameOf(certificate.subject)}, which signed ${cert.path},`;
+    if (nowMs > notAfterMs(certificate)) {
+      const fix = isLeaf ? `renew it with \`norikv cert node ${user.nodeId}\` or at your CA` : 'replace the CA';
+      return `${what} expired at ${dateOf(notAfterMs(certificate))}; ${fix}`;
+    }
+    if (nowMs < notBeforeMs(certificate)) {
+      return (
+        `${what} is not valid before ${dateOf(notBeforeMs(certificate))}, and it is now ${dateOf(nowMs)}; ` +
+        'correct the clock of this machine or of the one that issued it, or wait'
+      );
+    }
+  }
+  return undefined;
+};
+
+const trustProblem = (
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+  { cert, ca }: CertificateFiles,
+  user: CertificateUser,
+): string | undefined => {
+  if (ca === undefined) return undefined;
+  const top = chain.at(-1)!;
+  if (!chain.some((certificate) => isAmong(trusted, certificate))) {
+    const isNamesake = trusted.some(({ subject }) => subject === top.issuer);
+    return (
+      `${cert.path} is not signed by a CA in ${ca.path}: its issuer is ${nameOf(top.issuer)}` +
+      `${isNamesake ? ', but another CA of that name' : ''}. Add that CA to ${ca.path}, ` +
+      `append any intermediate certificates to ${cert.path}, or ${reissue(user)}`
+    );
+  }
+  if (isSelfSigned(top) && isAmong(trusted, top)) return undefined;
+  return `${ca.path} lacks the root CA ${nameOf(top.issuer)} above its intermediate; append that certificate`;
+};
+
+const namesProblem = (leaf: X509Certificate, path: string, user: CertificateUser): string | undefined => {
+  const { nodeId, hasPeers } = user;
+  if (!leaf.subjectAltName) {
+    return (
+      `${path} has no subject alternative names, and the common name does not count; have it issued with ` +
+      `subjectAltName=DNS:${nodeId} and the node's host names, or ${reissue(user)}`
+    );
+  }
+  // Node.js quotes and escapes a name that contains a comma, so the separator is unambiguous.
+  if (!hasPeers || leaf.subjectAltName.split(', ').includes(`DNS:${nodeId}`)) return undefined;
+  return (
+    `${path} is not the certificate of node ${nodeId}: it lacks the exact name DNS:${nodeId}, and has ` +
+    `${shown(leaf.subjectAltName)}. Correct --node-id or --certs-dir, or ${reissue(user)}`
+  );
+};
+
+const usageProblem = (leaf: X509Certificate, path: string, user: CertificateUser): string | undefined => {
+  // Despite its name, `keyUsage` lists the extended key usages. Without that extension, every use is allowed.
+  const usages: readonly string[] = leaf.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
+  const lacks = (usage: string, why: string) =>
+    `${path} lacks the extended key usage ${usage}, ${why}; ` +
+    `have it issued with extendedKeyUsage=serverAuth,clientAuth, or ${reissue(user)}`;
+  if (!usages.includes(SERVER_AUTH)) return lacks('serverAuth', 'which every node needs');
+  if (user.hasPeers && !usages.includes(CLIENT_AUTH)) return lacks('clientAuth', 'which a node needs to dial peers');
+  return undefined;
+};

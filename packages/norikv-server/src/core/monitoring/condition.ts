@@ -1,0 +1,34 @@
+// What a health check returns.
+
+export type ProblemCode =
+  | 'NODE_AWAY'
+  | 'NODE_FLAPS'
+  | 'PEER_UNREACHABLE'
+  | 'NO_LEADER'
+  | 'FEW_COPIES'
+  | 'REPLICA_BEHIND'
+  | 'WRITES_REFUSED'
+  | 'DISK_FILLS'
+  | 'DISK_SLOW'
+  | 'WRITES_STALL'
+  | 'PROCESS_BUSY'
+  | 'CLOCKS_APART'
+  | 'SHARD_HOT'
+  | 'REQUESTS_FAIL'
+  | 'CERTIFICATE_EXPIRES'
+  | 'RELOAD_FAILED'
+  | 'SECURITY_MODES_DIFFER';
+
+/** A condition that a check detects in one sample. It is reported as a `Problem` once it persists. */
+export interface Condition {
+  readonly code: ProblemCode;
+  /** The node, shard or status concerned. Empty if the code alone identifies the condition. */
+  readonly subject: string;
+  /** True: something is unavailable. False: a warning. */
+  readonly isCritical: boolean;
+  /** The condition becomes critical after lasting this long. */
+  readonly criticalAfterMs?: number;
+  readonly message: string;
+  /** What the operator should do. */
+  readonly advice: string;
+}

@@ -1,0 +1,88 @@
+import type { Clock } from 'nori-io';
+import type { Meter } from 'nori-observe';
+import { coversHost } from '../adapters/credentials/certificate-check.js';
+import { CredentialsDirectory } from '../adapters/credentials/credentials-directory.js';
+import { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
+import { isWildcard, parseAddress } from '../config/address.js';
+import type { NodeConfig } from '../config/node-config.js';
+import { type SecurityModes, securityModesOf } from '../config/security-modes.js';
+import type { SecurityHealth } from '../core/monitoring/health-input.js';
+import { PeerModes } from '../core/monitoring/peer-modes.js';
+import type { ClusterSnapshot } from '../ports/kv.js';
+import type { Logger } from '../ports/logger.js';
+import type { PeerCalls } from '../ports/peer-calls.js';
+
+interface SecurityDependencies {
+  readonly config: NodeConfig;
+  readonly clock: Clock;
+  readonly meter: Meter;
+  readonly logger: Logger;
+}
+
+/** What a node has only with TLS: its credentials, the TLS front end, and the monitoring of both. */
+export class NodeSecurity {
+  readonly modes: SecurityModes;
+  readonly credentials: CredentialsDirectory;
+  readonly frontEnd: TlsFrontEnd;
+  readonly #deps: SecurityDependencies;
+  readonly #peerModes: PeerModes;
+  #warnings: readonly string[] = [];
+
+  private constructor(deps: SecurityDependencies, modes: SecurityModes, credentials: CredentialsDirectory) {
+    this.#deps = deps;
+    this.modes = modes;
+    this.credentials = credentials;
+    this.frontEnd = new TlsFrontEnd({
+      ...deps,
+      credentials: () => credentials.current.tls,
+      covers: (host) => coversHost(credentials.certificate.leaf, host),
+    });
+    this.#peerModes = new PeerModes(deps.clock);
+  }
+
+  /** Resolves with undefined for `tls=off`, without reading `certs-dir`. @throws ConfigError or CredentialsError */
+  static async open(deps: SecurityDependencies): Promise<NodeSecurity | undefined> {
+    const { certsDir, nodeId, join } = deps.config;
+    const modes = securityModesOf(deps.config);
+    if (modes.tls === 'off') return undefined;
+    const needs = { hasPeers: join.length > 0, needsRootToken: modes.auth !== 'off' };
+    return new NodeSecurity(deps, modes, await CredentialsDirectory.open({ ...deps, ...needs, dir: certsDir!, nodeId }));
+  }
+
+  /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */
+  sample(view: ClusterSnapshot, peers: PeerCalls | undefined): SecurityHealth {
+    const { config, clock, logger } = this.#deps;
+    const warnings = this.#warningsFor(view);
+    for (const warning of warnings) if (!this.#warnings.includes(warning)) logger.warn({}, warning);
+    this.#warnings = warnings;
+    const { certificate, failures } = this.credentials;
+    return {
+      certificateLeftMs: certificate.expiresMs - clock.now(),
+      caLeftMs: certificate.caExpiresMs === undefined ? undefined : certificate.caExpiresMs - clock.now(),
+      reloadFailures: failures,
+      modes: new Map([...this.#peerModes.sample(peers), [config.nodeId, this.modes]]),
+    };
+  }
+
+  #warningsFor({ nodes, stores }: ClusterSnapshot): string[] {
+    const { nodeId } = this.#deps.config;
+    const advertised = [
+      ...stores.flatMap((store) => (store.nodeId === nodeId ? store.address : [])),
+      ...nodes.flatMap((node) => (node.nodeId === nodeId ? node.httpAddress : [])),
+    ];
+    const hosts = new Set(advertised.flatMap((address) => parseAddress(address)?.host ?? []));
+    return [
+      ...[...hosts]
+        .filter((host) => !isWildcard(host) && !this.frontEnd.covers(host))
+        .map(
+          (host) =>
+            `The certificate does not cover the advertised host ${host}, so clients that dial it will fail. Add the ` +
+            `host with \`norikv cert node ${nodeId} HOST...\`, or set --rpc-advertise and --http-advertise to a ` +
+            'name in the certificate',
+        ),
+      ...this.credentials.exposedSecrets.map(
+        (path) => `Every user of this machine can read ${path}. Restrict it with chmod 600`,
+      ),
+    ];
+  }
+}

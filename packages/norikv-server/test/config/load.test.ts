@@ -63,7 +63,8 @@ const samples = (setting: Setting): [string, string, string] => {
 describe('precedence', () => {
   for (const setting of SETTINGS) {
     const [flag, env, file = env] = samples(setting);
-    const inFlags = { [setting.key]: flag };
+    const base = ['tls', 'auth'].includes(setting.key) ? { 'certs-dir': 'certs' } : {};
+    const inFlags = { ...base, [setting.key]: flag };
     const inEnv = { [environmentOf(setting)]: env };
     const yaml = `# first line\n${setting.key}: "${file}"\n`;
     const of = (loaded: LoadedConfig) => loaded.resolved.find((resolved) => resolved.setting === setting);
@@ -72,9 +73,9 @@ describe('precedence', () => {
     test(`${setting.key}: a flag wins over the environment, that over the file, that over the default`, async () => {
       const all = await load({ flags: inFlags, env: inEnv, yaml });
       expect([text(all), of(all)?.source]).toEqual([flag, { kind: 'flag', name: `--${setting.key}` }]);
-      const two = await load({ env: inEnv, yaml });
+      const two = await load({ flags: base, env: inEnv, yaml });
       expect([text(two), of(two)?.source]).toEqual([env, { kind: 'env', name: environmentOf(setting) }]);
-      const one = await load({ yaml });
+      const one = await load({ flags: base, yaml });
       expect([text(one), of(one)?.source]).toEqual([file, { kind: 'file', name: 'norikv.yaml:2' }]);
       const none = await load({});
       // memory-budget.test.ts checks the derived values.

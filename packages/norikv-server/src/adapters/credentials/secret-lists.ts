@@ -6,6 +6,8 @@ import type { CredentialFile } from './credential-file.js';
 
 /** 32 bytes in base64 or base64url. */
 const GOSSIP_KEY = /^[\w+/-]{43}=?$/;
+/** The limit of nori-swim's keyring. */
+const GOSSIP_KEYS_MAX = 16;
 /** A hash alone, or as `sha256sum`, `openssl dgst` and BSD's `sha256` print it. */
 const HASH_LINE = /^(?:\\?([0-9a-f]{64})(?:\s+(?![0-9a-f]{64}$)\S.*)?|.*\)\s?= ([0-9a-f]{64}))$/i;
 /** What hashing an unset shell variable gives. */
@@ -25,7 +27,13 @@ export const parseGossipKeys = (file: CredentialFile): Uint8Array[] => {
     return Buffer.from(entry, 'base64').toString('hex');
   });
   if (keys.length === 0) throw new CredentialsError(`${file.path} holds no key; ${fix}`);
-  return [...new Set(keys)].map((hex) => new Uint8Array(Buffer.from(hex, 'hex')));
+  const distinct = [...new Set(keys)];
+  if (distinct.length > GOSSIP_KEYS_MAX) {
+    throw new CredentialsError(
+      `${file.path} holds ${distinct.length} keys, and at most ${GOSSIP_KEYS_MAX} are allowed; remove unused ones`,
+    );
+  }
+  return distinct.map((hex) => new Uint8Array(Buffer.from(hex, 'hex')));
 };
 
 /** The hashes of `root-token.sha256` as lower-case hex. An empty file has none. @throws CredentialsError */

@@ -3,6 +3,7 @@ import { systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
 import { EventHub } from '../../../src/adapters/http/event-hub.js';
 import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-port.js';
+import type { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
@@ -35,9 +36,10 @@ export const startClientPort = async (
   limits: Partial<ClientPortLimits> = {},
   logger: Logger = silentLogger,
   allowedOrigins: readonly string[] = [],
+  tls?: TlsFrontEnd,
 ) => {
   const parts = { ...environment(), logger };
-  const transport = new ClientPort({ ...parts, address: LOOPBACK, limits, allowedOrigins });
+  const transport = new ClientPort({ ...parts, address: LOOPBACK, limits, allowedOrigins, tls });
   const { port } = await transport.listen();
   return { ...parts, transport, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` };
 };

@@ -1,0 +1,49 @@
+// A whole node with `certs-dir`.
+import { chmodSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { createCa, DAY_MS } from '../../src/adapters/pki/certificates.js';
+import { leafFiles, nodeFiles, writeFiles } from '../adapters/support/certs-dir.js';
+import { startSecureNode } from '../adapters/support/secure-node.js';
+
+const ca = await createCa();
+const good = await nodeFiles(ca);
+
+test('the manual lists every metric of a node with TLS', async () => {
+  const { read, lines } = await startSecureNode(good);
+  const served = [...(await read('/metrics')).matchAll(/^# HELP (norikv_\S+) (.*)$/gm)];
+  const manual = readFileSync(new URL('../../../../docs/operations/metrics.md', import.meta.url), 'utf8');
+  expect(served.map(([, name]) => name)).toContain('norikv_tls_handshakes_total');
+  expect(served.map(([, name, help]) => `| \`${name}\` | ${help} |`).filter((row) => !manual.includes(row))).toEqual([]);
+  expect(lines.filter((line) => !line.startsWith('info'))).toEqual([]);
+});
+
+test('a node reloads by itself, and reports what is wrong with the new files', { timeout: 60_000 }, async () => {
+  const { read, lines, certsDir } = await startSecureNode(good, { rpcAdvertise: 'localhost:7447' });
+  const notAfterMs = Date.now() + 10.5 * DAY_MS;
+  writeFiles(certsDir, { ...(await leafFiles(ca, { hosts: ['127.0.0.1'], notAfterMs })), 'root-token.sha256': 'junk' });
+  chmodSync(join(certsDir, 'tls.key'), 0o644);
+  const expected = [/"CERTIFICATE_EXPIRES".*expires in 10 days/, /"RELOAD_FAILED".*root-token.sha256:1/];
+  await vi.waitFor(
+    async () => {
+      const health = await read('/health');
+      for (const problem of expected) expect(health).toMatch(problem);
+    },
+    { timeout: 50_000, interval: 250 },
+  );
+  expect(lines.filter((line) => line.startsWith('warn'))).toEqual([
+    expect.stringMatching(/Kept the previous credentials: .*root-token.sha256:1/),
+    expect.stringMatching(/does not cover the advertised host localhost.*`norikv cert node n1 HOST...`/),
+    ...(process.platform === 'win32' ? [] : [expect.stringMatching(/can read .*tls.key. Restrict it with chmod 600/)]),
+  ]);
+});
+
+test('a node does not start with bad credentials or contradictory modes', async () => {
+  await expect(startSecureNode({ 'ca.crt': ca.cert })).rejects.toMatchObject({ code: 'INVALID_CREDENTIALS' });
+  await expect(startSecureNode(good, { certsDir: '', tls: 'require' })).rejects.toMatchObject({ code: 'INVALID_CONFIG' });
+});
+
+test('with tls=off, a node ignores certs-dir', async () => {
+  const { node } = await startSecureNode({ 'tls.crt': 'junk' }, { tls: 'off' });
+  expect((await fetch(`http://${node.httpAddress}/kv/k`, { method: 'PUT', body: 'v' })).status).toBe(200);
+});

@@ -86,3 +86,32 @@ groups:
         annotations:
           summary: "Event loop lag on {{ $labels.instance }} is high"
           description: The node is CPU-bound, which delays all requests. Check for very large requests, or add a node.
+      # Only nodes with TLS export the metrics below.
+      - alert: NoriKVCertificateExpires
+        expr: norikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Renew it with `norikv cert node`, or rotate the CA with `norikv cert rotate`. No restart is needed.
+      - alert: NoriKVCertificateExpiresSoon
+        expr: norikv_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: After that, clients and peers cannot connect, and the node cannot restart. Renew it now.
+      - alert: NoriKVCredentialsReloadFails
+        expr: increase(norikv_credentials_reloads_total{result="failed"}[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot load a file in its certs-dir"
+          description: The node keeps its previous credentials, but cannot restart. `norikv status` names the file and the fix.
+      - alert: NoriKVHandshakesFail
+        expr: sum by (job, instance) (rate(norikv_tls_handshakes_total{result!="ok"}[5m])) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanize }} TLS handshakes per second are failing on {{ $labels.instance }}"
+          description: The node's log names a client and the cause. Check that clients have the current ca.crt.

@@ -6,6 +6,9 @@ import { gunzipSync } from 'node:zlib';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
+import { createCa } from '../../src/adapters/pki/certificates.js';
+import { nodeFiles } from '../adapters/support/certs-dir.js';
+import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
 import { type LaunchedNode, temporaryDir } from './launch.js';
 import { type ClusterPlan, launchMember, planCluster, withRetries } from './launch-cluster.js';
@@ -188,7 +191,9 @@ test('the manual lists every metric with its help text and labels', async () => 
 test('the alerts and the Grafana dashboard use only metrics that nodes export', async () => {
   // Duration histograms appear after their first observation.
   await fetch(`${nodes.get(2)!.http}/kv/measured`, { method: 'PUT', body: 'x' });
-  const served = new Set([...(await metricsOf()).matchAll(/^(\w+)/gm)].map(([, name]) => name!));
+  const secure = await startSecureNode(await nodeFiles(await createCa()));
+  const pages = `${await metricsOf()}${await secure.read('/metrics')}`;
+  const served = new Set([...pages.matchAll(/^(\w+)/gm)].map(([, name]) => name!));
   for (const path of ['deploy/prometheus/norikv.rules.yaml', 'deploy/grafana/norikv.json']) {
     const asked = new Set([...(await fileAt(path)).matchAll(/\b(?:norikv|process|nodejs)_\w+/g)].map(([name]) => name));
     expect(asked.size, path).toBeGreaterThan(8);

@@ -46,7 +46,11 @@ export class NodeSecurity {
     const modes = securityModesOf(deps.config);
     if (modes.tls === 'off') return undefined;
     const needs = { hasPeers: join.length > 0, needsRootToken: modes.auth !== 'off' };
-    return new NodeSecurity(deps, modes, await CredentialsDirectory.open({ ...deps, ...needs, dir: certsDir!, nodeId }));
+    return new NodeSecurity(
+      deps,
+      modes,
+      await CredentialsDirectory.open({ ...deps, ...needs, dir: certsDir!, nodeId }),
+    );
   }
 
   /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */

@@ -54,14 +54,17 @@ describe.each(['rpc-addr', 'peer-addr', 'gossip-addr', 'http-addr'])('a non-loop
     expect(await modesOf({ ...open, ...DIR })).toBe('require require');
   });
 
-  test.each([{}, ...[{ tls: 'off' }, { tls: 'prefer' }, { auth: 'off' }, { auth: 'permissive' }].map((modes) => ({ ...DIR, ...modes }))])(
-    'needs --insecure with %j',
-    async (flags) => {
-      const fix = 'certs-dir' in flags ? 'set both to require' : 'set --certs-dir';
-      await expect(load({ ...open, ...flags })).rejects.toThrow(new RegExp(`^${key}: .*${fix}.*--insecure$`));
-      expect(await modesOf({ ...open, ...flags, insecure: true })).toBe(await modesOf(flags));
-    },
-  );
+  test.each([
+    {},
+    ...[{ tls: 'off' }, { tls: 'prefer' }, { auth: 'off' }, { auth: 'permissive' }].map((modes) => ({
+      ...DIR,
+      ...modes,
+    })),
+  ])('needs --insecure with %j', async (flags) => {
+    const fix = 'certs-dir' in flags ? 'set both to require' : 'set --certs-dir';
+    await expect(load({ ...open, ...flags })).rejects.toThrow(new RegExp(`^${key}: .*${fix}.*--insecure$`));
+    expect(await modesOf({ ...open, ...flags, insecure: true })).toBe(await modesOf(flags));
+  });
 });
 
 test('config print shows the effective modes, and never the token of a client in the same shell', async () => {

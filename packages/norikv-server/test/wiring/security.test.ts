@@ -14,7 +14,9 @@ test('the manual lists every metric of a node with TLS', async () => {
   const served = [...(await read('/metrics')).matchAll(/^# HELP (norikv_\S+) (.*)$/gm)];
   const manual = readFileSync(new URL('../../../../docs/operations/metrics.md', import.meta.url), 'utf8');
   expect(served.map(([, name]) => name)).toContain('norikv_tls_handshakes_total');
-  expect(served.map(([, name, help]) => `| \`${name}\` | ${help} |`).filter((row) => !manual.includes(row))).toEqual([]);
+  expect(served.map(([, name, help]) => `| \`${name}\` | ${help} |`).filter((row) => !manual.includes(row))).toEqual(
+    [],
+  );
   expect(lines.filter((line) => !line.startsWith('info'))).toEqual([]);
 });
 
@@ -40,7 +42,9 @@ test('a node reloads by itself, and reports what is wrong with the new files', {
 
 test('a node does not start with bad credentials or contradictory modes', async () => {
   await expect(startSecureNode({ 'ca.crt': ca.cert })).rejects.toMatchObject({ code: 'INVALID_CREDENTIALS' });
-  await expect(startSecureNode(good, { certsDir: '', tls: 'require' })).rejects.toMatchObject({ code: 'INVALID_CONFIG' });
+  await expect(startSecureNode(good, { certsDir: '', tls: 'require' })).rejects.toMatchObject({
+    code: 'INVALID_CONFIG',
+  });
 });
 
 test('with tls=off, a node ignores certs-dir', async () => {

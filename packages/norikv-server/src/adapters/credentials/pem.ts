@@ -17,7 +17,9 @@ const RECOPY = 'copy the whole file again';
 const blocksOf = ({ path, text }: CredentialFile): Block[] => {
   const blocks: Block[] = [];
   const incomplete = () =>
-    new CredentialsError(`${path} is incomplete: PEM block ${blocks.length + 1} lacks its BEGIN or END line; ${RECOPY}`);
+    new CredentialsError(
+      `${path} is incomplete: PEM block ${blocks.length + 1} lacks its BEGIN or END line; ${RECOPY}`,
+    );
   let open: { readonly label: string; readonly at: number } | undefined;
   for (const { 0: marker, 1: kind, 2: label, index } of text.matchAll(MARKER)) {
     if (kind === 'BEGIN' && open === undefined) open = { label: label!, at: index + marker.length };

@@ -16,7 +16,8 @@ const HANDSHAKE_RECORD = 0x16;
 const RECORD_HEADER_BYTES = 5;
 const RECORD_BYTES_MAX = 16 * 1024;
 /** Forward secrecy and authenticated encryption only. The names with `TLS_` are those of TLS 1.3. */
-const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM:ECDHE+CHACHA20';
+const CIPHERS =
+  'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM:ECDHE+CHACHA20';
 const PROTOCOLS: Readonly<Record<PortName, string[]>> = {
   rpc: ['h2', 'http/1.1', 'http/1.0'],
   http: ['http/1.1', 'http/1.0'],

@@ -82,7 +82,11 @@ describe('loading', () => {
   });
 
   test.each([
-    ["a client's", { 'ca.crt': ca.cert }, /like a client's directory; .*`norikv cert node n1 .*unset it or pass --tls off/],
+    [
+      "a client's",
+      { 'ca.crt': ca.cert },
+      /like a client's directory; .*`norikv cert node n1 .*unset it or pass --tls off/,
+    ],
     ["the CA's", { 'ca.crt': ca.cert, 'ca.key': ca.key }, /the CA's directory.*cert node n1.*--certs-dir DIR.n1/],
     ['the parent', { 'ca.key': ca.key, 'n1/tls.crt': good['tls.crt'] }, /not one itself; pass --certs-dir DIR.n1/],
     ['an empty', {}, /does not exist or has no tls.crt.*`norikv cert init`/],

@@ -39,7 +39,12 @@ const statusOf = async (socket: net.Socket, request: string): Promise<string> =>
 };
 
 const closed = (socket: net.Socket): Promise<unknown> =>
-  new Promise((resolve) => socket.on('error', () => {}).on('close', resolve).resume());
+  new Promise((resolve) =>
+    socket
+      .on('error', () => {})
+      .on('close', resolve)
+      .resume(),
+  );
 
 const start = async (name: PortName) => {
   const timeouts = new Set<() => void>();
@@ -180,7 +185,9 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
   test('serves more clients at once than it admits handshakes', async () => {
     const { secure } = await start(name);
     const secureContext = tls.createSecureContext({ ca: first.ca });
-    const statuses = await Promise.all(Array.from({ length: 150 }, () => statusOf(secure({ secureContext }), put(name))));
+    const statuses = await Promise.all(
+      Array.from({ length: 150 }, () => statusOf(secure({ secureContext }), put(name))),
+    );
     expect(new Set(statuses)).toEqual(new Set(['200']));
   });
 
@@ -228,6 +235,8 @@ test('the HTTP port serves WebSockets and ignores other upgrades over TLS', asyn
 
 test('the HTTP port accepts the names in its certificate as Host, and no others', async () => {
   const { secure } = await start('http');
-  const statuses = ['DB.test:8080', 'other.test', '.test', '*.test'].map((name) => statusOf(secure(), put('http', 1, name)));
+  const statuses = ['DB.test:8080', 'other.test', '.test', '*.test'].map((name) =>
+    statusOf(secure(), put('http', 1, name)),
+  );
   expect(await Promise.all(statuses)).toEqual(['200', '403', '403', '403']);
 });

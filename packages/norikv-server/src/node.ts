@@ -351,6 +351,7 @@ class NodeLifecycle {
       tracing: this.#telemetry.tracing,
       slow: this.#slow,
       tls: this.#security?.frontEnd,
+      credentials: this.#security?.credentials,
     });
     this.#undo.push(() => this.#listeners.close());
     await this.#listeners.listen();

@@ -11,6 +11,7 @@ import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
+import type { Credentials } from '../ports/credentials.js';
 import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterWatch } from '../ports/monitoring.js';
@@ -35,6 +36,7 @@ export interface ListenerDependencies {
   readonly slow: SlowOperations;
   /** Undefined with `tls=off`. */
   readonly tls?: TlsFrontEnd | undefined;
+  readonly credentials?: Credentials | undefined;
 }
 
 /** The node's two client-facing listeners: the RPC port and the HTTP port. */

@@ -364,7 +364,7 @@ export const allowedOf = (setting: Setting): string => {
       return `${special}a whole number from ${kind.min} to ${kind.max}${unit}`;
     }
     case 'choice':
-      return [...(setting.default === AUTO ? [AUTO] : []), ...kind.choices].join(', ');
+      return [...new Set([...(setting.default === AUTO ? [AUTO] : []), ...kind.choices])].join(', ');
     case 'switch':
       return 'true, false';
   }

@@ -49,8 +49,9 @@ export class NoriClient implements AsyncDisposable {
   /**
    * Connects to a cluster. Resolves when the first endpoint responds; the others are retried in the background.
    *
-   * @throws NoriError `UNAVAILABLE` if no endpoint is reachable, `CLUSTER_MISMATCH` if a node belongs to another
-   *   cluster or uses an unsupported key hash, `INVALID_ARGUMENT` for invalid options
+   * @throws NoriError `UNAVAILABLE` if no endpoint is reachable with a valid certificate, `UNAUTHENTICATED` if the
+   *   token is refused, `CLUSTER_MISMATCH` if a node belongs to another cluster or uses an unsupported key hash,
+   *   `INVALID_ARGUMENT` for invalid options
    */
   static async connect(options: NoriClientOptions): Promise<NoriClient> {
     const resolved = resolveOptions(options);

@@ -47,6 +47,8 @@ type ReportedError = Pick<AttemptFailure, 'code' | 'message'>;
  * - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor passes
  *   the sequence only when the write has settled and will never be sent again.
  * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
+ * - A refused token or an invalid certificate fails queued operations only if no other node can take them. Channels
+ *   keep reconnecting, so the client recovers when the token, the CA file or the certificate is replaced.
  */
 export class Dispatcher implements ChannelHost {
   readonly options: ResolvedOptions;
@@ -121,13 +123,14 @@ export class Dispatcher implements ChannelHost {
         const channels = [...this.#routes.channels];
         const ready = channels.some((channel) => channel.state === 'ready');
         const mismatch = channels.map((channel) => channel.lastError).find(isMismatch);
-        if (!ready && mismatch === undefined && !late) {
+        const error = mismatch ?? this.credentialError;
+        if (!ready && error === undefined && !late) {
           if (this.now() < this.options.connectRetryMs) return;
           if (channels.some((channel) => channel.failures < CONNECT_FAILURES_MAX)) return;
         }
         clearTimeout(deadline);
         this.#watchers.delete(watcher);
-        if (mismatch !== undefined) reject(mismatch);
+        if (error !== undefined) reject(error);
         else if (ready) resolve();
         else reject(this.#unreachable(channels));
       };
@@ -159,6 +162,11 @@ export class Dispatcher implements ChannelHost {
         ({ address, lastError }) => `${address}: ${lastError === undefined ? 'no response yet' : errorText(lastError)}`,
       )
       .join('; ');
+  }
+
+  /** Defined while a token or certificate keeps the client from every node. */
+  get credentialError(): NoriError | undefined {
+    return this.#routes.credentialError;
   }
 
   /** The limit of pending operations is reached. */
@@ -237,6 +245,12 @@ export class Dispatcher implements ChannelHost {
     return () => this.#closeListeners.delete(listener);
   }
 
+  /** Calls `listener` when a channel becomes ready or goes down. Returns a function that unsubscribes. */
+  onChannelChange(listener: () => void): () => void {
+    this.#watchers.add(listener);
+    return () => this.#watchers.delete(listener);
+  }
+
   /** Calls `listener` when `signal` is aborted. Returns a function that unsubscribes. */
   onAbort(signal: AbortSignal, listener: () => void): () => void {
     this.#abortListeners.add(signal, listener);
@@ -299,8 +313,20 @@ export class Dispatcher implements ChannelHost {
     if (!this.#routes.isConnected || this.#routes.isUnreachable(channel)) {
       this.#routes.openEndpoints();
     }
+    if (channel.credentialError !== undefined && !this.#routes.isConnected) this.#failIfLockedOut();
     this.#reroute();
     this.#notifyWatchers();
+  }
+
+  /** Tries the remaining nodes. Once none is left, fails the queued operations with the credential error. */
+  #failIfLockedOut(): void {
+    this.#routes.openAdvertised();
+    const error = this.credentialError;
+    if (error === undefined) return;
+    for (const operation of this.#routes.all().flatMap((channel) => channel.takeQueued())) {
+      operation.channel = undefined;
+      this.#fail(operation, error.code, error.message, {}, error.cause);
+    }
   }
 
   succeeded(operation: Operation, result: unknown, nowMs: number): void {
@@ -328,6 +354,11 @@ export class Dispatcher implements ChannelHost {
       this.#routes.connectToAnother();
     }
     const leaderAddress = this.#noteNotLeader(operation.shard, address, failure);
+    const error = failure.code === 'NOT_LEADER' ? this.#routes.credentialErrorAt(operation.shard) : undefined;
+    if (error !== undefined) {
+      this.#fail(operation, error.code, error.message, {}, error.cause);
+      return;
+    }
     const reported = failure.code === 'NOT_LEADER' ? this.#unreachableLeader(operation) : undefined;
     this.#retry(operation, { ...failure, leaderAddress }, true, reported);
   }
@@ -535,6 +566,11 @@ export class Dispatcher implements ChannelHost {
     const last = operation.attempts?.at(-1);
     if (operation.state === STATE.parked && last !== undefined) {
       this.#fail(operation, last.code, `${last.message} ${NO_TIME_LEFT}`, {}, undefined);
+      return;
+    }
+    const error = operation.state === STATE.queued ? this.credentialError : undefined;
+    if (error !== undefined) {
+      this.#fail(operation, error.code, error.message, {}, error.cause);
       return;
     }
     const timeoutMs = operation.deadlineMs - Math.floor(operation.startedMs);

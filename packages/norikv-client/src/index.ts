@@ -3,6 +3,7 @@
 export { NoriClient } from './client.js';
 export type { Endpoint } from './common/address.js';
 export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';
+export type { Token } from './common/token.js';
 export type {
   BatchOperation,
   BatchOptions,
@@ -27,4 +28,6 @@ export type {
   StoreView,
   Version,
 } from './common/types.js';
+export { type CredentialOptions, Credentials } from './credentials/credentials.js';
+export type { TlsOptions } from './credentials/trust.js';
 export type { NoriClientOptions } from './options.js';

@@ -1,23 +1,17 @@
-import { connect, isIPv6 } from 'node:net';
+import { connect } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
-import { PORTS } from 'norikv-protocol';
-import { addressOf, type Endpoint, parseEndpointList } from './common/address.js';
 import { checkInteger, TIMEOUT_MAX_MS } from './common/checks.js';
-import { invalidArgument, valueText } from './common/errors.js';
+import { invalidArgument } from './common/errors.js';
+import { type CredentialOptions, Credentials } from './credentials/credentials.js';
 
 /** Options of `NoriClient.connect`. */
-export interface NoriClientOptions {
-  /**
-   * Seed nodes as `host:port`, `host` (port 7447) or URL, in an array or a comma-separated string. The client discovers
-   * the other nodes from them.
-   */
-  readonly endpoints: Endpoint | readonly Endpoint[];
+export interface NoriClientOptions extends CredentialOptions {
   /**
    * The default deadline of an operation in milliseconds, including queueing and retries. Default: 10,000. If set,
    * `connect` also waits this long for nodes that are starting; otherwise it waits `connectTimeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
-  /** The timeout of one connection attempt in milliseconds. Default: 3,000. */
+  /** The timeout of one connection attempt in milliseconds, including the `token` function. Default: 3,000. */
   readonly connectTimeoutMs?: number | undefined;
   /** The required cluster ID, as 32 hex digits. Default: the cluster that the endpoints belong to. */
   readonly clusterId?: string | undefined;
@@ -52,16 +46,17 @@ export interface NoriClientOptions {
 /** Validated options with all defaults applied. */
 export type ResolvedOptions = Readonly<
   {
-    [K in keyof Omit<NoriClientOptions, 'clusterId' | 'endpoints' | 'traceparent'>]-?: NonNullable<
+    [K in keyof Omit<NoriClientOptions, keyof CredentialOptions | 'clusterId' | 'traceparent'>]-?: NonNullable<
       NoriClientOptions[K]
     >;
   } & {
     endpoints: readonly string[];
+    credentials: Credentials;
     clusterId: string | undefined;
     traceparent: (() => string | undefined) | undefined;
     /** How long `connect` retries failing endpoints. */
     connectRetryMs: number;
-    /** Opens a socket. Simulations replace it. */
+    /** Opens a plaintext socket. Simulations replace it. */
     dial: typeof connect;
   }
 >;
@@ -83,25 +78,7 @@ const NUMBERS = {
 } as const;
 
 /** The non-numeric options. */
-const OTHERS = ['endpoints', 'clusterId', 'meter', 'traceparent'];
-
-const EXAMPLE = `127.0.0.1:${PORTS.client}`;
-
-/** Suggests a valid endpoint for a URL with extra parts, or for an IPv6 address without brackets. */
-const suggestEndpoint = (text: string): string => {
-  const host = text
-    .replace(/^[a-z][a-z0-9+.-]*:?\/\//i, '')
-    .replace(/[/?#].*$/s, '')
-    .replace(/^.*@/s, '');
-  return addressOf(isIPv6(host) ? `[${host}]` : host) ?? `an address like ${EXAMPLE}, or several separated by commas`;
-};
-
-const parseEndpoint = (text: string): string => {
-  const address = addressOf(text.replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
-  if (address !== undefined) return address;
-  const wrong = /^https:/i.test(text) ? 'requires TLS, which nodes do not support' : 'is not host:port';
-  throw invalidArgument(`endpoints: ${valueText(text)} ${wrong}; use ${suggestEndpoint(text)}`);
-};
+const OTHERS = ['endpoints', 'tls', 'token', 'tokenFile', 'clusterId', 'meter', 'traceparent'];
 
 /** @throws NoriError `INVALID_ARGUMENT` naming the option */
 export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
@@ -115,7 +92,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
       throw invalidArgument(`Unknown option ${name}; valid options are ${known}`);
     }
   }
-  const endpoints = parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE);
+  const credentials = new Credentials(options);
   if (clusterId !== undefined && !(typeof clusterId === 'string' && /^[0-9a-f]{32}$/i.test(clusterId))) {
     throw invalidArgument('clusterId must be 32 hex digits');
   }
@@ -133,7 +110,8 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   }
   return Object.freeze({
     ...numbers,
-    endpoints,
+    endpoints: credentials.endpoints,
+    credentials,
     connectRetryMs: options.timeoutMs ?? numbers.connectTimeoutMs,
     clusterId: clusterId?.toLowerCase(),
     traceparent,

@@ -4,7 +4,8 @@ import type { Dispatcher } from './dispatcher.js';
 
 /**
  * Yields the current cluster view and each newer one. A slow consumer skips intermediate views, never the newest. It
- * ends when the client closes, and throws `CANCELLED` when the signal is aborted.
+ * ends when the client closes, and throws `CANCELLED` when the signal is aborted. It also throws when a token or
+ * certificate keeps the client from every node.
  *
  * This is not a generator, because a generator's `return()` waits for a pending `next()`, which may never resolve.
  */
@@ -20,7 +21,11 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
     this.#dispatcher = dispatcher;
     this.#signal = signal;
     const onEvent = () => this.#awaken();
-    this.#unsubscribe = [dispatcher.map.onChange(onEvent), dispatcher.onClose(onEvent)];
+    this.#unsubscribe = [
+      dispatcher.map.onChange(onEvent),
+      dispatcher.onClose(onEvent),
+      dispatcher.onChannelChange(onEvent),
+    ];
     if (signal !== undefined) this.#unsubscribe.push(dispatcher.onAbort(signal, onEvent));
   }
 
@@ -34,6 +39,11 @@ export class ClusterWatch implements AsyncIterableIterator<ClusterView, void, un
       if (view !== undefined && revision > this.#revision) {
         this.#revision = revision;
         return { done: false, value: view };
+      }
+      const error = this.#dispatcher.credentialError;
+      if (error !== undefined) {
+        this.#end();
+        throw error;
       }
       await new Promise<void>((resolve) => {
         const before = this.#wake;

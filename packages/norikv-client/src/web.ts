@@ -3,6 +3,7 @@
 
 export type { Endpoint } from './common/address.js';
 export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';
+export type { Token } from './common/token.js';
 export type {
   Bytes,
   Consistency,

@@ -44,7 +44,7 @@ describe('options', () => {
 
   test('suggest a replacement for an invalid endpoint', () => {
     for (const [text, meant] of [
-      ['https://a:1/', 'a:1'],
+      ['https://a:1/kv', 'https://a:1'],
       ['http://a:1/kv/x?y', 'a:1'],
       ['redis://me:secret@a:1', 'a:1'],
       ['http//a:1', 'a:1'],
@@ -62,7 +62,6 @@ describe('options', () => {
     for (const bad of ['http://a:1/kv', 'a:0', 'a:70000', 'a:b', 'a:1:2', 'a b']) {
       expect(wrong({ endpoints: [bad] }).message).toMatch(/is not host:port/);
     }
-    expect(wrong({ endpoints: ['https://a:1'] }).message).toMatch(/requires TLS/);
     for (const bad of [{ host: 'a' }, 7, [7]])
       expect(wrong({ endpoints: bad }).message).toMatch(/must be a string .* or an array/);
     expect(wrong({ endpoints, timeoutMs: 0 }).message).toMatch(/^timeoutMs is 0/);

@@ -18,6 +18,16 @@ export const addressOf = (text: string): string | undefined => {
   return match === null || port < 1 || port > 65_535 ? undefined : `${match[1]!.toLowerCase()}:${port}`;
 };
 
+/** The host of `host:port`, without the brackets of an IPv6 address. */
+export const hostOf = (address: string): string => address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+
+/** Whether a host is certainly this machine. Other names may resolve to it, but that can change. */
+export const isLoopback = (host: string): boolean =>
+  /^(localhost|(::ffff:)?127(\.(25[0-5]|2[0-4]\d|1?\d?\d)){3}|::1|\[::1\])$/.test(host);
+
+/** Formats an endpoint for a message, without the user and password of a URL. */
+export const endpointText = (text: string): string => valueText(text.replace(/[^/]*@/, '…@'));
+
 /**
  * Parses the `endpoints` option into a list of distinct addresses.
  *

@@ -1,3 +1,4 @@
+import { NoriError } from '../common/errors.js';
 import { ANY_SHARD } from '../operation.js';
 import { Channel, type ChannelHost, isMismatch } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
@@ -40,6 +41,11 @@ export class Routes {
   /** Opens a channel to each configured endpoint that has none. */
   openEndpoints(): void {
     for (const address of this.#endpoints) this.open(address);
+  }
+
+  /** Opens a channel to each node of the view that has none. */
+  openAdvertised(): void {
+    for (const address of this.#map.addresses()) if (this.#map.has(address)) this.open(address);
   }
 
   close(): void {
@@ -97,6 +103,30 @@ export class Routes {
   get isConnected(): boolean {
     for (const channel of this.#channels.values()) if (channel.state === 'ready') return true;
     return false;
+  }
+
+  /**
+   * The error to report instead of waiting, if a token or certificate keeps the client from every node. It is undefined
+   * while another node may still accept the client: one that is connected or has failed at most once, or, if only
+   * certificates are at fault, one that has been connected before.
+   */
+  get credentialError(): NoriError | undefined {
+    const all = this.all();
+    const refused = all.find(({ credentialError }) => credentialError?.code === 'UNAUTHENTICATED');
+    const failed = refused ?? all.find(({ credentialError }) => credentialError !== undefined);
+    if (failed === undefined) return undefined;
+    const mayAccept = ({ state, credentialError, failures, hasConnected }: Channel): boolean =>
+      state === 'ready' || (credentialError === undefined && (failures <= 1 || (hasConnected && !refused)));
+    return all.some(mayAccept) ? undefined : credentialErrorOf(failed);
+  }
+
+  /** The same for one shard: a token or certificate prevents new connections, both to its leader and for a proxy. */
+  credentialErrorAt(shard: number): NoriError | undefined {
+    const leader = this.#channels.get(this.#map.leaderOf(shard) ?? '');
+    if (leader?.credentialError === undefined || this.channelToLeader(shard) !== undefined) return undefined;
+    if (this.proxy() !== undefined) return undefined;
+    const isBlocked = [...this.#proxies.values()].every(({ credentialError }) => credentialError !== undefined);
+    return isBlocked ? credentialErrorOf(leader) : undefined;
   }
 
   /**
@@ -190,3 +220,9 @@ export class Routes {
     }
   }
 }
+
+/** Adds the address to a channel's credential error. */
+const credentialErrorOf = ({ address, credentialError }: Channel): NoriError => {
+  const { code, message, cause } = credentialError!;
+  return new NoriError(code, `Cannot connect to ${address}. ${message}`, {}, cause === undefined ? {} : { cause });
+};

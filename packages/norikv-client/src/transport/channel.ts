@@ -111,7 +111,7 @@ export class Channel implements OperationHolder, PipelineHost {
     return this.#state;
   }
 
-  /** The node is shutting down. Queued operations wait for the next connection. */
+  /** The node is shutting down, or has dropped the token. Queued operations wait for the next connection. */
   get isDraining(): boolean {
     return this.#draining;
   }
@@ -134,6 +134,13 @@ export class Channel implements OperationHolder, PipelineHost {
   /** Why the last connection failed or ended. */
   get lastError(): Error | undefined {
     return this.#lastError;
+  }
+
+  /** Why the last connection attempt failed, if the cause was the token or the node's certificate. */
+  get credentialError(): NoriError | undefined {
+    const error = this.#lastError;
+    if (this.#state === 'ready' || !(error instanceof NoriError)) return undefined;
+    return error.code === 'UNAUTHENTICATED' || error.code === 'UNAVAILABLE' ? error : undefined;
   }
 
   /** The ID of the connected node if its address is not in the view. Otherwise, or while unknown, it is empty. */
@@ -257,7 +264,10 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   failed(operation: Operation, failure: AttemptFailure): void {
-    this.#host.failed(operation, failure);
+    // The stream's token was dropped. The operation was not applied, and the next connection may have another token.
+    const isDropped = failure.code === 'UNAUTHENTICATED';
+    if (isDropped) this.#drain();
+    this.#host.failed(operation, isDropped ? { ...failure, code: 'UNAVAILABLE' } : failure);
   }
 
   framesSent(rows: number): void {
@@ -291,24 +301,26 @@ export class Channel implements OperationHolder, PipelineHost {
     try {
       this.#connection = new Connection(this.address, this.#host.options, {
         onView: (view) => this.#host.onView(this, view),
-        onReady: (session) => {
+        onReady: (session, headers) => {
           this.#connects++;
           this.#state = 'ready';
           this.#isUnresponsive = false;
-          this.#pipeline = new Pipeline(session, this);
+          this.#pipeline = new Pipeline(session, headers, this);
           this.#schedule();
           this.#host.onReady(this);
           if (!this.isProxy && !this.#host.isAdvertised(this.address)) void this.#identify();
         },
-        onDraining: () => {
-          this.#draining = true;
-          this.#pipeline?.drain();
-        },
+        onDraining: () => this.#drain(),
         onEnd: (error) => this.#down(error),
       });
     } catch (error) {
       nextTick(() => this.#down(error as Error));
     }
+  }
+
+  #drain(): void {
+    this.#draining = true;
+    this.#pipeline?.drain();
   }
 
   async #identify(): Promise<void> {
@@ -336,11 +348,13 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   #reconnectLater(wasReady: boolean): void {
-    const { reconnectDelayMinMs, reconnectDelayMaxMs } = this.#host.options;
+    const { reconnectDelayMinMs, reconnectDelayMaxMs, credentials } = this.#host.options;
     // Reconnect immediately after a working connection. One that never delivered a result counts as a failure.
     const atOnce = wasReady && this.#failures === 0;
     this.#failures++;
-    const delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, Math.random);
+    let delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, Math.random);
+    // TLS handshakes are expensive for a node, so clients that lost their connections together spread them out.
+    if (atOnce && credentials.tls !== false) delayMs = Math.random() * reconnectDelayMinMs;
     this.#timer = setTimeout(() => this.#connect(), delayMs);
   }
 

@@ -1,9 +1,10 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
-import { createClient, type Transport } from '@connectrpc/connect';
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
+import { Code, ConnectError, createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
 import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
 import { Admin, type ClusterView, LIMITS, Meta, PORTS } from 'norikv-protocol';
-import { errorText } from '../common/errors.js';
+import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
 
 const WINDOW_BYTES = 8 * 1024 * 1024;
@@ -15,8 +16,8 @@ const WATCH_RETRY_MS = 200;
 export interface ConnectionEvents {
   /** A view arrived. Throwing rejects the node and closes the connection. */
   onView(view: ClusterView): void;
-  /** The first view was accepted. */
-  onReady(session: ClientHttp2Session): void;
+  /** The first view was accepted. Every stream must send `headers`, which carry the token. */
+  onReady(session: ClientHttp2Session, headers: Readonly<Record<string, string>>): void;
   /** The node sent GOAWAY. No new operations may be sent. */
   onDraining(): void;
   /** Called once, unless {@link Connection.close} was called before. */
@@ -26,6 +27,9 @@ export interface ConnectionEvents {
 /**
  * One HTTP/2 session with one node, kept alive by pings. Nothing but the cluster watch is sent until the first view has
  * been accepted, because the address may now belong to another cluster.
+ *
+ * All streams of a connection use the token with which its watch was accepted. When that token is dropped, the node
+ * ends the pipeline, and the channel's next connection gets the current token.
  */
 export class Connection {
   /** For the cluster watch and the status call, which share the session with the pipeline. */
@@ -39,6 +43,8 @@ export class Connection {
   #timer: NodeJS.Timeout | undefined;
   #receivedMs = monotonic();
   readonly #address: string;
+  #headers: Readonly<Record<string, string>> = {};
+  #awaitsToken = false;
   #ready = false;
   /** True while the view callbacks run. If they throw, the connection ends instead of only the watch. */
   #refused = false;
@@ -50,21 +56,19 @@ export class Connection {
     this.#options = options;
     this.#events = events;
     // URL normalizes the address: it lowercases the host and drops port 80.
-    const { origin, hostname, port } = new URL(`http://${address}`);
+    const { origin: plainOrigin, hostname, port } = new URL(`http://${address}`);
+    const target = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80) };
+    const tls = options.credentials.connectionOptions(address);
+    const origin = tls === undefined ? plainOrigin : new URL(`https://${address}`).origin;
     this.#session = connect(origin, {
       settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
       maxSessionMemory: SESSION_MEMORY_MB,
       createConnection: () =>
-        options.dial({
-          host: hostname.replace(/^\[|\]$/g, ''),
-          port: Number(port || 80),
-          noDelay: true,
-          keepAlive: true,
-        }),
+        tls === undefined
+          ? options.dial({ ...target, noDelay: true, keepAlive: true })
+          : this.#dialTls({ ...target, ...tls }),
     });
-    this.#timer = setTimeout(() => {
-      this.#end(new Error(`No response within ${options.connectTimeoutMs} ms`));
-    }, options.connectTimeoutMs);
+    this.#timer = setTimeout(() => this.#timeOut(), options.connectTimeoutMs);
     this.#session.on('connect', () => {
       // The event is emitted a tick late, so the session may already be destroyed.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
@@ -117,6 +121,22 @@ export class Connection {
     });
   }
 
+  #dialTls(options: ConnectionOptions): TLSSocket {
+    const socket = connectTls({ ...options, ALPNProtocols: ['h2'] });
+    // The session would report this error later, wrapped in that of a cancelled stream.
+    socket.on('error', (error) => this.#end(this.#options.credentials.handshakeError(error) ?? error));
+    return socket.setNoDelay(true).setKeepAlive(true);
+  }
+
+  #timeOut(): void {
+    const within = `within ${this.#options.connectTimeoutMs} ms`;
+    this.#end(
+      this.#awaitsToken
+        ? new NoriError('UNAUTHENTICATED', `The token function did not return ${within} (connectTimeoutMs)`)
+        : new Error(`No response ${within}`),
+    );
+  }
+
   #request(
     method: string,
     path: string,
@@ -126,6 +146,7 @@ export class Connection {
     const stream = this.#session.request(
       {
         ...headers,
+        ...this.#headers,
         [constants.HTTP2_HEADER_METHOD]: method,
         [constants.HTTP2_HEADER_PATH]: path,
         // Node.js would omit the brackets of an IPv6 address.
@@ -142,8 +163,15 @@ export class Connection {
 
   async #watch(): Promise<void> {
     const meta = createClient(Meta, this.#transport);
+    const { credentials } = this.#options;
+    let refusal: NoriError | undefined;
     while (!this.#ended) {
       try {
+        if (!this.#ready && credentials.token !== undefined) {
+          const hasChanged = await this.#fetchToken(credentials.token);
+          if (this.#ended) return;
+          if (refusal !== undefined && !hasChanged) throw refusal;
+        }
         // Epoch 0 requests the current view even if its epoch is known, because leaders change within an epoch.
         const views = meta.watchCluster({ knownEpoch: 0n }, { signal: this.#aborted.signal });
         for await (const { view } of views) {
@@ -152,6 +180,13 @@ export class Connection {
         }
         if (!this.#ready) throw new Error('The node sent no view of the cluster');
       } catch (error) {
+        if (!this.#ready && error instanceof ConnectError && error.code === Code.Unauthenticated) {
+          // The token may have been replaced since it was fetched, so ask for it once more.
+          const mayRetry = refusal === undefined && credentials.token !== undefined;
+          refusal = credentials.refusalError(error.rawMessage);
+          if (!mayRetry) this.#end(refusal);
+          continue;
+        }
         if (!this.#ready || this.#refused) {
           this.#end(error instanceof Error ? error : new Error(errorText(error)));
           return;
@@ -160,6 +195,15 @@ export class Connection {
       // Only the watch has ended. A session failure is reported by the session's own events.
       if (!this.#ended) await new Promise((resolve) => setTimeout(resolve, WATCH_RETRY_MS).unref());
     }
+  }
+
+  /** Returns whether the token differs from the previous one. */
+  async #fetchToken(token: () => Promise<string>): Promise<boolean> {
+    const before = this.#headers.authorization;
+    this.#awaitsToken = true;
+    this.#headers = { authorization: `Bearer ${await token()}` };
+    this.#awaitsToken = false;
+    return this.#headers.authorization !== before;
   }
 
   #accept(view: ClusterView): void {
@@ -172,7 +216,7 @@ export class Connection {
       this.#ready = true;
       clearTimeout(this.#timer);
       this.#schedulePing(this.#options.pingIntervalMs);
-      this.#events.onReady(this.#session);
+      this.#events.onReady(this.#session, this.#headers);
     }
     this.#refused = false;
   }
@@ -225,10 +269,11 @@ export class Connection {
   #end(error: Error): void {
     if (this.#ended) return;
     this.close();
-    this.#events.onEnd(!this.#ready && /protocol error/i.test(error.message) ? wrongPortError(error) : error);
+    const isWrongPort = !(error instanceof NoriError) && /protocol error|no application protocol/i.test(error.message);
+    this.#events.onEnd(!this.#ready && isWrongPort ? wrongPortError(error) : error);
   }
 }
 
-/** The usual cause of an HTTP/2 protocol error on connect is the wrong port. */
+/** The usual cause of an HTTP/2 or ALPN error on connect is the wrong port. */
 const wrongPortError = (cause: Error): Error =>
   new Error(`Not a gRPC endpoint; it may be a node's HTTP port (${PORTS.http} by default)`, { cause });

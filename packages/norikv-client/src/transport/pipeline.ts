@@ -66,11 +66,12 @@ export class Pipeline {
   #status: number | undefined;
   #statusMessage = '';
 
-  constructor(session: ClientHttp2Session, host: PipelineHost) {
+  constructor(session: ClientHttp2Session, headers: Readonly<Record<string, string>>, host: PipelineHost) {
     this.#host = host;
     this.#writer = new FrameWriter(host.identity);
     this.#stream = session.request(
       {
+        ...headers,
         [constants.HTTP2_HEADER_METHOD]: 'POST',
         [constants.HTTP2_HEADER_PATH]: '/norikv.v1.Kv/Pipeline',
         [constants.HTTP2_HEADER_AUTHORITY]: host.address,

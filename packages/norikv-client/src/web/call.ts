@@ -56,19 +56,30 @@ export interface Rpc<Result> {
   readonly read?: Uint8Array<ArrayBuffer>;
   /** For a write: encodes the request of one attempt. */
   readonly write?: (identity: Identity) => Uint8Array<ArrayBuffer>;
+  /** For a write: its key. */
+  readonly key?: Uint8Array;
   readonly decode: (result: Uint8Array) => Result;
 }
 
-/** A read without side effects that tests whether an endpoint is reachable. */
-const PROBE = getRequest(new Uint8Array(LIMITS.keyBytesMin), toConsistency('stale'), 0);
+/**
+ * A read that tests whether an endpoint is reachable. Its key extends the written key, so the same grant covers it, and
+ * it is unlikely to have a value.
+ */
+const probeFor = (key: Uint8Array): Uint8Array<ArrayBuffer> => {
+  const longer = new Uint8Array(Math.min(key.length + 1, LIMITS.keyBytesMax));
+  longer.set(key);
+  return getRequest(longer, toConsistency('stale'), 0);
+};
 /** The longest timer, so that a page notices a missed deadline soon after it resumes. */
 const CHECK_INTERVAL_MS = 1_000;
 /** A timer this late means that the page was suspended. A waiting response is then read first. */
 const LATE_MS = 100;
 const ABANDONED_AFTER_MS = 10_000;
 /** Whether this attempt of a write was definitely not applied. After `COMMIT_TIMEOUT` it may still commit. */
-const isNotApplied = ({ code, isFromNode, isRefusal, mayBeForwarded }: Failure): boolean =>
-  isFromNode === true ? code !== 'COMMIT_TIMEOUT' : isRefusal === true && mayBeForwarded !== true;
+const isNotApplied = ({ code, isFromNode, isRefusal, mayBeForwarded, isHandshake }: Failure): boolean =>
+  isFromNode === true
+    ? code !== 'COMMIT_TIMEOUT'
+    : isHandshake === true || (isRefusal === true && mayBeForwarded !== true);
 
 const NO_TIME_LEFT = '(no time left to retry)';
 
@@ -86,7 +97,8 @@ const stopwatch = (): (() => number) => {
  *    reveal whether it was sent, so a blocked origin would otherwise look like an unknown outcome.
  * 3. Send one unary request, with a share of the remaining time that leaves some for the untried endpoints. There is no
  *    batching; {@link RequestLimiter} bounds the concurrency.
- * 4. Retry. After a retryable failure, move to the next endpoint, and back off once all have been tried.
+ * 4. Retry. After a retryable failure, move to the next endpoint, and back off once all have been tried. A refused
+ *    token is fetched once more, and the request is retried if it has changed.
  *
  * Invariants:
  *
@@ -115,6 +127,12 @@ export class Call<Result> {
   #firstSentMs = 0;
   /** The write may have been applied. */
   #isAmbiguous = false;
+  #token: string | undefined;
+  #awaitsToken = false;
+  /** A node's first `UNAUTHENTICATED` response. */
+  #refusal: Failure | undefined;
+  /** Consecutive attempts whose TLS handshake failed. */
+  #failedHandshakes = 0;
 
   /** @param timeoutMs the caller's timeout for this operation, if any */
   constructor(context: CallContext, rpc: Rpc<Result>, timeoutMs: number | undefined) {
@@ -167,7 +185,8 @@ export class Call<Result> {
   #timeOut(): void {
     const last = this.#attempts.at(-1);
     const before = last === undefined ? '' : `; previous attempt: ${last.code}: ${last.message}`;
-    this.fail('DEADLINE_EXCEEDED', `Timed out after ${this.#timeoutMs} ms${before}`);
+    const where = this.#awaitsToken ? ': the token function did not return' : '';
+    this.fail('DEADLINE_EXCEEDED', `Timed out after ${this.#timeoutMs} ms${where}${before}`);
   }
 
   /** Enforces the deadlines of the call and of the current attempt, then schedules the next check. */
@@ -190,8 +209,10 @@ export class Call<Result> {
   }
 
   async #run(): Promise<void> {
-    const { endpoints } = this.#context;
-    for (let failures = 1; ; failures++) {
+    const { endpoints, options } = this.#context;
+    for (let failures = 1, isRefused = false; ; failures++) {
+      // Before the limiter, so that a function that hangs holds no slot.
+      if (options.token !== undefined && !(await this.#fetchToken(options.token, isRefused))) return;
       const endpoint = endpoints.current;
       const startedMs = this.#elapsedMs();
       await this.#limiter.acquire();
@@ -205,6 +226,11 @@ export class Call<Result> {
       const { code, message } = result;
       const about = { node: '', address: endpoint.url, shard: -1, epoch: 0 };
       keepAttempt(this.#attempts, { ...about, startedMs: Date.now() - durationMs, durationMs, code, message });
+      isRefused = code === 'UNAUTHENTICATED' && options.token !== undefined && this.#refusal === undefined;
+      if (isRefused) {
+        this.#refusal = result;
+        continue;
+      }
       const delayMs = this.#delayMs(result, endpoint, failures);
       const { current, retryAfterMs } = result;
       const details = { ...(current && { current }), ...(retryAfterMs && { retryAfterMs }) };
@@ -223,6 +249,25 @@ export class Call<Result> {
     }
   }
 
+  /**
+   * Gets the token for the next attempt. Returns false if the call has settled.
+   *
+   * @param isRefused a node has just refused the previous token, so only another one is worth sending
+   */
+  async #fetchToken(source: () => Promise<string>, isRefused: boolean): Promise<boolean> {
+    const before = this.#token;
+    this.#awaitsToken = true;
+    try {
+      this.#token = await source();
+      if (isRefused && this.#token === before) this.fail('UNAUTHENTICATED', this.#refusal!.message);
+    } catch (error) {
+      const { code, message, cause } = error as NoriError;
+      this.fail(code, message, {}, cause);
+    }
+    this.#awaitsToken = false;
+    return !this.#isSettled;
+  }
+
   #succeed(result: Uint8Array): void {
     let decoded: Result;
     try {
@@ -239,6 +284,8 @@ export class Call<Result> {
   #delayMs(failure: Failure, endpoint: Endpoint, failures: number): number | undefined {
     const { endpoints } = this.#context;
     const { retryAfterMs = 0 } = failure;
+    this.#failedHandshakes = failure.isHandshake ? this.#failedHandshakes + 1 : 0;
+    if (this.#failedHandshakes >= endpoints.count) return undefined;
     // Another endpoint may respond in time, and finding the leader is the nodes' job.
     const code = ['DEADLINE_EXCEEDED', 'NOT_LEADER'].includes(failure.code) ? 'UNAVAILABLE' : failure.code;
     const rounds = Math.ceil(failures / endpoints.count);
@@ -252,11 +299,12 @@ export class Call<Result> {
   }
 
   async #attempt(endpoint: Endpoint, failures: number): Promise<Uint8Array | Failure> {
-    const { method, read, write } = this.#rpc;
+    const { method, read, write, key } = this.#rpc;
     if (write === undefined) return this.#send(endpoint, method, () => read!, failures);
     if (!endpoint.isReached) {
-      const result = await this.#send(endpoint, 'Get', () => PROBE, failures);
-      if (!(result instanceof Uint8Array) || this.#isSettled) return result;
+      const result = await this.#send(endpoint, 'Get', () => probeFor(key!), failures);
+      // After a denial the write is still sent, so that the error describes it and not the probe.
+      if (!(result instanceof Uint8Array || result.code === 'PERMISSION_DENIED') || this.#isSettled) return result;
     }
     const wasAmbiguous = this.#isAmbiguous;
     const result = await this.#send(endpoint, method, () => write(this.#identify()), failures);
@@ -295,7 +343,11 @@ export class Call<Result> {
       this.#request = { aborter, untilMs: nowMs + leftMs };
       const response = await options.fetch(`${endpoint.url}/norikv.v1.Kv/${method}`, {
         method: 'POST',
-        headers: { 'content-type': 'application/proto', 'connect-timeout-ms': String(Math.max(1, Math.ceil(leftMs))) },
+        headers: {
+          'content-type': 'application/proto',
+          'connect-timeout-ms': String(Math.max(1, Math.ceil(leftMs))),
+          ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
+        },
         body: message(),
         signal: aborter.signal,
       });

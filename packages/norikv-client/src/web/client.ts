@@ -66,7 +66,7 @@ export class NoriClient {
   async put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<PutResult> {
     const row = putRow(key, value, checkOptions(options));
     const decode = (response: Uint8Array) => responses.put(response);
-    return this.#call({ method: 'Put', write: (identity) => putRequest(row, identity), decode }, options);
+    return this.#call({ method: 'Put', key: row.key, write: (identity) => putRequest(row, identity), decode }, options);
   }
 
   /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
@@ -111,7 +111,10 @@ export class NoriClient {
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<DeleteResult> {
     const row = deleteRow(key, checkOptions(options).ifVersion);
     const decode = (response: Uint8Array) => responses.delete(response);
-    return this.#call({ method: 'Delete', write: (identity) => deleteRequest(row, identity), decode }, options);
+    return this.#call(
+      { method: 'Delete', key: row.key, write: (identity) => deleteRequest(row, identity), decode },
+      options,
+    );
   }
 
   /**

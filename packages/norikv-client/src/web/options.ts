@@ -1,6 +1,7 @@
-import { addressOf, type Endpoint, parseEndpointList } from '../common/address.js';
+import { addressOf, type Endpoint, endpointText, isLoopback, parseEndpointList } from '../common/address.js';
 import { checkTimeout } from '../common/checks.js';
-import { invalidArgument, valueText } from '../common/errors.js';
+import { invalidArgument } from '../common/errors.js';
+import { type Token, tokenSource } from '../common/token.js';
 
 /** Options of `NoriClient.connect`. */
 export interface NoriClientOptions {
@@ -12,6 +13,11 @@ export interface NoriClientOptions {
   readonly endpoints: Endpoint | readonly Endpoint[];
   /** The default deadline of an operation in milliseconds, including queueing and retries. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * The user's token. A function is called for each attempt of an operation, and once more if a node refuses its result.
+   * Endpoints other than loopback must then use `https://`. Default: none.
+   */
+  readonly token?: Token | undefined;
   /** Replaces the global `fetch`, for example to add headers that a proxy requires. */
   readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
 }
@@ -23,13 +29,14 @@ export interface ResolvedOptions {
   readonly timeoutMs: number;
   /** How long operations are retried while no endpoint has ever responded. */
   readonly connectRetryMs: number;
+  readonly token: (() => Promise<string>) | undefined;
   readonly fetch: (url: string, init: RequestInit) => Promise<Response>;
 }
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const CONNECT_RETRY_DEFAULT_MS = 3_000;
 const EXAMPLE = 'http://127.0.0.1:7447';
-const NAMES = ['endpoints', 'timeoutMs', 'fetch'];
+const NAMES = ['endpoints', 'timeoutMs', 'token', 'fetch'];
 
 /** The URL of the current page or worker. Undefined in most other runtimes. */
 export const pageUrl = (): URL | undefined => {
@@ -49,7 +56,7 @@ const parseEndpoint = (text: string): string => {
   }
   if (url === undefined || `${url.username}${url.password}${url.search}${url.hash}` !== '') {
     throw invalidArgument(
-      `endpoints: ${valueText(text)} is not the URL of a node or a proxy; ` +
+      `endpoints: ${endpointText(text)} is not the URL of a node or a proxy; ` +
         `use one like ${EXAMPLE} or https://app.example/kv`,
     );
   }
@@ -66,8 +73,15 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   }
   const { timeoutMs, fetch: send } = options;
   if (send !== undefined && typeof send !== 'function') throw invalidArgument('fetch must be a function');
+  const endpoints = parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE);
+  const token = options.token === undefined ? undefined : tokenSource(options.token);
+  const exposed = endpoints.find((url) => url.startsWith('http:') && !isLoopback(new URL(url).hostname));
+  if (token !== undefined && exposed !== undefined) {
+    throw invalidArgument(`A token is not sent to ${exposed} without TLS; use an https:// endpoint`);
+  }
   return {
-    endpoints: parseEndpointList(options.endpoints, parseEndpoint, EXAMPLE),
+    endpoints,
+    token,
     timeoutMs: timeoutMs === undefined ? TIMEOUT_DEFAULT_MS : checkTimeout(timeoutMs),
     connectRetryMs: timeoutMs ?? CONNECT_RETRY_DEFAULT_MS,
     // Look up the global on each call, because some applications replace it.

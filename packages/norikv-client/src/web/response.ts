@@ -1,7 +1,9 @@
 // Interprets HTTP responses to unary Connect calls. A node responds with protobuf, or with a JSON error that contains
 // an `ErrorDetail`. Anything else comes from a proxy or an unrelated server.
 import { type ErrorCodeName, errorCodeName, PORTS } from 'norikv-protocol';
+import { isLoopback } from '../common/address.js';
 import { errorText } from '../common/errors.js';
+import { handshakeProblem } from '../common/tls-errors.js';
 import type { Version } from '../common/types.js';
 import { responses } from './messages.js';
 import { pageUrl } from './options.js';
@@ -18,6 +20,8 @@ export interface Failure {
   readonly isRefusal?: boolean;
   /** A proxy may have forwarded the request to a node before it sent this rejection. */
   readonly mayBeForwarded?: boolean;
+  /** The TLS handshake failed, so nothing was sent. */
+  readonly isHandshake?: boolean;
 }
 
 /** Retryable statuses below 500: Request Timeout, Too Early and Too Many Requests. */
@@ -56,22 +60,25 @@ export const readResponse = async (url: string, response: Response): Promise<Uin
   return { code: 'UNAVAILABLE', message: message + hint, isRefusal: true, mayBeForwarded };
 };
 
-const isLoopback = ({ hostname }: URL): boolean => /^(localhost|127\..*|\[::1\])$/.test(hostname);
-
 /**
  * Describes a request that got no response. Browsers report every cause alike, so the message names the likely ones.
  *
  * @param wasReached whether the endpoint has responded before
  */
 export const noResponse = (url: string, error: unknown, wasReached: boolean): Failure => {
+  const problem = handshakeProblem(error, "a CA that this runtime trusts. Add the cluster's ca.crt to those");
+  if (problem !== undefined) {
+    return { code: 'UNAVAILABLE', message: `Cannot connect to ${url}. ${problem}`, isHandshake: true };
+  }
   const message = `No response from ${url} (${errorText(error)})`;
   const [page, target] = [pageUrl(), new URL(url)];
   let hint = '';
   if (!wasReached && page !== undefined && page.origin !== target.origin) {
     hint =
-      page.protocol === 'https:' && target.protocol === 'http:' && !isLoopback(target)
-        ? '. Browsers block HTTP requests from HTTPS pages; put a TLS proxy in front of the node'
+      page.protocol === 'https:' && target.protocol === 'http:' && !isLoopback(target.hostname)
+        ? '. Browsers block HTTP requests from HTTPS pages; use TLS on the node, or put a TLS proxy in front of the node'
         : `. If the node is running, CORS is the likely cause; start it with --allowed-origins ${page.origin}`;
+    if (target.protocol === 'https:') hint += `. Open ${url} to check that the browser trusts its certificate`;
   }
   return { code: 'UNAVAILABLE', message: message + hint };
 };

@@ -1,6 +1,13 @@
 // A fake node for client tests. It serves gRPC on node:http2 streams, stores values in a map, deduplicates writes, and
 // injects faults on demand.
-import { createServer, type Http2Server, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
+import {
+  createSecureServer,
+  createServer,
+  type Http2SecureServer,
+  type Http2Server,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import {
@@ -74,6 +81,8 @@ export interface ViewInit {
 
 type Outcome = (builder: ResultFrameBuilder, id: number) => void;
 
+const UNAUTHENTICATED = 16;
+
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 /** An error as a node sends it. */
@@ -84,13 +93,14 @@ export const errorDetail = (
 
 /** A scripted node. */
 export class FakeNode {
-  #server: Http2Server | undefined;
+  #server: Http2Server | Http2SecureServer | undefined;
   #port = 0;
   readonly #sessions = new Set<ServerHttp2Session>();
   readonly #watches = new Set<ServerHttp2Stream>();
   readonly #pipelines = new Set<ServerHttp2Stream>();
   readonly #data = new Map<string, { value: Uint8Array; term: number; index: number }>();
   readonly #outcomes = new Map<string, Outcome>();
+  readonly #tokenOf = new WeakMap<ServerHttp2Stream, string>();
   #index = 0;
 
   /** Rows in the order of arrival, and frames. */
@@ -107,6 +117,12 @@ export class FakeNode {
   onScan: ((count: number) => keyof typeof ErrorCode | 'silence' | undefined) | undefined;
   /** The node ID that `Admin.Status` reports. */
   nodeId = 'n1';
+  /** The certificate and key for TLS. A change applies when the node listens again. */
+  tls: { readonly cert: string; readonly key: string } | undefined;
+  /** The accepted tokens. Without them, none is required. */
+  tokens: Set<string> | undefined;
+  /** The token of each stream so far, or an empty string. */
+  readonly presented: string[] = [];
   /** Accepts connections but never responds. */
   silent = false;
   view: ViewInit = {
@@ -119,7 +135,7 @@ export class FakeNode {
   };
 
   static async start(
-    init: Partial<Pick<FakeNode, 'view' | 'onRows' | 'onRow' | 'silent' | 'nodeId'>> = {},
+    init: Partial<Pick<FakeNode, 'view' | 'onRows' | 'onRow' | 'silent' | 'nodeId' | 'tls' | 'tokens'>> = {},
   ): Promise<FakeNode> {
     const node = new FakeNode();
     Object.assign(node, init);
@@ -137,7 +153,7 @@ export class FakeNode {
 
   /** Listens, on the same port as before if it has listened before. */
   async listen(): Promise<void> {
-    const server = createServer();
+    const server: Http2Server = this.tls === undefined ? createServer() : createSecureServer(this.tls);
     server.on('session', (session) => {
       this.connections++;
       this.#sessions.add(session);
@@ -145,7 +161,12 @@ export class FakeNode {
       session.on('close', () => this.#sessions.delete(session));
     });
     server.on('stream', (stream, headers) => {
-      this.#serve(stream, String(headers[':path']), headers['norikv-pass-on'] === 'true');
+      stream.on('error', () => {});
+      const token = headers.authorization?.replace(/^Bearer /, '') ?? '';
+      this.presented.push(token);
+      this.#tokenOf.set(stream, token);
+      if (this.#isRefused(stream)) this.#finish(stream, UNAUTHENTICATED, 'The token is not valid');
+      else this.#serve(stream, String(headers[':path']), headers['norikv-pass-on'] === 'true');
     });
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -179,6 +200,16 @@ export class FakeNode {
     for (const pipeline of this.#pipelines) fault(pipeline);
   }
 
+  /** Drops a token and ends its streams. */
+  dropToken(token: string): void {
+    this.tokens!.delete(token);
+    for (const stream of [...this.#watches, ...this.#pipelines]) if (this.#isRefused(stream)) stream.end();
+  }
+
+  #isRefused(stream: ServerHttp2Stream): boolean {
+    return this.tokens?.has(this.#tokenOf.get(stream)!) === false;
+  }
+
   /** Sends GOAWAY, as a draining node does. */
   goAway(): void {
     for (const session of this.#sessions) session.close();
@@ -199,7 +230,6 @@ export class FakeNode {
   }
 
   #serve(stream: ServerHttp2Stream, path: string, isProxy: boolean): void {
-    stream.on('error', () => {});
     if (this.silent) return;
     if (path.endsWith('/WatchCluster')) this.#serveWatch(stream);
     else if (path.endsWith('/Pipeline')) this.#servePipeline(stream, isProxy);
@@ -209,12 +239,19 @@ export class FakeNode {
 
   #respond(stream: ServerHttp2Stream): void {
     stream.respond({ ':status': 200, 'content-type': 'application/grpc+proto' }, { waitForTrailers: true });
-    stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
+    stream.once('wantTrailers', () =>
+      stream.sendTrailers({ 'grpc-status': this.#isRefused(stream) ? UNAUTHENTICATED : 0 }),
+    );
   }
 
-  #finish(stream: ServerHttp2Stream, status: number): void {
+  #finish(stream: ServerHttp2Stream, status: number, message = ''): void {
     stream.respond(
-      { ':status': 200, 'content-type': 'application/grpc+proto', 'grpc-status': String(status) },
+      {
+        ':status': 200,
+        'content-type': 'application/grpc+proto',
+        'grpc-status': String(status),
+        'grpc-message': message,
+      },
       { endStream: true },
     );
   }

@@ -367,6 +367,7 @@ class NodeLifecycle {
       meter: this.#meter,
       logger: this.#logger,
       dataDir: this.#dataDir,
+      credentials: this.#security?.credentials,
       rpcAddress: this.#listeners.rpcAddress,
       httpAddress: this.#listeners.httpAddress,
       version: VERSION,

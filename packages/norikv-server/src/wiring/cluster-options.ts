@@ -2,6 +2,7 @@ import type { Clock, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { DataDir } from '../adapters/storage/data-dir.js';
 import type { NodeConfig } from '../config/node-config.js';
+import type { Credentials } from '../ports/credentials.js';
 import type { Logger } from '../ports/logger.js';
 import type { NodeHost } from './node-host.js';
 
@@ -15,6 +16,8 @@ export interface ClusterOptions {
   readonly meter: Meter;
   readonly logger: Logger;
   readonly dataDir: DataDir;
+  /** Undefined with `tls=off`. */
+  readonly credentials?: Credentials | undefined;
   readonly rpcAddress: string;
   readonly httpAddress: string;
   readonly version: string;

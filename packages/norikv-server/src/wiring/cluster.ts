@@ -32,7 +32,7 @@ import type { Membership } from '../ports/membership.js';
 import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
-import { makeTransport, validAddresses } from './peer-links.js';
+import { gossipSecurity, makeTransport, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
 
@@ -165,6 +165,7 @@ export class ClusterRuntime {
           meter,
           logger,
           policy: guard,
+          ...gossipSecurity(options),
         });
     if (membership !== undefined) guard.listensAt(membership.address);
     const directory = new ClusterDirectory({
@@ -459,7 +460,7 @@ export class ClusterRuntime {
     const { logger } = this.#options;
     if (event.type === 'connected' && event.lane === 'control') this.#options.onPeerConnected();
     this.#quarantine?.onPeerEvent(event);
-    if (event.type !== 'refused') return;
+    if (event.type !== 'refused' || event.tlsProblem !== undefined) return;
     // Any process can dial this node, so only the verdict of a peer that this node dialled counts.
     if (event.by === 'peer' && event.direction === 'out' && event.peer !== undefined) {
       if (event.reason === 'incarnation') this.#guard.onOutdated(event.peer, event.incarnation ?? '');

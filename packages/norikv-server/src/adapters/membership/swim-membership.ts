@@ -1,12 +1,21 @@
 // The Membership port over nori-swim. It coalesces events into change notifications and resolves the names of seeds.
 import { lookup } from 'node:dns/promises';
 import type { Meter } from 'nori-observe';
-import { type AdmissionPolicy, type Announcement, Swim, SwimError, SwimJoinError } from 'nori-swim';
+import {
+  type AdmissionPolicy,
+  type Announcement,
+  type KeyMismatch,
+  Swim,
+  SwimError,
+  SwimJoinError,
+  type SwimOptions,
+} from 'nori-swim';
 import { type Address, formatAddress, parseAddress } from '../../config/address.js';
 import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
+import type { PeerSecurity } from '../peer/peer-security.js';
 import { asAdvertised } from './own-addresses.js';
 
 /** All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. */
@@ -22,6 +31,9 @@ export interface MembershipOptions {
   readonly logger?: Logger;
   /** Default: the process that started later exits. */
   readonly policy?: MembershipPolicy;
+  /** Default: plaintext. */
+  readonly security?: PeerSecurity | undefined;
+  readonly onKeyMismatch?: (mismatch: KeyMismatch) => void;
 }
 
 /** Contacts with nodes of other clusters. */
@@ -59,12 +71,37 @@ const admission = (policy: MembershipPolicy | undefined, foreigners: Foreigners)
   };
 };
 
+const encryption = (security: PeerSecurity | undefined): Partial<SwimOptions> =>
+  security === undefined
+    ? {}
+    : {
+        keys: security.credentials.current.gossipKeys,
+        encryptOutgoing: security.mode !== 'allow',
+        requireEncrypted: security.mode === 'require',
+      };
+
+/** Keeps the keyring equal to `gossip.key`. Returns a function that stops. */
+const followKeys = (swim: Swim, { credentials }: PeerSecurity, logger: Logger | undefined): (() => void) => {
+  // The file may have changed while the sockets were opened.
+  swim.setKeys(credentials.current.gossipKeys);
+  return credentials.onChange(({ gossipKeys }, previous) => {
+    if (gossipKeys === previous.gossipKeys) return;
+    try {
+      const keyIds = swim.setKeys(gossipKeys);
+      logger?.info({ keyIds }, 'Installed new gossip keys. The first one encrypts');
+    } catch (err) {
+      logger?.error({ err }, 'The keys in gossip.key cannot be installed, so the previous ones stay in use');
+    }
+  });
+};
+
 export class SwimMembership implements Membership {
   readonly failed: Promise<Error>;
   readonly #swim: Swim;
   readonly #foreigners: Foreigners;
   readonly #listeners = new Set<() => void>();
   readonly #ended: Promise<void>;
+  #stopFollowingKeys: (() => void) | undefined;
 
   private constructor(swim: Swim, foreigners: Foreigners) {
     this.#foreigners = foreigners;
@@ -76,13 +113,19 @@ export class SwimMembership implements Membership {
     this.#ended = this.#consumeEvents(fail);
   }
 
-  /** @throws StartupError if the address cannot be used or the descriptor is too large */
-  static async start({ nodeId, bind, descriptor, meter, logger, policy }: MembershipOptions): Promise<SwimMembership> {
+  /** @throws StartupError if the address cannot be used or the descriptor is too large; CredentialsError */
+  static async start(given: MembershipOptions): Promise<SwimMembership> {
+    const { nodeId, bind, descriptor, meter, logger, policy, security, onKeyMismatch = () => {} } = given;
+    // Gossip is the first thing that a node with peers opens.
+    await security?.credentials.requirePeers();
     const foreigners = new Foreigners(logger);
     const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
     try {
-      const swim = await Swim.start({ ...options, admission: admission(policy, foreigners) });
-      return new SwimMembership(swim, foreigners);
+      const hooks = { admission: admission(policy, foreigners), onKeyMismatch };
+      const swim = await Swim.start({ ...options, ...encryption(security), ...hooks });
+      const membership = new SwimMembership(swim, foreigners);
+      membership.#stopFollowingKeys = security && followKeys(swim, security, logger);
+      return membership;
     } catch (error) {
       throw asStartupError(error, formatAddress(bind));
     }
@@ -159,6 +202,7 @@ export class SwimMembership implements Membership {
   }
 
   async close(): Promise<void> {
+    this.#stopFollowingKeys?.();
     await this.#swim.close();
     await this.#ended;
   }

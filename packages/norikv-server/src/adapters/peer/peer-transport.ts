@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { type Lane, type PeerReceiver, type PeerTransport, RaftError } from 'nori-raft';
-import type { ConnectionDirection, PeerEvent, TcpTransportOptions } from 'nori-raft/tcp-transport';
+import type { ConnectionDirection, PeerCertificates, PeerEvent, TcpTransportOptions } from 'nori-raft/tcp-transport';
 import { ERROR_TABLE, type ErrorCodeName, errorCodeName } from 'norikv-protocol';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
@@ -10,6 +10,7 @@ import { isForwardedRead } from '../../domain/peer-calls/forwarded-operation.js'
 import { StartupError } from '../../domain/startup-error.js';
 import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
 import { CallOutbox } from './call-outbox.js';
+import type { PeerSecurity } from './peer-security.js';
 
 /** Connections to other nodes. */
 export interface PeerConnections extends PeerTransport {
@@ -17,6 +18,7 @@ export interface PeerConnections extends PeerTransport {
   readonly address: string;
   /** Sets the peers and their addresses (host:port). */
   setPeers(addresses: ReadonlyMap<string, string>): void;
+  setCertificates(certificates: PeerCertificates): void;
 }
 
 export interface NodeTransportOptions {
@@ -33,6 +35,8 @@ export interface NodeTransportOptions {
   readonly accepts: (nodeId: string, incarnation: string, known: string | undefined) => boolean;
   readonly onEvent: (event: PeerEvent) => void;
   readonly handler: PeerHandler;
+  /** Default: plaintext. */
+  readonly security?: PeerSecurity | undefined;
 }
 
 const CALL_FRAME = 0x80;
@@ -109,10 +113,11 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   readonly #listen: string;
   readonly #peers = new Map<string, Peer>();
   readonly #connected = new Set<string>();
+  readonly #stopFollowingCertificates: (() => void) | undefined;
   #lastCall: number;
 
   constructor(options: NodeTransportOptions) {
-    const { handler, accepts, connect, onEvent, ...rest } = options;
+    const { handler, accepts, connect, onEvent, security, ...rest } = options;
     this.nodeId = options.nodeId;
     this.#clock = options.clock;
     this.#handler = handler;
@@ -120,6 +125,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     this.#lastCall = Math.floor(options.random() * FIRST_CALL_IDS);
     this.#tcp = connect({
       ...rest,
+      ...(security && { tls: { ...security.credentials.current.tls, mode: security.mode, checkNodeName: 'exact' } }),
       acceptIncarnation: (nodeId, incarnation, known) => {
         const isAccepted = accepts(nodeId, incarnation, known);
         if (isAccepted) this.#peer(nodeId).acceptedIncarnation = incarnation;
@@ -130,6 +136,9 @@ export class NodeTransport implements PeerTransport, PeerCalls {
         if (event.type === 'disconnected') this.#onDisconnected(this.#peer(event.peer), event.direction, event.lane);
         onEvent(event);
       },
+    });
+    this.#stopFollowingCertificates = security?.credentials.onChange(({ tls }, previous) => {
+      if (tls !== previous.tls) this.#tcp.setCertificates(tls);
     });
   }
 
@@ -223,6 +232,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   }
 
   async close(): Promise<void> {
+    this.#stopFollowingCertificates?.();
     this.#connected.clear();
     for (const peer of this.#peers.values()) {
       this.#failCalls(peer, 'The node is shutting down.', () => true);

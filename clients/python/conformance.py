@@ -6,6 +6,7 @@ import sys
 from base64 import b64decode, b64encode
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, ExitStack
 from typing import Any, Optional, Union
 
 import norikv
@@ -56,6 +57,8 @@ def found(entry: Optional[Entry]) -> Request:
 
 
 ENCODERS: dict[str, Callable[[Any], Request]] = {
+    "connect": lambda _: {},
+    "setToken": lambda _: {},
     "get": found,
     "getMany": lambda entries: {"values": [found(entry)["value"] for entry in entries]},
     "put": written,
@@ -78,33 +81,69 @@ def respond(id_: int, result: Request) -> None:
     sys.stdout.flush()
 
 
+TOKENS: dict[str, str] = {}
+"""What the token callback of each client returns."""
+
+
+def options(client: str, request: Request) -> Request:
+    """Converts the fields of a ``connect`` request to keyword arguments."""
+    given: Request = {name: request[name] for name in ("endpoints", "tls", "token") if name in request}
+    if request.keys() & {"caFile", "caPem", "serverName"}:
+        given["tls"] = norikv.Tls(request.get("caFile"), request.get("caPem"), request.get("serverName"))
+    if request.get("callback"):
+        TOKENS[client] = request["token"]
+        given["token"] = lambda: TOKENS[client]
+    if "timeoutMs" in request:
+        given["timeout"] = request["timeoutMs"] / 1000
+    return given
+
+
 def with_threads(endpoints: list[str]) -> None:
-    def do(id_: int, op: str, **request: Any) -> None:
+    clients: dict[str, Client] = {}
+
+    def do(id_: int, op: str, client: str = "", **request: Any) -> None:
         try:
-            result = getattr(db, "get_many" if op == "getMany" else op)(**arguments(request))
+            result = None
+            if op == "connect":
+                clients[client] = stack.enter_context(Client(**options(client, request)))
+            elif op == "setToken":
+                TOKENS[client] = request["token"]
+            else:
+                result = getattr(clients[client], "get_many" if op == "getMany" else op)(**arguments(request))
             respond(id_, ENCODERS[op](result))
         except Exception as error:
             respond(id_, failed(error))
 
-    with Client(endpoints) as db, ThreadPoolExecutor(THREADS) as threads:
+    with ExitStack() as stack, ThreadPoolExecutor(THREADS) as threads:
+        if endpoints:
+            clients[""] = stack.enter_context(Client(endpoints))
         for line in sys.stdin:
             request = json.loads(line)
             threads.submit(do, request.pop("id"), **request)
 
 
 async def with_asyncio(endpoints: list[str]) -> None:
-    async def do(id_: int, op: str, **request: Any) -> None:
+    clients: dict[str, norikv.AsyncClient] = {}
+
+    async def do(id_: int, op: str, client: str = "", **request: Any) -> None:
         try:
-            if op == "scan":
-                result: Any = [entry async for entry in db.scan(**arguments(request))]
+            result: Any = None
+            if op == "connect":
+                clients[client] = await stack.enter_async_context(norikv.connect(**options(client, request)))
+            elif op == "setToken":
+                TOKENS[client] = request["token"]
+            elif op == "scan":
+                result = [entry async for entry in clients[client].scan(**arguments(request))]
             else:
-                method: Callable[..., Awaitable[Any]] = getattr(db, "get_many" if op == "getMany" else op)
+                method: Callable[..., Awaitable[Any]] = getattr(clients[client], "get_many" if op == "getMany" else op)
                 result = await method(**arguments(request))
             respond(id_, ENCODERS[op](result))
         except Exception as error:
             respond(id_, failed(error))
 
-    async with norikv.connect(endpoints) as db:
+    async with AsyncExitStack() as stack:
+        if endpoints:
+            clients[""] = await stack.enter_async_context(norikv.connect(endpoints))
         tasks = set()
         while line := await asyncio.get_running_loop().run_in_executor(None, sys.stdin.readline):
             request = json.loads(line)
@@ -118,4 +157,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "threads":
         with_threads(sys.argv[2:])
     else:
-        asyncio.run(with_asyncio(sys.argv[1:]))
+        asyncio.run(with_asyncio(sys.argv[2:]))

@@ -21,11 +21,12 @@ def get(key: str) -> Operation:
 
 class EndpointsTest(unittest.TestCase):
     def test_lists_hosts_and_urls_are_normalized(self) -> None:
-        self.assertEqual(parse_endpoints("a, b:1,http://c:2/"), ["a:7447", "b:1", "c:2"])
-        self.assertEqual(parse_endpoints(["a", "[::1]:5", "a:7447"]), ["a:7447", "[::1]:5"])
+        self.assertEqual(parse_endpoints("a, b:1,http://c:2/"), (["a:7447", "b:1", "c:2"], "http"))
+        self.assertEqual(parse_endpoints("a,HTTPS://b"), (["a:7447", "b:7447"], "https"))
+        self.assertEqual(parse_endpoints(["a", "[::1]:5", "a:7447"]), (["a:7447", "[::1]:5"], None))
 
     def test_invalid_endpoints_are_rejected(self) -> None:
-        addresses: tuple[Any, ...] = ("", [], "a:b", "a:99999", "https://a:1", "a/b")
+        addresses: tuple[Any, ...] = ("", [], "a:b", "a:99999", "https://a,http://b", "a/b")
         for wrong in addresses:
             with self.assertRaises(norikv.InvalidArgumentError):
                 parse_endpoints(wrong)

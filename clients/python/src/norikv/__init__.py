@@ -7,10 +7,13 @@ from ._errors import (
     InvalidArgumentError,
     NoriError,
     OutcomeUnknownError,
+    PermissionDeniedError,
+    UnauthenticatedError,
     UnavailableError,
 )
 from ._rows import Delete, Put
 from ._sync import Client
+from ._tls import Tls
 from ._types import Consistency, Deletion, Entry, Version
 
 __all__ = [
@@ -25,7 +28,10 @@ __all__ = [
     "InvalidArgumentError",
     "NoriError",
     "OutcomeUnknownError",
+    "PermissionDeniedError",
     "Put",
+    "Tls",
+    "UnauthenticatedError",
     "UnavailableError",
     "Version",
     "connect",

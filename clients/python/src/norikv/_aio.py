@@ -1,32 +1,26 @@
 """The client for asyncio."""
 
 import asyncio
+import inspect
 import math
+import os
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Generator, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Iterable, Sequence
 from types import TracebackType
 from typing import Any, Optional, Union
 
 import grpc
 import grpc.aio
 
-from ._core import (
-    CHANNEL_OPTIONS,
-    PIPELINE,
-    RECONNECT_DELAY_MAX,
-    RECONNECT_DELAY_MIN,
-    Core,
-    Pages,
-    check_batch,
-    check_keys,
-    check_results,
-    reason,
-)
+from ._core import Core, Pages, check_batch, check_keys, check_results
 from ._endpoints import Endpoints
 from ._errors import NoriError, closed_error
-from ._operations import Frames, Operation, abandon, settle, take, timed_out
+from ._operations import Frames, Operation, abandon, settle, take
 from ._rows import Delete, Get, Page, Put, scan_request
+from ._tls import Tls
+from ._tokens import AsyncToken
+from ._transport import PIPELINE, STATUS_WAIT, Ending, Reconnection, Transport
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Written
 
 _SWEEP_MIN = 0.005
@@ -39,14 +33,22 @@ class AsyncClient(Core):
     failure. Retries are idempotent. Cancelling a task abandons its operation; a write may still be applied.
     """
 
-    def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
-        super().__init__(endpoints, timeout, connect_timeout)
+    def __init__(
+        self,
+        endpoints: Endpoints,
+        timeout: Seconds,
+        connect_timeout: Seconds,
+        tls: Union[bool, Tls, None] = None,
+        token: Optional[AsyncToken] = None,
+    ) -> None:
+        super().__init__(Transport(endpoints, tls, token, os.environ), timeout, connect_timeout)
         self._loop = asyncio.get_running_loop()
         self._idle: deque[asyncio.Future[None]] = deque()
         """Connections waiting for operations to send."""
         self._woken = False
         """A connection has been woken and has not reached the queue yet."""
-        self._connected = asyncio.Event()
+        self._decided = asyncio.Event()
+        """A stream has opened, or the client was refused."""
         self._sweeper: Optional[asyncio.TimerHandle] = None
         self._sweep_at = math.inf
         self._connections = [_Connection(self, address) for address in self._addresses]
@@ -166,10 +168,9 @@ class AsyncClient(Core):
 
     async def _connect(self) -> "AsyncClient":
         try:
-            await asyncio.wait_for(self._connected.wait(), self._connect_timeout)
-        except asyncio.TimeoutError:
-            await self.close()
-            raise self._unreachable() from None
+            await _wait(self._decided, self._connect_timeout)
+            if not self._has_connected:
+                raise self._unreachable()
         except BaseException:
             await self.close()
             raise
@@ -213,6 +214,9 @@ class AsyncClient(Core):
             self._sweep_later(operation.deadline)
         self._queue.append(operation)
         self._wake()
+        if self._is_refused:
+            for connection in self._connections:
+                connection.hurry.set()
 
     def _wake(self) -> None:
         """Wakes one connection unless one is already waking, so that one loop iteration's operations share a frame."""
@@ -265,12 +269,21 @@ class AsyncClient(Core):
             if operation.finished or operation.waiter.done():
                 continue
             if operation.deadline <= now:
-                self._reply(operation, timed_out(operation, self._reasons()))
+                self._reply(operation, self._timed_out(operation))
             else:
                 next_at = min(next_at, operation.deadline)
         self._sweeper, self._sweep_at = None, math.inf
         if next_at < math.inf:
             self._sweep_later(next_at)
+
+
+async def _wait(event: asyncio.Event, seconds: float) -> None:
+    """Waits until the event is set or the time has passed. ``asyncio.wait_for`` can swallow a cancellation."""
+    waiter = asyncio.ensure_future(event.wait())
+    try:
+        await asyncio.wait((waiter,), timeout=seconds)
+    finally:
+        waiter.cancel()
 
 
 class _Connection:
@@ -280,9 +293,11 @@ class _Connection:
         self.frames = Frames(client._identity, address)
         self._client = client
         self._address = address
-        self._channel = grpc.aio.insecure_channel(address, options=CHANNEL_OPTIONS)
-        self._pipeline = self._channel.stream_stream(PIPELINE)
+        self._transport = client._transport
+        self._channel = self._transport.channel(grpc.aio, address)
         self.is_connected = False
+        self.hurry = asyncio.Event()
+        """Shortens the wait for the next attempt."""
         self._task = asyncio.ensure_future(self._run())
 
     async def close(self) -> None:
@@ -291,40 +306,62 @@ class _Connection:
         await self._channel.close()
 
     async def _run(self) -> None:
-        delay = RECONNECT_DELAY_MIN
+        client, reconnection = self._client, Reconnection()
         while True:
-            call = self._pipeline()
-            try:
-                cause = await self._exchange(call)
-            finally:
-                call.cancel()
-            if self.is_connected:
-                self.is_connected, delay = False, RECONNECT_DELAY_MIN
-            self._client._connection_errors[self._address] = cause
-            for operation, outcome in self.frames.fail_in_flight(cause):
-                self._client._reply(operation, outcome)
-            await asyncio.sleep(delay)
-            delay = min(RECONNECT_DELAY_MAX, delay * 2)
+            ending = await self._attempt()
+            if ending.needs_diagnosis:
+                ending = await asyncio.to_thread(self._transport.diagnose, self._address, ending)
+            ending = reconnection.after(ending, self.is_connected)
+            self.is_connected = False
+            refused = client._ended(self._address, ending)
+            if client._is_refused:
+                client._decided.set()
+            for operation, outcome in (*refused, *self.frames.fail_in_flight(ending.reason)):
+                client._reply(operation, outcome)
+            pause = min(reconnection.delay, Reconnection.HURRIED_DELAY)
+            await asyncio.sleep(pause)
+            await _wait(self.hurry, reconnection.delay - pause)
+            self.hurry.clear()
+            if self._transport.trust is not None:
+                await self._channel.close()
+                self._channel = self._transport.channel(grpc.aio, self._address)
 
-    async def _exchange(self, call: Any) -> str:
+    async def _attempt(self) -> Ending:
+        metadata = None
+        if (token := self._transport.token) is not None:
+            try:
+                fetched = token.fetch()
+                metadata = token.metadata(await fetched if inspect.isawaitable(fetched) else fetched)
+            except Exception as failure:
+                return Ending(token.explain(failure), "UNAUTHENTICATED")
+        call = self._channel.stream_stream(PIPELINE)(metadata=metadata)
+        try:
+            return await self._exchange(call)
+        finally:
+            call.cancel()
+
+    async def _exchange(self, call: Any) -> Ending:
         """Sends and receives until the stream ends. Returns the reason."""
         sender: Optional[asyncio.Task[None]] = None
+        ended = asyncio.Event()
+        call.add_done_callback(lambda _: ended.set())
         try:
-            await call.initial_metadata()
+            if not await call.initial_metadata() and not call.done():
+                await _wait(ended, STATUS_WAIT)
             if not call.done():
                 self.is_connected = True
-                self._client._connection_errors.pop(self._address, None)
-                self._client._connected.set()
+                self._client._opened(self._address)
+                self._client._decided.set()
                 sender = asyncio.ensure_future(self._send(call))
                 while (message := await call.read()) is not grpc.aio.EOF:
                     for operation, outcome in self.frames.decode(message):
                         self._client._reply(operation, outcome)
-            return reason(await call.details(), await call.code())
+            return self._transport.ending(await call.details(), await call.code())
         except grpc.aio.AioRpcError as failure:
-            return reason(failure.details(), failure.code())
+            return self._transport.ending(failure.details(), failure.code())
         except Exception as failure:
             # The message was not a valid result frame.
-            return f"malformed result frame: {failure!r}"
+            return Ending(f"malformed result frame: {failure!r}")
         finally:
             if sender is not None:
                 sender.cancel()
@@ -342,12 +379,12 @@ class _Connection:
 class Connecting:
     """The result of :func:`connect`. Use it with ``async with`` or ``await``."""
 
-    def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
-        self._arguments = endpoints, timeout, connect_timeout
+    def __init__(self, create: Callable[[], AsyncClient]) -> None:
+        self._create = create
         self._client: Optional[AsyncClient] = None
 
     async def _connect(self) -> AsyncClient:
-        self._client = await AsyncClient(*self._arguments)._connect()
+        self._client = await self._create()._connect()
         return self._client
 
     def __await__(self) -> Generator[Any, None, AsyncClient]:
@@ -363,12 +400,24 @@ class Connecting:
             await self._client.close()
 
 
-def connect(endpoints: Endpoints, *, timeout: Seconds = 10.0, connect_timeout: Seconds = 3.0) -> Connecting:
+def connect(
+    endpoints: Endpoints,
+    *,
+    timeout: Seconds = 10.0,
+    connect_timeout: Seconds = 3.0,
+    tls: Union[bool, Tls, None] = None,
+    token: Optional[AsyncToken] = None,
+) -> Connecting:
     """Connects to a cluster from asyncio: ``async with norikv.connect("127.0.0.1:7447") as db``.
 
     :param endpoints: nodes as ``host:port``, in a list or a comma-separated string. List several for failover.
     :param timeout: the default deadline of an operation in seconds, including queueing and retries
     :param connect_timeout: seconds to wait for the first node
-    :raises UnavailableError: no node was reachable within ``connect_timeout``
+    :param tls: ``True`` for the system's CAs, a :class:`Tls`, or ``False`` for plaintext. By default, the client uses
+        TLS if the endpoints start with ``https://`` or ``NORIKV_CERTS_DIR`` is set.
+    :param token: a token, or a function or coroutine function that returns one for each new stream. The default
+        is ``NORIKV_TOKEN``, or the file ``NORIKV_TOKEN_FILE``.
+    :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
+    :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
     """
-    return Connecting(endpoints, timeout, connect_timeout)
+    return Connecting(lambda: AsyncClient(endpoints, timeout, connect_timeout, tls, token))

@@ -1,48 +1,22 @@
 """State and argument checks shared by the blocking and the asyncio client."""
 
 import os
-import re
 from collections import deque
 from collections.abc import Iterable, Sequence
 from typing import Any, Optional, Union
 
-from ._endpoints import PORT, Endpoints, parse_endpoints
+from ._endpoints import PORT
 from ._errors import NoriError, error
-from ._operations import Operation, WriteIdentity
+from ._operations import Operation, WriteIdentity, timed_out
 from ._rows import Delete, Page, Put, Row, Scan, to_seconds
+from ._transport import Ending, Transport
 from ._types import Bytes, Seconds
 
-PIPELINE = "/norikv.v1.Kv/Pipeline"
 SCAN_PAGE = 1000
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
 """An upper bound on the encoded size of a row, excluding key and value."""
 BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
-RECONNECT_DELAY_MIN = 0.05
-RECONNECT_DELAY_MAX = 1.0
-
-CHANNEL_OPTIONS = (
-    # Connect to nodes directly, even if the environment names an outbound proxy.
-    ("grpc.enable_http_proxy", 0),
-    # A host name may resolve to several nodes.
-    ("grpc.lb_policy_name", "round_robin"),
-    # gRPC would resend a write with age 0, as if it were a first attempt.
-    ("grpc.enable_retries", 0),
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 1000),
-    # Detect a hung node within 8 seconds. Newer gRPC versions use ping_timeout_ms, older ones keepalive_timeout_ms.
-    ("grpc.keepalive_time_ms", 5000),
-    ("grpc.keepalive_timeout_ms", 3000),
-    ("grpc.http2.ping_timeout_ms", 3000),
-    ("grpc.http2.max_pings_without_data", 0),
-    ("grpc.max_receive_message_length", -1),
-)
-
-
-def reason(details: Optional[str], code: Any) -> str:
-    """Extracts a short reason from the status of an ended stream."""
-    text = re.sub(r"^[A-Z_]+: (ipv[46]:\S+: )?", "", (details or "").rpartition("last error: ")[2])
-    return text or f"the stream ended with {code.name}"
 
 
 class Core:
@@ -61,18 +35,28 @@ class Core:
     - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor
       passes the sequence only in ``_finish``, when the write will never be sent again.
     - A write that may have been applied fails with ``OUTCOME_UNKNOWN``, unless a node returns its definitive
-      outcome.
+      outcome. A denial is not definitive: it says nothing about an earlier attempt.
+    - Queued operations fail before their deadline only if no stream is open, and either a node has rejected the
+      token or TLS has failed with every node. Later operations wait for a new attempt at each address.
     """
 
-    def __init__(self, endpoints: Endpoints, timeout: Seconds, connect_timeout: Seconds) -> None:
-        self._addresses = parse_endpoints(endpoints)
+    def __init__(self, transport: Transport, timeout: Seconds, connect_timeout: Seconds) -> None:
+        self._transport = transport
+        self._addresses = transport.addresses
         self._timeout = to_seconds("timeout", timeout)
         self._connect_timeout = to_seconds("connect_timeout", connect_timeout)
         self._process = os.getpid()
         self._identity = WriteIdentity()
         self._queue: deque[Operation] = deque()
-        self._connection_errors: dict[str, str] = {}
-        """The last error of each disconnected address."""
+        self._open: set[str] = set()
+        """The addresses that have a stream."""
+        self._endings: dict[str, Ending] = {}
+        """The last failure of each disconnected address."""
+        self._untried = set(self._addresses)
+        """The addresses without an attempt since operations were last refused."""
+        self._has_connected = False
+        self._is_refused = False
+        """Operations were refused, and no stream has opened since."""
         self._closed = False
 
     def _operation(self, rows: Sequence[Row], timeout: Optional[Seconds], atomic: bool = False) -> Operation:
@@ -92,10 +76,50 @@ class Core:
             if operation.sequence:
                 self._identity.end(operation.sequence)
 
+    # Connection state. The blocking client calls these methods with its queue locked.
+
+    def _opened(self, address: str) -> None:
+        self._open.add(address)
+        self._endings.pop(address, None)
+        self._has_connected, self._is_refused = True, False
+
+    def _ended(self, address: str, ending: Ending) -> list[tuple[Operation, NoriError]]:
+        """Records a failed stream. If that refuses the client, dequeues all operations and returns their errors."""
+        self._open.discard(address)
+        self._untried.discard(address)
+        self._endings[address] = ending
+        refusal = None if self._untried else self._refusal()
+        if refusal is None:
+            return []
+        self._is_refused = True
+        self._untried.update(self._addresses)
+        refused = [operation for operation in self._queue if not operation.finished]
+        self._queue.clear()
+        for operation in refused:
+            operation.refused = True
+        return [(operation, error(refusal.code, refusal.message)) for operation in refused]
+
+    def _refusal(self) -> Optional[NoriError]:
+        """The error for the caller if no stream is open and waiting cannot help."""
+        if self._open:
+            return None
+        for address, ending in self._endings.items():
+            if ending.refusal == "UNAUTHENTICATED":
+                return error("UNAUTHENTICATED", f"{address}: {ending.reason}")
+        if sum(ending.refusal is not None for ending in self._endings.values()) == len(self._addresses):
+            return error("UNAVAILABLE", f"TLS failed: {self._reasons()}")
+        return None
+
     def _reasons(self) -> str:
-        return "; ".join(f"{address}: {cause}" for address, cause in self._connection_errors.copy().items())
+        return "; ".join(f"{address}: {ending.reason}" for address, ending in self._endings.items())
+
+    def _timed_out(self, operation: Operation) -> NoriError:
+        failure = timed_out(operation, self._reasons())
+        return (self._refusal() if operation.address is None else None) or failure
 
     def _unreachable(self) -> NoriError:
+        if (refusal := self._refusal()) is not None:
+            return refusal
         reasons = self._reasons() or f"no response from {', '.join(self._addresses)}"
         message = (
             f"No endpoint is reachable ({reasons}). Check that endpoints use the client port, {PORT} by default. "

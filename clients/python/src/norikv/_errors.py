@@ -55,6 +55,16 @@ class OutcomeUnknownError(NoriError):
     """``OUTCOME_UNKNOWN``: the write may or may not have been applied. Read the key before you retry."""
 
 
+class UnauthenticatedError(NoriError):
+    """``UNAUTHENTICATED``: the token is missing, unknown or dropped, or the node requires TLS. A write was not
+    applied.
+    """
+
+
+class PermissionDeniedError(NoriError):
+    """``PERMISSION_DENIED``: the user has no grant for a key or range. A write was not applied."""
+
+
 _CLASSES = {
     "INVALID_ARGUMENT": InvalidArgumentError,
     "CROSS_SHARD": InvalidArgumentError,
@@ -65,6 +75,8 @@ _CLASSES = {
     "QUORUM_UNAVAILABLE": UnavailableError,
     "DEADLINE_EXCEEDED": DeadlineExceededError,
     "OUTCOME_UNKNOWN": OutcomeUnknownError,
+    "UNAUTHENTICATED": UnauthenticatedError,
+    "PERMISSION_DENIED": PermissionDeniedError,
 }
 
 

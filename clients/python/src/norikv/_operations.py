@@ -74,6 +74,7 @@ class Operation:
         "first_id",
         "missing",
         "outcome",
+        "refused",
         "reply",
         "results",
         "rows",
@@ -113,6 +114,8 @@ class Operation:
         self.ambiguous = False
         """An earlier attempt may have been applied."""
         self.failures = 0
+        self.refused = False
+        """No node accepts the client's token or TLS settings, so a retry cannot help."""
 
 
 Outcome = Any
@@ -272,11 +275,13 @@ def _delay_after(operation: Operation, failure: NoriError) -> Optional[float]:
         operation.ambiguous = True
     is_retryable = (
         failure.code in _RETRYABLE
+        # The stream is about to end because its token was dropped. The next one may have a new token.
+        or failure.code == "UNAUTHENTICATED"
         or (failure.code == "RESOURCE_EXHAUSTED" and failure.retry_after)
         # This attempt was not applied, but an earlier one may have been. Only a retry reveals the outcome.
         or (failure.code == "QUORUM_UNAVAILABLE" and operation.ambiguous)
     )
-    if not is_retryable:
+    if not is_retryable or operation.refused:
         return None
     if failure.retry_after:
         delay = failure.retry_after * random.uniform(1, 1.2)

@@ -1,5 +1,6 @@
 """The blocking client."""
 
+import contextlib
 import os
 import threading
 import time
@@ -9,22 +10,14 @@ from typing import Any, Optional, Union
 
 import grpc
 
-from ._core import (
-    CHANNEL_OPTIONS,
-    PIPELINE,
-    RECONNECT_DELAY_MAX,
-    RECONNECT_DELAY_MIN,
-    Core,
-    Pages,
-    check_batch,
-    check_keys,
-    check_results,
-    reason,
-)
+from ._core import Core, Pages, check_batch, check_keys, check_results
 from ._endpoints import Endpoints
 from ._errors import NoriError, closed_error
-from ._operations import Frames, Operation, settle, take, timed_out
+from ._operations import Frames, Operation, settle, take
 from ._rows import Delete, Get, Page, Put, scan_request
+from ._tls import Tls
+from ._tokens import Token
+from ._transport import PIPELINE, STATUS_WAIT, Ending, Reconnection, Transport
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Written
 
 
@@ -37,22 +30,38 @@ class Client(Core):
     :param endpoints: nodes as ``host:port``, in a list or a comma-separated string. List several for failover.
     :param timeout: the default deadline of an operation in seconds, including queueing and retries
     :param connect_timeout: seconds to wait for the first node
-    :raises UnavailableError: no node was reachable within ``connect_timeout``
+    :param tls: ``True`` for the system's CAs, a :class:`Tls`, or ``False`` for plaintext. By default, the client uses
+        TLS if the endpoints start with ``https://`` or ``NORIKV_CERTS_DIR`` is set.
+    :param token: a token, or a thread-safe function that returns one for each new stream. The default
+        is ``NORIKV_TOKEN``, or the file ``NORIKV_TOKEN_FILE``.
+    :raises UnauthenticatedError: a node rejected the token, or requires a token or TLS
+    :raises UnavailableError: no node was reachable within ``connect_timeout``, or no certificate was accepted
     """
 
-    def __init__(self, endpoints: Endpoints, *, timeout: Seconds = 10.0, connect_timeout: Seconds = 3.0) -> None:
-        super().__init__(endpoints, timeout, connect_timeout)
+    def __init__(
+        self,
+        endpoints: Endpoints,
+        *,
+        timeout: Seconds = 10.0,
+        connect_timeout: Seconds = 3.0,
+        tls: Union[bool, Tls, None] = None,
+        token: Optional[Token] = None,
+    ) -> None:
+        super().__init__(Transport(endpoints, tls, token, os.environ), timeout, connect_timeout)
         self._work = threading.Condition()
-        """Wakes idle connections. Its lock guards the queue."""
+        """Wakes idle connections. Its lock guards the queue and the connection state."""
         self._woken = False
         """A connection has been woken and has not reached the queue yet."""
-        self._connected = threading.Event()
+        self._decided = threading.Event()
+        """A stream has opened, or the client was refused."""
         self._connections = [_Connection(self, address) for address in self._addresses]
         for connection in self._connections:
             connection.start()
         try:
-            if not self._connected.wait(self._connect_timeout):
-                raise self._unreachable()
+            self._decided.wait(self._connect_timeout)
+            with self._work:
+                if not self._has_connected:
+                    raise self._unreachable()
         except BaseException:
             self.close()
             raise
@@ -206,7 +215,7 @@ class Client(Core):
             return operation.reply
         # Under the queue's lock, a connection has either taken the operation or never will.
         with self._work:
-            return timed_out(operation, self._reasons())
+            return self._timed_out(operation)
 
     def _send(self, operation: Operation) -> None:
         operation.address = None
@@ -217,6 +226,9 @@ class Client(Core):
             if not self._closed:
                 self._queue.append(operation)
                 self._wake()
+                if self._is_refused:
+                    for connection in self._connections:
+                        connection.hurry.set()
                 return
         _reply(operation, closed_error())
 
@@ -255,56 +267,92 @@ class _Connection(threading.Thread):
         super().__init__(name=f"norikv {address}", daemon=True)
         self._client = client
         self._address = address
-        self._channel = grpc.insecure_channel(address, options=CHANNEL_OPTIONS)
-        self._pipeline = self._channel.stream_stream(PIPELINE)
+        self._transport = client._transport
+        self._channel: Any = None
+        self._lock = threading.Lock()
+        """Keeps the channel from being replaced after it was closed."""
         self._closed = threading.Event()
+        self.hurry = threading.Event()
+        """Shortens the wait for the next attempt."""
 
     def close(self) -> None:
-        self._closed.set()
-        self._channel.close()
+        with self._lock:
+            self._closed.set()
+        self.hurry.set()
+        if self._channel is not None:
+            self._channel.close()
         self.join()
 
     def run(self) -> None:
-        delay = RECONNECT_DELAY_MIN
+        client, reconnection = self._client, Reconnection()
         while not self._closed.is_set():
-            frames = Frames(self._client._identity, self._address)
-            cause, was_connected = self._exchange(frames)
-            with self._client._work:
+            frames = Frames(client._identity, self._address)
+            ending, was_connected = self._exchange(frames)
+            if ending.needs_diagnosis and not self._closed.is_set():
+                ending = self._transport.diagnose(self._address, ending)
+            ending = reconnection.after(ending, was_connected)
+            with client._work:
                 frames.ended = True
-                self._client._work.notify_all()
-            self._client._connection_errors[self._address] = cause
-            self._fail_in_flight(frames, cause)
-            delay = RECONNECT_DELAY_MIN if was_connected else min(RECONNECT_DELAY_MAX, delay * 2)
-            self._closed.wait(delay)
+                client._work.notify_all()
+                refused = client._ended(self._address, ending)
+                if client._is_refused:
+                    client._decided.set()
+            for operation, failure in refused:
+                _reply(operation, failure)
+            self._fail_in_flight(frames, ending.reason)
+            pause = min(reconnection.delay, Reconnection.HURRIED_DELAY)
+            if not self._closed.wait(pause):
+                self.hurry.wait(reconnection.delay - pause)
+                self.hurry.clear()
 
     def _fail_in_flight(self, frames: Frames, cause: str) -> None:
         for operation, outcome in frames.fail_in_flight(cause):
             _reply(operation, outcome)
 
-    def _exchange(self, frames: Frames) -> tuple[str, bool]:
+    def _call(self, requests: Iterator[bytes], metadata: Any) -> Any:
+        """Starts a stream. Raises ``ValueError`` if the connection is closed."""
+        with self._lock:
+            if self._closed.is_set():
+                raise ValueError("closed")
+            if self._channel is None or self._transport.trust is not None:
+                if self._channel is not None:
+                    self._channel.close()
+                self._channel = self._transport.channel(grpc, self._address)
+            return self._channel.stream_stream(PIPELINE)(requests, metadata=metadata)
+
+    def _exchange(self, frames: Frames) -> tuple[Ending, bool]:
         """Sends and receives until the stream ends. Returns the reason, and whether it had connected."""
+        metadata = None
+        if (token := self._transport.token) is not None:
+            try:
+                metadata = token.metadata(token.fetch())
+            except Exception as failure:
+                return Ending(token.explain(failure), "UNAUTHENTICATED"), False
         opened = threading.Event()
         try:
-            call = self._pipeline(self._requests(frames, opened))
+            call = self._call(self._requests(frames, opened), metadata)
         except ValueError:
-            return "the client was closed", False
+            return Ending("the client was closed"), False
         is_connected = False
         try:
-            call.initial_metadata()
+            if not call.initial_metadata():
+                with contextlib.suppress(grpc.FutureTimeoutError):
+                    call.exception(STATUS_WAIT)
             if call.is_active():
                 is_connected = True
                 opened.set()
-                self._client._connection_errors.pop(self._address, None)
-                self._client._connected.set()
+                with self._client._work:
+                    self._client._opened(self._address)
+                self._client._decided.set()
             for message in call:
                 for operation, outcome in frames.decode(message):
                     _reply(operation, outcome)
-            return "the node ended the stream", is_connected
+            return Ending("the node ended the stream"), is_connected
         except grpc.RpcError as failure:
-            return reason(failure.details(), failure.code()), is_connected
+            return self._transport.ending(failure.details(), failure.code()), is_connected
         except Exception as failure:
             # The message was not a valid result frame.
-            return f"malformed result frame: {failure!r}", is_connected
+            return Ending(f"malformed result frame: {failure!r}"), is_connected
         finally:
             call.cancel()
             frames.ended = True

@@ -1,0 +1,123 @@
+"""How both clients open channels, and what the end of a stream means."""
+
+import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple, Optional, Union
+
+import grpc
+
+from ._endpoints import Endpoints, is_loopback, parse_endpoints
+from ._errors import error
+from ._tls import Tls, resolve_trust
+from ._tokens import AsyncToken, resolve_token
+
+PIPELINE = "/norikv.v1.Kv/Pipeline"
+
+STATUS_WAIT = 0.25
+"""How long a stream without response headers waits for its status before it counts as open.
+
+A node refuses a stream with trailers alone. gRPC reports that as empty headers, and the status a moment later. A write
+sent in between would have an unknown outcome. A node that accepts a stream sends at least a ``date`` header.
+"""
+
+_CHANNEL_OPTIONS = (
+    # Connect to nodes directly, even if the environment names an outbound proxy.
+    ("grpc.enable_http_proxy", 0),
+    # A host name may resolve to several nodes.
+    ("grpc.lb_policy_name", "round_robin"),
+    # gRPC would resend a write with age 0, as if it were a first attempt.
+    ("grpc.enable_retries", 0),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 1000),
+    # Detect a hung node within 8 seconds. Newer gRPC versions use ping_timeout_ms, older ones keepalive_timeout_ms.
+    ("grpc.keepalive_time_ms", 5000),
+    ("grpc.keepalive_timeout_ms", 3000),
+    ("grpc.http2.ping_timeout_ms", 3000),
+    ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.max_receive_message_length", -1),
+)
+
+
+class Ending(NamedTuple):
+    """Why a stream ended, or could not be opened."""
+
+    reason: str
+    refusal: Optional[str] = None
+    """If waiting cannot help, the error code: ``UNAUTHENTICATED``, or ``UNAVAILABLE`` for a TLS failure."""
+    needs_diagnosis: bool = False
+    """No TLS connection was established. :meth:`Transport.diagnose` finds out whether that is a refusal."""
+
+
+class Transport:
+    """The addresses of a client, with its TLS settings and token. The constructor checks them, and dials nothing."""
+
+    def __init__(
+        self,
+        endpoints: Endpoints,
+        tls: Union[bool, Tls, None],
+        token: Optional[AsyncToken],
+        environment: Mapping[str, str],
+    ) -> None:
+        self.addresses, scheme = parse_endpoints(endpoints)
+        self.trust = resolve_trust(tls, scheme, environment)
+        self.token = resolve_token(token, environment)
+        remote = [address for address in self.addresses if not is_loopback(address)]
+        if self.token is not None and self.trust is None and remote:
+            message = (
+                f"The token from {self.token.name} would be sent to {remote[0]} in plaintext. "
+                "Use TLS: set NORIKV_CERTS_DIR, or pass tls=norikv.Tls(ca_file=…)"
+            )
+            raise error("INVALID_ARGUMENT", message)
+
+    def channel(self, api: Any, address: str) -> Any:
+        """Creates a channel with ``grpc`` or ``grpc.aio``.
+
+        A channel keeps its CA for life, so with TLS each stream gets a new channel.
+        """
+        if self.trust is None:
+            return api.insecure_channel(address, options=_CHANNEL_OPTIONS)
+        options: list[tuple[str, Any]] = [*_CHANNEL_OPTIONS, ("grpc.use_local_subchannel_pool", 1)]
+        if self.trust.server_name is not None:
+            options.append(("grpc.ssl_target_name_override", self.trust.server_name))
+        return api.secure_channel(address, grpc.ssl_channel_credentials(self.trust.roots().encode() or None), options)
+
+    def ending(self, details: Optional[str], code: Any) -> Ending:
+        """Interprets the status of an ended stream."""
+        _, connect_failed, text = (details or "").rpartition("last error: ")
+        text = re.sub(r"^[A-Z_]+: (ipv[46]:\S+: )?", "", text) or f"the stream ended with {code.name}"
+        if code == grpc.StatusCode.UNAUTHENTICATED:
+            return Ending(f"{text.rstrip('.')}. {self._advice()}", "UNAUTHENTICATED")
+        return Ending(text, needs_diagnosis=self.trust is not None and bool(connect_failed))
+
+    def _advice(self) -> str:
+        token = "Pass token, or set NORIKV_TOKEN or NORIKV_TOKEN_FILE" if self.token is None else self.token.advice()
+        if self.trust is not None:
+            return token
+        return f"This client uses plaintext; for TLS, set NORIKV_CERTS_DIR or pass tls. {token}"
+
+    def diagnose(self, address: str, ending: Ending) -> Ending:
+        """Turns a failed connection into a refusal if TLS is the cause. Blocks."""
+        cause = None if self.trust is None else self.trust.diagnose(address)
+        return ending if cause is None else Ending(cause, "UNAVAILABLE")
+
+
+class Reconnection:
+    """The backoff of one address."""
+
+    DELAY_MIN = 0.05
+    DELAY_MAX = 1.0
+    HURRIED_DELAY = 0.25
+    """Operations that wait for a new attempt shorten the delay to this."""
+
+    def __init__(self) -> None:
+        self.delay = self.DELAY_MIN
+        """The seconds to wait before the next attempt."""
+        self._was_unauthenticated = False
+
+    def after(self, ending: Ending, was_connected: bool) -> Ending:
+        """Records an attempt. A rejected token is a refusal only after it was fetched and rejected once more."""
+        is_unauthenticated = ending.refusal == "UNAUTHENTICATED"
+        is_first = is_unauthenticated and (was_connected or not self._was_unauthenticated)
+        self._was_unauthenticated = is_unauthenticated
+        self.delay = self.DELAY_MIN if was_connected or is_first else min(self.DELAY_MAX, self.delay * 2)
+        return Ending(ending.reason) if is_first else ending

@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,15 +27,19 @@ const (
 type Option func(*settings)
 
 type settings struct {
-	timeout time.Duration
-	dial    []grpc.DialOption
+	timeout   time.Duration
+	dial      []grpc.DialOption
+	tls       tlsSettings
+	token     *string
+	tokenFunc func(context.Context) (string, error)
 }
 
 // WithTimeout sets the deadline, including queueing and retries, of operations whose context has none. The default is
 // 10 seconds.
 func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
 
-// WithDialOptions adds gRPC dial options, such as interceptors or credentials for a TLS proxy.
+// WithDialOptions adds gRPC dial options, such as interceptors. Transport credentials among them replace the TLS
+// options and NORIKV_CERTS_DIR, and an authorization header replaces the token.
 func WithDialOptions(options ...grpc.DialOption) Option {
 	return func(s *settings) { s.dial = append(s.dial, options...) }
 }
@@ -57,15 +62,18 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 //   - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
 //   - A write that may have been applied fails with [ErrOutcomeUnknown], unless a node returns its definitive
 //     outcome.
+//   - Queued operations fail before their deadline only if no stream is open, and either a node has rejected the
+//     token or TLS has failed with every node.
 //   - The client does not read a caller's value after the call has returned.
 type Client struct {
 	timeout   time.Duration
+	security  *security
 	pipelines []*pipeline
 	stop      context.CancelFunc
 	stopped   sync.WaitGroup
-	// ready is closed when the first node responds.
-	ready     chan struct{}
-	readyOnce sync.Once
+	// decided is closed when the first node responds, or the client is refused.
+	decided    chan struct{}
+	decideOnce sync.Once
 	// wake holds a token while operations are queued. Idle pipelines compete for it.
 	wake chan struct{}
 	// queued is the length of the queue, readable without the lock.
@@ -75,13 +83,15 @@ type Client struct {
 	queue    queue
 	identity identity
 	closed   bool
+	// hasConnected means that a stream has been open. refused means that none has opened since the last refusal.
+	hasConnected, refused bool
 }
 
-// Connect connects to a cluster. An endpoint is host:port, or host for port 7447. Any node serves all keys, so one
-// endpoint is enough; list several for failover.
+// Connect connects to a cluster. An endpoint is host:port, or host for port 7447. The prefix https:// selects TLS.
+// Any node serves all keys, so one endpoint is enough; list several for failover.
 //
 // Connect returns when the first node responds. Otherwise it fails at the deadline of ctx, or after 3 seconds if ctx
-// has none. Cancelling ctx later does not affect the client.
+// has none. A rejected token or certificate fails it at once. Cancelling ctx later does not affect the client.
 func Connect(ctx context.Context, endpoints []string, options ...Option) (*Client, error) {
 	set := settings{timeout: defaultTimeout}
 	for _, option := range options {
@@ -90,19 +100,24 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	if set.timeout <= 0 {
 		return nil, invalid("The timeout is %v; it must be positive", set.timeout)
 	}
-	addresses, err := parseEndpoints(endpoints)
+	addresses, scheme, err := parseEndpoints(endpoints)
+	if err != nil {
+		return nil, err
+	}
+	security, err := resolveSecurity(&set, addresses, scheme, os.Getenv)
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{
 		timeout:  set.timeout,
-		ready:    make(chan struct{}),
+		security: security,
+		decided:  make(chan struct{}),
 		wake:     make(chan struct{}, 1),
 		identity: identity{first: 1},
 	}
 	rand.Read(c.identity.id[:])
 	for _, address := range addresses {
-		p, err := newPipeline(c, address, set.dial)
+		p, err := newPipeline(c, address)
 		if err != nil {
 			c.Close()
 			return nil, invalid("%v", err)
@@ -120,20 +135,25 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 		defer cancel()
 	}
 	select {
-	case <-c.ready:
-		return c, nil
+	case <-c.decided:
 	case <-ctx.Done():
-		c.mu.Lock()
-		reasons := c.reasons()
-		c.mu.Unlock()
-		c.Close()
-		return nil, &Error{
-			Code: ErrUnavailable,
-			Message: fmt.Sprintf("No endpoint is reachable (%s). Check that endpoints use the client port, "+
-				"7447 by default. To wait longer for nodes that are starting, pass a context with a deadline.",
-				reasons),
-			cause: ctx.Err(),
-		}
+	}
+	c.mu.Lock()
+	hasConnected, refusal, reasons := c.hasConnected, c.refusal(), c.reasons()
+	c.mu.Unlock()
+	if hasConnected {
+		return c, nil
+	}
+	c.Close()
+	if refusal != nil {
+		return nil, refusal
+	}
+	return nil, &Error{
+		Code: ErrUnavailable,
+		Message: fmt.Sprintf("No endpoint is reachable (%s). Check that endpoints use the client port, "+
+			"7447 by default. To wait longer for nodes that are starting, pass a context with a deadline.",
+			reasons),
+		cause: ctx.Err(),
 	}
 }
 

@@ -28,7 +28,7 @@ type node struct {
 	server *grpc.Server
 }
 
-func startNode(t *testing.T) *node {
+func startNode(t *testing.T, options ...grpc.ServerOption) *node {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -39,7 +39,7 @@ func startNode(t *testing.T) *node {
 		frames:  make(chan *norikvpb.OperationFrame, 100),
 		results: make(chan *norikvpb.ResultFrame),
 		cut:     make(chan struct{}),
-		server:  grpc.NewServer(),
+		server:  grpc.NewServer(options...),
 	}
 	pipeline := grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true, Handler: n.serve}
 	n.server.RegisterService(&grpc.ServiceDesc{ServiceName: "norikv.v1.Kv", HandlerType: (*any)(nil),
@@ -364,13 +364,15 @@ func TestConnectReportsWhyNoNodeIsReachable(t *testing.T) {
 }
 
 func TestParseEndpoints(t *testing.T) {
-	got, err := parseEndpoints([]string{"db1", "http://db2:7000/", "db3:1, db1:7447", "::1", "[::1]:5"})
+	got, scheme, err := parseEndpoints([]string{"db1", "http://db2:7000/", "db3:1, db1:7447", "::1", "[::1]:5"})
 	want := []string{"db1:7447", "db2:7000", "db3:1", "[::1]:7447", "[::1]:5"}
-	if err != nil || !slices.Equal(got, want) {
+	if err != nil || scheme != "http" || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	for _, wrong := range []string{"", "https://db1", "db1:port", "db1:0", "db1:70000", "db1/path", ":7447", "a:b:c"} {
-		if got, err := parseEndpoints([]string{wrong}); !errors.Is(err, ErrInvalidArgument) {
+	for _, wrong := range []string{
+		"", "https://db1,http://db2", "https://", "db1:port", "db1:0", "db1:70000", "db1/path", ":7447", "a:b:c",
+	} {
+		if got, _, err := parseEndpoints([]string{wrong}); !errors.Is(err, ErrInvalidArgument) {
 			t.Errorf("%q became %v, %v", wrong, got, err)
 		}
 	}

@@ -43,7 +43,8 @@ const (
 	ErrOutcomeUnknown Code = "OUTCOME_UNKNOWN"
 	// ErrStaleSequence means that a node rejected a write that the client had abandoned. It was not applied.
 	ErrStaleSequence Code = "STALE_SEQUENCE"
-	// ErrUnavailable means that no node could serve the request before the deadline. The message has the cause.
+	// ErrUnavailable means that no node could serve the request before the deadline, or that TLS failed with every
+	// node. The message has the cause.
 	ErrUnavailable Code = "UNAVAILABLE"
 	// ErrCorruption means that stored data failed its checksum. The message names the file; restore the node's data.
 	ErrCorruption Code = "CORRUPTION"
@@ -51,6 +52,11 @@ const (
 	ErrInternal Code = "INTERNAL"
 	// ErrUnimplemented means that the node's version does not support the request. Upgrade it.
 	ErrUnimplemented Code = "UNIMPLEMENTED"
+	// ErrUnauthenticated means that the token is missing, unknown or dropped, or that the node requires TLS. The
+	// request was not applied.
+	ErrUnauthenticated Code = "UNAUTHENTICATED"
+	// ErrPermissionDenied means that the user has no grant for a key or range. The request was not applied.
+	ErrPermissionDenied Code = "PERMISSION_DENIED"
 	// ErrClientClosed means that [Client.Close] was called.
 	ErrClientClosed Code = "CLIENT_CLOSED"
 
@@ -74,6 +80,8 @@ var codeNames = map[norikvpb.ErrorCode]Code{
 	norikvpb.ErrorCode_ERROR_CODE_UNAVAILABLE:        ErrUnavailable,
 	norikvpb.ErrorCode_ERROR_CODE_CORRUPTION:         ErrCorruption,
 	norikvpb.ErrorCode_ERROR_CODE_UNIMPLEMENTED:      ErrUnimplemented,
+	norikvpb.ErrorCode_ERROR_CODE_UNAUTHENTICATED:    ErrUnauthenticated,
+	norikvpb.ErrorCode_ERROR_CODE_PERMISSION_DENIED:  ErrPermissionDenied,
 }
 
 // Error returns the name of the code.
@@ -90,6 +98,8 @@ type Error struct {
 	RetryAfter time.Duration
 
 	cause error
+	// final means that a retry cannot help, whatever the code.
+	final bool
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("norikv: %s: %s", e.Code, e.Message) }
@@ -100,7 +110,7 @@ func (e *Error) Is(target error) bool {
 	return ok && code == e.Code
 }
 
-// Unwrap returns the context's error if that ended the call.
+// Unwrap returns the error of the context or of the token callback, if that ended the call.
 func (e *Error) Unwrap() error { return e.cause }
 
 var errNotFound = &Error{Code: ErrNotFound, Message: "The key does not exist"}
@@ -132,7 +142,7 @@ func fromDetail(detail *norikvpb.ErrorDetail) *Error {
 }
 
 // isDefinitive reports whether the code is the final outcome of a write, even if an earlier attempt with the same
-// sequence was lost. Other codes describe only one attempt.
+// sequence was lost. Other codes, including denials, describe only one attempt.
 func (c Code) isDefinitive() bool {
 	switch c {
 	case ErrInvalidArgument, ErrVersionMismatch, ErrAlreadyExists, ErrCrossShard, ErrOutcomeUnknown:

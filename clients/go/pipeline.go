@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
@@ -34,6 +33,8 @@ const (
 	windowBytes         = 4 << 20
 	healthCheckInterval = time.Second
 	healthCheckTimeout  = 2 * time.Second
+	// Operations that wait for a new attempt after a refusal shorten the reconnect delay to this.
+	hurriedDelay = 250 * time.Millisecond
 	// IDs wrap before they overflow.
 	idMax = 1<<32 - 1<<20
 )
@@ -46,6 +47,9 @@ type pipeline struct {
 	client     *Client
 	address    string
 	connection *grpc.ClientConn
+	handshaker *handshaker
+	// hurry shortens the wait for the next attempt.
+	hurry chan struct{}
 	// encoding is held while the values of operations are read, so that withdraw can wait for that to end.
 	encoding sync.Mutex
 	writer   frameWriter
@@ -56,6 +60,9 @@ type pipeline struct {
 
 	connected bool
 	lastError error
+	// refusal is the last error if waiting cannot help. tried means that an attempt has ended since refuseQueued.
+	refusal *Error
+	tried   bool
 	// sent maps the ID of each in-flight row to its operation.
 	sent   map[uint32]*operation
 	nextID uint32
@@ -67,9 +74,19 @@ var (
 	abandonedWrite = &operation{rows: []row{{kind: kindPut}}}
 )
 
-func newPipeline(client *Client, address string, more []grpc.DialOption) (*pipeline, error) {
+func newPipeline(client *Client, address string) (*pipeline, error) {
+	sent := map[uint32]*operation{}
+	p := &pipeline{client: client, address: address, hurry: make(chan struct{}, 1), sent: sent, nextID: 1}
+	return p, p.dial()
+}
+
+// dial creates or replaces the ClientConn. It connects when a stream is opened.
+func (p *pipeline) dial() error {
+	security := p.client.security
+	handshaker := newHandshaker(security.trust)
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(handshaker),
+		grpc.WithPerRPCCredentials(security.bearerFor(p.address)),
 		grpc.WithUserAgent("norikv-go"),
 		grpc.WithNoProxy(),
 		// Do not query DNS for a service config. Spread clients over the addresses of a host name.
@@ -86,34 +103,70 @@ func newPipeline(client *Client, address string, more []grpc.DialOption) (*pipel
 		grpc.WithInitialWindowSize(windowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
 	}
-	connection, err := grpc.NewClient("dns:///"+address, append(options, more...)...)
+	connection, err := grpc.NewClient("dns:///"+p.address, append(options, security.dial...)...)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	sent := map[uint32]*operation{}
-	return &pipeline{client: client, address: address, connection: connection, sent: sent, nextID: 1}, nil
+	if p.connection != nil {
+		p.connection.Close()
+	}
+	p.connection, p.handshaker = connection, handshaker
+	return nil
 }
 
 // run keeps a stream open until ctx is done.
 func (p *pipeline) run(ctx context.Context) {
+	wasUnauthenticated := false
 	for failures := 0; ; failures++ {
 		worked, err := p.serve(ctx)
-		if worked {
-			failures = 0
+		refusal, _ := errors.AsType[*Error](err)
+		isUnauthenticated := refusal != nil && refusal.Code == ErrUnauthenticated
+		if refusal != nil {
+			err = errors.New(refusal.Message)
 		}
-		p.lost(err)
+		// A rejected token is a refusal only after it was fetched and rejected once more.
+		if worked || (isUnauthenticated && !wasUnauthenticated) {
+			failures, refusal = 0, nil
+		}
+		wasUnauthenticated = isUnauthenticated
+		p.lost(err, refusal)
+		if refusal != nil && !isUnauthenticated {
+			// The old ClientConn would repeat the failure until its own backoff ends.
+			// dial fails only for invalid options, which Connect has ruled out.
+			_ = p.dial()
+		}
+		if !p.pause(ctx, backoffOf(failures, reconnectMin, reconnectMax)) {
+			return
+		}
+	}
+}
+
+// pause waits before the next attempt. It returns false if ctx is done.
+func (p *pipeline) pause(ctx context.Context, delay time.Duration) bool {
+	start := time.Now()
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	for {
 		select {
 		case <-ctx.Done():
-			return
-		case <-time.After(backoffOf(failures, reconnectMin, reconnectMax)):
+			return false
+		case <-timer.C:
+			return ctx.Err() == nil
+		case <-p.hurry:
+			timer.Reset(min(delay, hurriedDelay) - time.Since(start))
 		}
 	}
 }
 
 var pipelineDesc = &grpc.StreamDesc{StreamName: "Pipeline", ClientStreams: true, ServerStreams: true}
 
-// serve opens a stream and sends operations until it ends. It reports whether the node responded.
+// serve opens a stream and sends operations until it ends. It reports whether the node responded. The error is an
+// [*Error] if the cause is the token or TLS.
 func (p *pipeline) serve(ctx context.Context) (bool, error) {
+	ctx, err := p.client.security.authorize(ctx)
+	if err != nil {
+		return false, err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	connectTimer := time.AfterFunc(connectTimeout, func() {
@@ -122,21 +175,27 @@ func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	defer connectTimer.Stop()
 	stream, err := p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
 	if err != nil {
-		return false, reasonOf(ctx, err)
+		if refusal := p.handshaker.refusal.Load(); refusal != nil {
+			return false, refusal
+		}
+		return false, p.reasonOf(ctx, err)
 	}
+	// Another address of the host name may have failed its handshake.
+	p.handshaker.refusal.Store(nil)
 	header, err := stream.Header()
 	if err == nil && header == nil {
 		err = stream.RecvMsg(new(norikvpb.ResultFrame))
 	}
 	if err != nil || !connectTimer.Stop() {
-		return false, reasonOf(ctx, err)
+		return false, p.reasonOf(ctx, err)
 	}
 	p.client.mu.Lock()
-	p.connected = true
+	p.connected, p.refusal = true, nil
+	p.client.hasConnected, p.client.refused = true, false
 	p.client.mu.Unlock()
-	p.client.readyOnce.Do(func() { close(p.client.ready) })
+	p.client.decideOnce.Do(func() { close(p.client.decided) })
 
-	go p.watch(ctx, cancel)
+	go p.watch(ctx, p.connection, cancel)
 	received := make(chan error, 1)
 	go func() {
 		received <- p.receive(stream)
@@ -147,7 +206,7 @@ func (p *pipeline) serve(ctx context.Context) (bool, error) {
 	if end := <-received; err == nil {
 		err = end
 	}
-	return true, reasonOf(ctx, err)
+	return true, p.reasonOf(ctx, err)
 }
 
 // send sends queued operations. It returns only encoding errors; receive reports the end of the stream.
@@ -239,7 +298,7 @@ func (p *pipeline) receive(stream grpc.ClientStream) error {
 
 // watch ends the stream if the node stops responding while operations are in flight, so that they fail over. The node
 // may be hung or partitioned, and gRPC's keepalive would detect that after most deadlines have passed.
-func (p *pipeline) watch(ctx context.Context, end context.CancelCauseFunc) {
+func (p *pipeline) watch(ctx context.Context, connection *grpc.ClientConn, end context.CancelCauseFunc) {
 	ticks := time.NewTicker(healthCheckInterval)
 	defer ticks.Stop()
 	for before := int64(-1); ; {
@@ -258,7 +317,7 @@ func (p *pipeline) watch(ctx context.Context, end context.CancelCauseFunc) {
 		}
 		// Any response proves that the node is alive, even Unimplemented.
 		bounded, cancel := context.WithTimeout(ctx, healthCheckTimeout)
-		_, err := healthpb.NewHealthClient(p.connection).Check(bounded, new(healthpb.HealthCheckRequest))
+		_, err := healthpb.NewHealthClient(connection).Check(bounded, new(healthpb.HealthCheckRequest))
 		cancel()
 		if status.Code(err) == codes.DeadlineExceeded && p.frames.Load() == now {
 			end(errUnresponsive)
@@ -333,12 +392,12 @@ func (p *pipeline) read(frame *norikvpb.ResultFrame) error {
 }
 
 // lost fails the in-flight attempts, so that their callers retry.
-func (p *pipeline) lost(err error) {
+func (p *pipeline) lost(err error, refusal *Error) {
 	c := p.client
 	var completed []*call
 	c.mu.Lock()
 	p.connected = false
-	p.lastError = err
+	p.lastError, p.refusal, p.tried = err, refusal, true
 	failure := errClosed
 	if !c.closed {
 		message := fmt.Sprintf("The connection to %s was lost: %v", p.address, err)
@@ -351,16 +410,20 @@ func (p *pipeline) lost(err error) {
 		}
 	}
 	clear(p.sent)
+	completed = c.refuseQueued(completed)
 	c.mu.Unlock()
 	notify(completed)
 }
 
 // reasonOf shortens a gRPC error for use in the message of an operation.
-func reasonOf(ctx context.Context, err error) error {
+func (p *pipeline) reasonOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
 	text := status.Convert(err).Message()
+	if status.Code(err) == codes.Unauthenticated {
+		return p.client.security.rejected(text)
+	}
 	if strings.Contains(text, "server preface") {
 		return errors.New("not a gRPC endpoint; it may be a node's HTTP port (8080 by default)")
 	}

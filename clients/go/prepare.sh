@@ -2,6 +2,7 @@
 # Lints and tests the client, then builds the conformance driver that test/clients runs.
 set -e
 cd "$(dirname "$0")"
+unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
 # No C compiler is needed.
 export CGO_ENABLED=0
 # With an empty build cache, compiling gRPC dominates the run. These programs need no optimization or debug information.

@@ -80,6 +80,14 @@ func (c *Client) submit(k *call, deadline time.Time) {
 		c.queued.Add(1)
 	}
 	c.signal()
+	if c.refused {
+		for _, p := range c.pipelines {
+			select {
+			case p.hurry <- struct{}{}:
+			default:
+			}
+		}
+	}
 }
 
 func (c *Client) dequeue(o *operation) {
@@ -174,12 +182,13 @@ func (c *Client) retryable(operations []*operation, attempt int, deadline time.T
 	var again []*operation
 	var longest time.Duration
 	for _, o := range operations {
-		if o.failure == nil {
+		if o.failure == nil || o.failure.final {
 			continue
 		}
 		delay := o.failure.RetryAfter
 		switch o.failure.Code {
-		case ErrNotLeader, ErrUnavailable, commitTimeout, ErrDeadlineExceeded:
+		// After ErrUnauthenticated for one operation, its stream is about to end. The next one may have a new token.
+		case ErrNotLeader, ErrUnavailable, commitTimeout, ErrDeadlineExceeded, ErrUnauthenticated:
 			if delay == 0 {
 				delay = backoffOf(attempt, retryMin, retryMax)
 			}

@@ -32,6 +32,15 @@ type request struct {
 	End         []byte            `json:"end"`
 	Limit       int               `json:"limit"`
 	Reverse     bool              `json:"reverse"`
+
+	Client     string   `json:"client"`
+	Endpoints  []string `json:"endpoints"`
+	TLS        *bool    `json:"tls"`
+	CAFile     *string  `json:"caFile"`
+	CAPem      *string  `json:"caPem"`
+	ServerName string   `json:"serverName"`
+	Token      *string  `json:"token"`
+	Callback   bool     `json:"callback"`
 }
 
 type response map[string]any
@@ -67,8 +76,50 @@ func (r request) read() []norikv.ReadOption {
 	return nil
 }
 
-func perform(ctx context.Context, db *norikv.Client, r request) (response, error) {
+// By name: each client, and what its token callback returns.
+var clients, tokens sync.Map
+
+func (r request) forConnect() []norikv.Option {
+	options := []norikv.Option{norikv.WithServerName(r.ServerName)}
+	if r.TLS != nil && *r.TLS {
+		options = append(options, norikv.WithTLS(nil))
+	} else if r.TLS != nil {
+		options = append(options, norikv.WithoutTLS())
+	}
+	if r.CAFile != nil {
+		options = append(options, norikv.WithCAFile(*r.CAFile))
+	}
+	if r.CAPem != nil {
+		options = append(options, norikv.WithCA([]byte(*r.CAPem)))
+	}
+	if r.Callback {
+		tokens.Store(r.Client, *r.Token)
+		options = append(options, norikv.WithTokenFunc(func(context.Context) (string, error) {
+			token, _ := tokens.Load(r.Client)
+			return token.(string), nil
+		}))
+	} else if r.Token != nil {
+		options = append(options, norikv.WithToken(*r.Token))
+	}
+	if r.TimeoutMs > 0 {
+		options = append(options, norikv.WithTimeout(time.Duration(r.TimeoutMs)*time.Millisecond))
+	}
+	return options
+}
+
+func perform(ctx context.Context, r request) (response, error) {
+	named, _ := clients.Load(r.Client)
+	db, _ := named.(*norikv.Client)
 	switch r.Op {
+	case "connect":
+		db, err := norikv.Connect(ctx, r.Endpoints, r.forConnect()...)
+		if err == nil {
+			clients.Store(r.Client, db)
+		}
+		return response{}, err
+	case "setToken":
+		tokens.Store(r.Client, *r.Token)
+		return response{}, nil
 	case "get":
 		found, err := db.Get(ctx, string(r.Key), r.read()...)
 		if errors.Is(err, norikv.ErrNotFound) {
@@ -150,9 +201,12 @@ func notNil(value []byte) []byte {
 }
 
 func main() {
-	db, err := norikv.Connect(context.Background(), os.Args[1:])
-	if err != nil {
-		log.Fatal(err)
+	if len(os.Args) > 1 {
+		db, err := norikv.Connect(context.Background(), os.Args[1:])
+		if err != nil {
+			log.Fatal(err)
+		}
+		clients.Store("", db)
 	}
 	var running sync.WaitGroup
 	var output sync.Mutex
@@ -171,7 +225,7 @@ func main() {
 				ctx, cancel = context.WithTimeout(ctx, time.Duration(r.TimeoutMs)*time.Millisecond)
 				defer cancel()
 			}
-			result, err := perform(ctx, db, r)
+			result, err := perform(ctx, r)
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
 				failure := response{"code": known.Code, "message": known.Message}
 				if known.Current != (norikv.Version{}) {
@@ -190,7 +244,9 @@ func main() {
 		})
 	}
 	running.Wait()
-	if err := db.Close(); err != nil {
-		log.Fatal(err)
+	for _, db := range clients.Range {
+		if err := db.(*norikv.Client).Close(); err != nil {
+			log.Fatal(err)
+		}
 	}
 }

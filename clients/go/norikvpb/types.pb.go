@@ -118,6 +118,10 @@ const (
 	ErrorCode_ERROR_CODE_INTERNAL ErrorCode = 15
 	// This node or version does not support the request.
 	ErrorCode_ERROR_CODE_UNIMPLEMENTED ErrorCode = 16
+	// The call has no valid token, or was sent in plaintext to a node that requires TLS.
+	ErrorCode_ERROR_CODE_UNAUTHENTICATED ErrorCode = 17
+	// The token's user lacks a grant for the key or range, or is not an admin.
+	ErrorCode_ERROR_CODE_PERMISSION_DENIED ErrorCode = 18
 )
 
 // Enum value maps for ErrorCode.
@@ -140,6 +144,8 @@ var (
 		14: "ERROR_CODE_CORRUPTION",
 		15: "ERROR_CODE_INTERNAL",
 		16: "ERROR_CODE_UNIMPLEMENTED",
+		17: "ERROR_CODE_UNAUTHENTICATED",
+		18: "ERROR_CODE_PERMISSION_DENIED",
 	}
 	ErrorCode_value = map[string]int32{
 		"ERROR_CODE_UNSPECIFIED":        0,
@@ -159,6 +165,8 @@ var (
 		"ERROR_CODE_CORRUPTION":         14,
 		"ERROR_CODE_INTERNAL":           15,
 		"ERROR_CODE_UNIMPLEMENTED":      16,
+		"ERROR_CODE_UNAUTHENTICATED":    17,
+		"ERROR_CODE_PERMISSION_DENIED":  18,
 	}
 )
 
@@ -444,7 +452,7 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x01\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x02\x12\x18\n" +
-	"\x14CONSISTENCY_STALE_OK\x10\x03*\x8d\x04\n" +
+	"\x14CONSISTENCY_STALE_OK\x10\x03*\xcf\x04\n" +
 	"\tErrorCode\x12\x1a\n" +
 	"\x16ERROR_CODE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bERROR_CODE_INVALID_ARGUMENT\x10\x01\x12\x1f\n" +
@@ -463,7 +471,9 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x16ERROR_CODE_UNAVAILABLE\x10\r\x12\x19\n" +
 	"\x15ERROR_CODE_CORRUPTION\x10\x0e\x12\x17\n" +
 	"\x13ERROR_CODE_INTERNAL\x10\x0f\x12\x1c\n" +
-	"\x18ERROR_CODE_UNIMPLEMENTED\x10\x10BZ\n" +
+	"\x18ERROR_CODE_UNIMPLEMENTED\x10\x10\x12\x1e\n" +
+	"\x1aERROR_CODE_UNAUTHENTICATED\x10\x11\x12 \n" +
+	"\x1cERROR_CODE_PERMISSION_DENIED\x10\x12BZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (

@@ -1,0 +1,107 @@
+package norikv
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+)
+
+// security holds the TLS settings and the token of a client.
+type security struct {
+	// trust is nil for plaintext, and token is nil if there is none.
+	trust *trust
+	token *tokenSource
+	// dial holds the program's dial options, which may replace either.
+	dial []grpc.DialOption
+}
+
+// resolveSecurity checks the options against the endpoints and the environment. It dials nothing.
+func resolveSecurity(s *settings, addresses []string, scheme string, getenv func(string) string) (*security, error) {
+	trust, err := resolveTrust(s, scheme, getenv)
+	if err != nil {
+		return nil, err
+	}
+	token, err := resolveToken(s, getenv)
+	if err != nil {
+		return nil, err
+	}
+	for _, address := range addresses {
+		// With dial options, only the connection shows whether it is secure. See bearer.
+		if token != nil && trust == nil && len(s.dial) == 0 && !isLoopback(address) {
+			return nil, invalid("The token from %s would be sent to %s in plaintext. "+
+				"Use TLS: set NORIKV_CERTS_DIR, or pass WithCAFile", token.name, address)
+		}
+	}
+	return &security{trust: trust, token: token, dial: s.dial}, nil
+}
+
+func (s *security) bearerFor(address string) bearer {
+	return bearer{needsTLS: (s.trust != nil && s.trust.explicit) || (s.token != nil && !isLoopback(address))}
+}
+
+// authorize fetches the token for a new stream, and returns the stream's context.
+func (s *security) authorize(ctx context.Context) (context.Context, error) {
+	if s.token == nil {
+		return ctx, nil
+	}
+	token, err := s.token.fetch(ctx)
+	if err != nil {
+		return nil, &Error{Code: ErrUnauthenticated, Message: err.Error(), cause: errors.Unwrap(err)}
+	}
+	// A function, because printing a context shows its string values.
+	return context.WithValue(ctx, tokenKey{}, func() string { return token }), nil
+}
+
+// rejected adds the client's side to a node's UNAUTHENTICATED message.
+func (s *security) rejected(message string) *Error {
+	message = strings.TrimSuffix(message, ".") + ". "
+	if s.trust == nil && len(s.dial) == 0 {
+		message += "This client uses plaintext; for TLS, set NORIKV_CERTS_DIR or pass WithCAFile. "
+	}
+	return &Error{Code: ErrUnauthenticated, Message: message + s.token.advice()}
+}
+
+// refusal returns the error for callers if no node is connected and waiting cannot help: a node has rejected the token,
+// or TLS has failed with every node. The caller holds c.mu.
+func (c *Client) refusal() *Error {
+	var unauthenticated *Error
+	refused := 0
+	for _, p := range c.pipelines {
+		switch {
+		case p.connected:
+			return nil
+		case p.refusal == nil:
+			continue
+		case p.refusal.Code == ErrUnauthenticated:
+			message := p.address + ": " + p.refusal.Message
+			unauthenticated = &Error{Code: ErrUnauthenticated, Message: message, cause: p.refusal.cause, final: true}
+		}
+		refused++
+	}
+	if unauthenticated == nil && refused == len(c.pipelines) {
+		return &Error{Code: ErrUnavailable, Message: "TLS failed: " + c.reasons(), final: true}
+	}
+	return unauthenticated
+}
+
+// refuseQueued fails the queued operations if there is a refusal. Every node gets a new attempt between two refusals,
+// so that a corrected token or CA takes effect for the next operation. The caller holds c.mu.
+func (c *Client) refuseQueued(completed []*call) []*call {
+	refusal := c.refusal()
+	if refusal == nil || slices.ContainsFunc(c.pipelines, func(p *pipeline) bool { return !p.tried }) {
+		return completed
+	}
+	for _, p := range c.pipelines {
+		p.tried = false
+	}
+	c.refused = true
+	c.decideOnce.Do(func() { close(c.decided) })
+	for o := c.queue.head; o != nil; o = c.queue.head {
+		c.dequeue(o)
+		completed = c.settle(o, refusal, completed)
+	}
+	return completed
+}

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Builds the client, the conformance driver that test/clients runs and the README's example, then runs ClientTest.
+# Builds the client, the conformance driver that test/clients runs and the README's example, then runs the tests.
 # Needs the network only for artifacts that Maven has not cached.
 set -e
 cd "$(dirname "$0")"
+unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
 # These JVMs run for seconds, so the optimizing JIT would cost more than it saves.
 quick='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
 MAVEN_OPTS="$quick" mvn -B -q -Dmaven.compiler.failOnWarning=true \
@@ -13,5 +14,7 @@ javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror -d target/test -cp "target/cl
   test/*.java target/Example.java
 # shellcheck disable=SC2086 # several options
 java $quick -cp "target/test:target/classes:$libraries" ClientTest
+# shellcheck disable=SC2086
+java $quick -cp "target/test:target/classes:$libraries" io.github.norikv.SecurityTest
 echo "$quick -cp \"clients/java/target/test:clients/java/target/classes:$libraries\" ConformanceDriver" \
   >target/driver.args

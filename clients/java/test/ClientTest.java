@@ -26,6 +26,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 
 final class ClientTest {
   private ClientTest() {}
@@ -163,6 +165,28 @@ final class ClientTest {
     check(Thread.interrupted(), "the thread stays interrupted");
   }
 
+  private static void aRejectedTokenIsFetchedOnceMore(String address) throws InterruptedException {
+    var calls = new AtomicInteger();
+    Supplier<String> token = () -> {
+      if (calls.incrementAndGet() > 6) throw new IllegalStateException("the vault is sealed");
+      return "token";
+    };
+    try (NoriClient db = NoriClient.builder().endpoints(address).token(token).connect()) {
+      var put = db.putAsync("key", "value");
+      refuse(nextPut(), ErrorCode.ERROR_CODE_UNAUTHENTICATED, 0);
+      done(nextPut());
+      put.join();
+      put = db.putAsync("key", "value");
+      nextPut().response().onError(Status.UNAUTHENTICATED.asException());
+      nextPut().response().onError(Status.UNAUTHENTICATED.asException());
+      check(codeOf(put) == Code.UNAUTHENTICATED && calls.get() == 5, "a second rejection is final");
+      put = db.putAsync("key", "value");
+      nextPut().response().onError(Status.UNAVAILABLE.asException());
+      check(codeOf(put) == Code.OUTCOME_UNKNOWN, "a failing supplier does not settle an earlier attempt");
+      check(codeOf(db.putAsync("key", "value")) == Code.UNAUTHENTICATED, "a failing supplier fails the call");
+    }
+  }
+
   public static void main(String[] args) throws Exception {
     Server server =
         NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0)).addService(new Node()).build().start();
@@ -172,6 +196,7 @@ final class ClientTest {
     onlyTransientErrorsAreRetried(db);
     cancellationReachesTheNode(db);
     anInterruptedWriteInFlightIsUnknown(db);
+    aRejectedTokenIsFetchedOnceMore("127.0.0.1:" + server.getPort());
     var pending = db.getAsync("key");
     db.close();
     check(codeOf(pending) == Code.CLIENT_CLOSED && codeOf(db.getAsync("key")) == Code.CLIENT_CLOSED,

@@ -18,16 +18,23 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 final class ConformanceDriver {
   private ConformanceDriver() {}
+
+  private static final Map<String, NoriClient> CLIENTS = new ConcurrentHashMap<>();
+  /** What the token supplier of each client returns. */
+  private static final Map<String, String> TOKENS = new ConcurrentHashMap<>();
 
   private static byte[] bytes(JsonElement text) {
     return Base64.getDecoder().decode(text.getAsString());
@@ -72,6 +79,23 @@ final class ConformanceDriver {
     if (request.has("end")) scan = scan.before(bytes(request.get("end")));
     if (request.has("limit")) scan = scan.limit(request.get("limit").getAsLong());
     return request.has("reverse") && request.get("reverse").getAsBoolean() ? scan.reverse() : scan;
+  }
+
+  private static NoriClient connect(String name, JsonObject request) {
+    var builder = NoriClient.builder().endpoints(
+        request.getAsJsonArray("endpoints").asList().stream().map(JsonElement::getAsString).toArray(String[]::new));
+    if (request.has("tls")) builder.tls(request.get("tls").getAsBoolean());
+    if (request.has("caFile")) builder.caFile(Path.of(request.get("caFile").getAsString()));
+    if (request.has("caPem")) builder.ca(request.get("caPem").getAsString());
+    if (request.has("serverName")) builder.serverName(request.get("serverName").getAsString());
+    if (request.has("timeoutMs")) builder.timeout(Duration.ofMillis(request.get("timeoutMs").getAsLong()));
+    if (request.has("callback") && request.get("callback").getAsBoolean()) {
+      TOKENS.put(name, request.get("token").getAsString());
+      builder.token(() -> TOKENS.get(name));
+    } else if (request.has("token")) {
+      builder.token(request.get("token").getAsString());
+    }
+    return builder.connect();
   }
 
   private static JsonObject execute(NoriClient client, JsonObject request) {
@@ -120,16 +144,20 @@ final class ConformanceDriver {
     return response;
   }
 
-  private static JsonObject responseOrError(NoriClient db, JsonObject request) {
-    JsonObject response;
+  private static JsonObject responseOrError(JsonObject request) {
+    String name = request.has("client") ? request.get("client").getAsString() : "";
+    var response = new JsonObject();
     try {
-      response = execute(db, request);
+      switch (request.get("op").getAsString()) {
+        case "connect" -> CLIENTS.put(name, connect(name, request));
+        case "setToken" -> TOKENS.put(name, request.get("token").getAsString());
+        default -> response = execute(CLIENTS.get(name), request);
+      }
     } catch (NoriException e) {
       var error = new JsonObject();
       error.addProperty("code", e.code().name());
       error.addProperty("message", e.getMessage());
       e.current().ifPresent(version -> error.addProperty("current", version.toString()));
-      response = new JsonObject();
       response.add("error", error);
     }
     response.add("id", request.get("id"));
@@ -138,14 +166,15 @@ final class ConformanceDriver {
 
   public static void main(String[] addresses) throws IOException, InterruptedException {
     ExecutorService callers = Executors.newCachedThreadPool();
-    try (NoriClient db = NoriClient.connect(addresses);
-        var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
+    if (addresses.length > 0) CLIENTS.put("", NoriClient.connect(addresses));
+    try (var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
       for (String line = lines.readLine(); line != null; line = lines.readLine()) {
         JsonObject request = JsonParser.parseString(line).getAsJsonObject();
-        callers.execute(() -> System.out.println(responseOrError(db, request)));
+        callers.execute(() -> System.out.println(responseOrError(request)));
       }
       callers.shutdown();
       callers.awaitTermination(1, TimeUnit.MINUTES);
     }
+    CLIENTS.values().forEach(NoriClient::close);
   }
 }

@@ -1,5 +1,6 @@
 package io.github.norikv;
 
+import io.grpc.Attributes;
 import io.grpc.EquivalentAddressGroup;
 import io.grpc.NameResolver;
 import io.grpc.NameResolverProvider;
@@ -11,13 +12,8 @@ import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
-import java.util.Collection;
-import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.concurrent.Executor;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /**
  * Resolves gRPC targets that list several nodes, such as {@code norikv:///a:7447,b:7447}. A standard target has only
@@ -25,28 +21,17 @@ import java.util.regex.Pattern;
  */
 final class EndpointResolver extends NameResolverProvider {
   private static final String SCHEME = "norikv";
-  private static final int PORT = 7447;
-  private static final Pattern ENDPOINT =
-      Pattern.compile("(?:http://)?(\\[[0-9a-f:.%]+]|[^\\s:;\\[\\]/@?#,]+)(?::(\\d{1,5}))?/?");
+  /** The query of a target whose nodes are each verified against their own host name. */
+  private static final String OWN_NAMES = "own-names";
 
   static {
     NameResolverRegistry.getDefaultRegistry().register(new EndpointResolver());
   }
 
-  /** Builds a target from {@code host:port}, {@code host} or {@code http://host:port}, or comma-separated lists. */
-  static String target(Collection<String> endpoints) {
-    var nodes = new LinkedHashSet<String>();
-    for (String text : String.join(",", endpoints).split(",")) {
-      if (text.isBlank()) continue;
-      Matcher match = ENDPOINT.matcher(text.strip().toLowerCase(Locale.ROOT));
-      int port = !match.matches() ? 0 : match.group(2) == null ? PORT : Integer.parseInt(match.group(2));
-      if (port < 1 || port > 65_535) {
-        throw NoriException.invalid("'" + text.strip() + "' is not host:port; use an address like 127.0.0.1:" + PORT);
-      }
-      nodes.add(match.group(1) + ":" + port);
-    }
-    if (nodes.isEmpty()) throw NoriException.invalid("Pass at least one endpoint, like 127.0.0.1:" + PORT);
-    return SCHEME + ":///" + String.join(",", nodes).replace("[", "%5B").replace("]", "%5D");
+  /** @param ownNames whether each node is its own authority. Otherwise the channel has one authority for all. */
+  static String target(List<String> nodes, boolean ownNames) {
+    return SCHEME + ":///" + String.join(",", nodes).replace("[", "%5B").replace("]", "%5D")
+        + (ownNames ? "?" + OWN_NAMES : "");
   }
 
   @Override
@@ -66,16 +51,19 @@ final class EndpointResolver extends NameResolverProvider {
 
   @Override
   public NameResolver newNameResolver(URI target, NameResolver.Args args) {
-    return new Resolver(target.getPath().substring(1).split(","), args.getOffloadExecutor());
+    String[] nodes = target.getPath().substring(1).split(",");
+    return new Resolver(nodes, OWN_NAMES.equals(target.getQuery()), args.getOffloadExecutor());
   }
 
   private static final class Resolver extends NameResolver {
     private final String[] nodes;
+    private final boolean ownNames;
     private final Executor executor;
     private Listener2 listener;
 
-    Resolver(String[] nodes, Executor executor) {
+    Resolver(String[] nodes, boolean ownNames, Executor executor) {
       this.nodes = nodes;
+      this.ownNames = ownNames;
       this.executor = executor;
     }
 
@@ -102,10 +90,12 @@ final class EndpointResolver extends NameResolverProvider {
       var unknown = new ArrayList<String>();
       for (String node : nodes) {
         int colon = node.lastIndexOf(':');
+        var attributes = Attributes.newBuilder();
+        if (ownNames) attributes.set(EquivalentAddressGroup.ATTR_AUTHORITY_OVERRIDE, node);
         try {
           for (InetAddress address : InetAddress.getAllByName(node.substring(0, colon))) {
             found.add(new EquivalentAddressGroup(
-                new InetSocketAddress(address, Integer.parseInt(node.substring(colon + 1)))));
+                new InetSocketAddress(address, Integer.parseInt(node.substring(colon + 1))), attributes.build()));
           }
         } catch (UnknownHostException e) {
           unknown.add(node);

@@ -10,6 +10,7 @@ import io.github.norikv.v1.PutRequest;
 import io.github.norikv.v1.PutResponse;
 import io.github.norikv.v1.ScanRequest;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -17,11 +18,13 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * A thread-safe client for one NoriKV cluster. Share one instance per process.
@@ -51,7 +54,8 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
-   * Connects to a cluster with default options.
+   * Connects to a cluster with default options. {@code NORIKV_CERTS_DIR} selects TLS, and {@code NORIKV_TOKEN} or
+   * {@code NORIKV_TOKEN_FILE} supplies a token.
    *
    * @param endpoints node addresses such as {@code 127.0.0.1:7447}; the client uses only these nodes
    * @return the client, once a node has responded
@@ -70,13 +74,14 @@ public final class NoriClient implements AutoCloseable {
     private List<String> endpoints = List.of();
     private long timeoutMs = 10_000;
     private long connectTimeoutMs = 3_000;
+    private final Security.Options options = new Security.Options();
 
     private Builder() {}
 
     /**
      * Sets the nodes to use.
      *
-     * @param endpoints their addresses: {@code host:port} or {@code host}
+     * @param endpoints their addresses: {@code host:port} or {@code host}. The prefix {@code https://} selects TLS.
      * @return this builder
      */
     public Builder endpoints(String... endpoints) {
@@ -106,10 +111,86 @@ public final class NoriClient implements AutoCloseable {
       return this;
     }
 
-    /** {@return the client, once a node has responded} */
+    /**
+     * Turns TLS on or off. Without any TLS option, the client uses TLS if the endpoints start with {@code https://} or
+     * {@code NORIKV_CERTS_DIR} is set. It then trusts {@code ca.crt} in that directory, or else the JVM's CAs.
+     *
+     * @param enabled true for TLS with the JVM's trust store, unless a CA is set; false for plaintext
+     * @return this builder
+     */
+    public Builder tls(boolean enabled) {
+      options.tls = enabled;
+      return this;
+    }
+
+    /**
+     * Connects with TLS, and trusts the CAs in a file. Each new connection reads the file again.
+     *
+     * @param file one or more certificates in PEM format
+     * @return this builder
+     */
+    public Builder caFile(Path file) {
+      options.caFile = Objects.requireNonNull(file, "file");
+      options.ca = null;
+      return this;
+    }
+
+    /**
+     * Connects with TLS, and trusts these CAs.
+     *
+     * @param pem one or more certificates in PEM format
+     * @return this builder
+     */
+    public Builder ca(String pem) {
+      options.ca = Objects.requireNonNull(pem, "pem");
+      options.caFile = null;
+      return this;
+    }
+
+    /**
+     * Connects with TLS, and sets the name that the nodes' certificates must contain.
+     *
+     * @param name a host name or IP address; by default, the host of each endpoint
+     * @return this builder
+     */
+    public Builder serverName(String name) {
+      options.serverName = Endpoints.parseHost(name);
+      return this;
+    }
+
+    /**
+     * Authenticates with a token. Beyond loopback, a token requires TLS.
+     *
+     * @param token the token, or empty for none; by default {@code NORIKV_TOKEN}, or the file {@code NORIKV_TOKEN_FILE}
+     * @return this builder
+     */
+    public Builder token(String token) {
+      Objects.requireNonNull(token, "token");
+      options.token = () -> token.isEmpty() ? null : TokenSource.fixed("the argument of token()", token);
+      return this;
+    }
+
+    /**
+     * Authenticates with tokens that can change.
+     *
+     * @param supplier called for each request, and once more after a node has rejected the token. It must be
+     *     thread-safe and must not block.
+     * @return this builder
+     */
+    public Builder token(Supplier<String> supplier) {
+      Objects.requireNonNull(supplier, "supplier");
+      options.token = () -> TokenSource.of(supplier);
+      return this;
+    }
+
+    /** {@return the client, once a node has responded} A rejected token or certificate fails at once. */
     public NoriClient connect() {
-      var channel = NettyChannelBuilder.forTarget(EndpointResolver.target(endpoints))
-          .usePlaintext()
+      var parsed = Endpoints.parse(endpoints);
+      var security = new Security(options, parsed, System.getenv());
+      String target = EndpointResolver.target(parsed.nodes(), security.trust != null && options.serverName == null);
+      var builder = NettyChannelBuilder.forTarget(target, security.credentials());
+      if (options.serverName != null) builder.overrideAuthority(options.serverName);
+      var channel = builder
           .defaultLoadBalancingPolicy("round_robin")
           .disableRetry()
           // Room for a scan page or a value, with its overhead.
@@ -117,15 +198,17 @@ public final class NoriClient implements AutoCloseable {
           .keepAliveTime(10, TimeUnit.SECONDS)
           .keepAliveTimeout(3, TimeUnit.SECONDS)
           .build();
-      var db = new NoriClient(new Connection(channel), timeoutMs, Consistency.LEASE);
+      var db = new NoriClient(new Connection(channel, security, parsed.nodes().size()), timeoutMs, Consistency.LEASE);
+      // An empty frame tests the connection and the token: any node responds to it.
+      var request = new Request<>(KvGrpc.getBatchMethod(), identity -> OperationFrame.getDefaultInstance(),
+          response -> response, false);
+      var hello = new Operation<>(db.connection, request, Math.max(timeoutMs, connectTimeoutMs), connectTimeoutMs);
       try {
-        // An empty frame tests the connection: any node responds to it.
-        var hello = new Request<>(KvGrpc.getBatchMethod(), identity -> OperationFrame.getDefaultInstance(),
-            response -> response, false);
-        new Operation<>(db.connection, hello, Math.max(timeoutMs, connectTimeoutMs), connectTimeoutMs).await();
+        hello.await();
         return db;
       } catch (NoriException e) {
         db.close();
+        if (e.code() == Code.UNAUTHENTICATED || hello.isTlsRefused()) throw e;
         throw e.as(Code.UNAVAILABLE, "No node is reachable at " + String.join(", ", endpoints) + ": " + e.getMessage()
             + ". Check that endpoints use the client port, 7447 by default."
             + " To wait longer for nodes that are starting, set connectTimeout.");

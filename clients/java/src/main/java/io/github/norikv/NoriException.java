@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.v1.ErrorDetail;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
 import java.util.Optional;
@@ -42,7 +43,7 @@ public final class NoriException extends RuntimeException {
     OUTCOME_UNKNOWN,
     /** A node rejected a delayed copy of a write that the client had abandoned. */
     STALE_SEQUENCE,
-    /** No node could serve the request before the deadline. */
+    /** No node could serve the request before the deadline, or TLS failed with every node. */
     UNAVAILABLE,
     /** Stored data failed its checksum. Restore the node's data. */
     CORRUPTION,
@@ -51,7 +52,11 @@ public final class NoriException extends RuntimeException {
     /** The server does not support the request: it is another version, or not a NoriKV node. */
     UNIMPLEMENTED,
     /** {@link NoriClient#close} was called. */
-    CLIENT_CLOSED
+    CLIENT_CLOSED,
+    /** The token is missing, unknown or dropped, or the node requires TLS. The request was not applied. */
+    UNAUTHENTICATED,
+    /** The user has no grant for a key or range. The request was not applied. */
+    PERMISSION_DENIED
   }
 
   /** The code. */
@@ -83,9 +88,9 @@ public final class NoriException extends RuntimeException {
   }
 
   static NoriException of(ErrorDetail detail) {
-    // Code lists the protocol's codes first, in wire order. An unknown code becomes INTERNAL.
-    int number = detail.getCodeValue();
-    Code code = number >= 1 && number <= Code.UNIMPLEMENTED.ordinal() + 1 ? Code.values()[number - 1] : Code.INTERNAL;
+    String name = detail.getCode().name();
+    Code code = Arrays.stream(Code.values()).filter(each -> name.equals("ERROR_CODE_" + each)).findAny()
+        .orElse(Code.INTERNAL);
     Version current = detail.hasCurrent() ? Version.of(detail.getCurrent()) : null;
     return new NoriException(code, detail.getMessage(), current, detail.getRetryAfterMs(), null);
   }
@@ -125,6 +130,8 @@ public final class NoriException extends RuntimeException {
       case INVALID_ARGUMENT -> Code.INVALID_ARGUMENT;
       case RESOURCE_EXHAUSTED -> Code.RESOURCE_EXHAUSTED;
       case UNIMPLEMENTED -> Code.UNIMPLEMENTED;
+      case UNAUTHENTICATED -> Code.UNAUTHENTICATED;
+      case PERMISSION_DENIED -> Code.PERMISSION_DENIED;
       default -> Code.INTERNAL;
     };
     Throwable cause = status.getCause();

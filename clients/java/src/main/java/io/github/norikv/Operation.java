@@ -7,6 +7,7 @@ import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.Grpc;
 import io.grpc.MethodDescriptor;
+import io.grpc.netty.shaded.io.netty.handler.ssl.NotSslRecordException;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.StreamObserver;
 import java.net.SocketAddress;
@@ -38,7 +39,9 @@ import org.jspecify.annotations.Nullable;
  * <li>Attempts run one at a time, and none starts after the future has completed.
  * <li>Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once.
  * <li>A write that may have been applied fails with {@code OUTCOME_UNKNOWN}, unless a node returns its definitive
- * outcome.
+ * outcome. A denial is not definitive: it says nothing about an earlier attempt.
+ * <li>A rejected token is retried once, if its source may have another. A TLS failure is retried until it has occurred
+ * as many times in a row as there are endpoints: gRPC reports the nodes' failures in turn, and only while none works.
  * </ul>
  *
  * @param <Q> the request message
@@ -64,6 +67,9 @@ final class Operation<Q, A, R> {
   private final long sequence;
   private volatile @Nullable ClientCall<Q, A> call;
   private int failures;
+  /** Consecutive attempts that failed in a TLS handshake. */
+  private int tlsFailures;
+  private boolean hasRefreshedToken;
   private @Nullable NoriException lastFailure;
   /** An earlier attempt of the write may have been applied. */
   private volatile boolean ambiguous;
@@ -108,7 +114,13 @@ final class Operation<Q, A, R> {
     long ageMs = failures == 0 ? 0 : TimeUnit.NANOSECONDS.toMillis(spentNanos()) + 1;
     Q message = request.message().apply(request.writes() ? connection.writes.of(sequence, ageMs) : null);
     var options = CallOptions.DEFAULT.withDeadlineAfter(attemptNanos(), TimeUnit.NANOSECONDS);
-    ClientCall<Q, A> next = connection.channel.newCall(request.method(), options);
+    ClientCall<Q, A> next;
+    try {
+      next = connection.newCall(request.method(), options);
+    } catch (NoriException noToken) {
+      retry(noToken);
+      return;
+    }
     call = next;
     ClientCalls.asyncUnaryCall(next, message, new StreamObserver<A>() {
       private @Nullable A response;
@@ -156,8 +168,13 @@ final class Operation<Q, A, R> {
       return;
     }
     SocketAddress node = attempt.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR);
-    if (node != null) ambiguous = true;
     NoriException error = NoriException.ofTransport(failure);
+    if (error.code() == Code.UNAUTHENTICATED || error.code() == Code.PERMISSION_DENIED) {
+      rejected(error);
+      return;
+    }
+    if (node != null) ambiguous = true;
+    else error = withTlsCause(error);
     if (error.code() == Code.DEADLINE_EXCEEDED) {
       String before =
           lastFailure == null ? "" : "; previous attempt: " + lastFailure.code() + ": " + lastFailure.getMessage();
@@ -167,11 +184,35 @@ final class Operation<Q, A, R> {
     retry(error);
   }
 
+  /** If the connection failed because of TLS, counts that and returns an error that names the fix. */
+  private NoriException withTlsCause(NoriException error) {
+    for (Throwable cause = error; cause != null; cause = cause.getCause()) {
+      if (cause instanceof NodeTrustManager.Rejection rejection) {
+        // The certificate or the CA may have been replaced since an older handshake.
+        if (rejection.nanos - startedNanos >= 0) tlsFailures++;
+        return error.as(Code.UNAVAILABLE, rejection.getMessage());
+      }
+      if (cause instanceof NotSslRecordException) {
+        tlsFailures++;
+        return error.as(Code.UNAVAILABLE,
+            "The endpoint does not use TLS. Start the node with --certs-dir, or connect in plaintext with tls(false)");
+      }
+    }
+    tlsFailures = 0;
+    return error;
+  }
+
+  /** Whether TLS has failed with every node. */
+  boolean isTlsRefused() {
+    return tlsFailures >= connection.endpointCount;
+  }
+
   /** Handles an error returned by a node. */
   private void rejected(NoriException rejection) {
     // The write is in the log and may still commit. Only a retry with the same sequence reveals the outcome.
     if (rejection.code() == Code.COMMIT_TIMEOUT) ambiguous = true;
-    retry(rejection);
+    tlsFailures = 0;
+    retry(rejection.code() == Code.UNAUTHENTICATED ? connection.security.explain(rejection) : rejection);
   }
 
   private void retry(NoriException failure) {
@@ -186,18 +227,19 @@ final class Operation<Q, A, R> {
     }
     long delayMs = delayMs(failure);
     boolean isTimeout = failure.code() == Code.DEADLINE_EXCEEDED;
+    if (failure.code() == Code.UNAVAILABLE) connection.resetBackoff();
     if (delayMs < 0) {
       end(failure);
     } else if (spentNanos() + TimeUnit.MILLISECONDS.toNanos(delayMs) >= (isTimeout ? timeoutNanos : retryWindowNanos)) {
       end(isTimeout ? failure : failure.as(failure.code(), failure.getMessage() + " (no time left to retry)"));
     } else {
-      if (failure.code() == Code.UNAVAILABLE) connection.resetBackoff();
       CompletableFuture.delayedExecutor(delayMs, TimeUnit.MILLISECONDS, Runnable::run).execute(this::attempt);
     }
   }
 
   /** Returns the delay before the next attempt, or -1 if the error is not retryable. */
   private long delayMs(NoriException failure) {
+    if (isTlsRefused()) return -1;
     var random = ThreadLocalRandom.current();
     return switch (failure.code()) {
       // Only this attempt timed out.
@@ -212,6 +254,12 @@ final class Operation<Q, A, R> {
       case RESOURCE_EXHAUSTED -> failure.retryAfterMs > 0
           ? failure.retryAfterMs + random.nextLong(failure.retryAfterMs / 5 + 1)
           : -1;
+      case UNAUTHENTICATED -> {
+        TokenSource token = connection.security.token;
+        boolean mayDiffer = !hasRefreshedToken && token != null && token.refresh();
+        hasRefreshedToken = true;
+        yield mayDiffer ? 0 : -1;
+      }
       default -> -1;
     };
   }

@@ -9,6 +9,7 @@ import { RequestMetrics } from '../../packages/norikv-server/src/adapters/teleme
 import { NodeError } from '../../packages/norikv-server/src/domain/node-error.js';
 import type { ClusterSnapshot, ScanPage, ScanQuery, WriteRequest } from '../../packages/norikv-server/src/ports/kv.js';
 import { silentLogger } from '../../packages/norikv-server/src/ports/logger.js';
+import { testAccess } from '../../packages/norikv-server/test/adapters/support/access.js';
 import { MemoryNode } from '../../packages/norikv-server/test/adapters/support/memory-node.js';
 
 /** The keys of each page of every scan. All pages but the last have a continuation token. */
@@ -56,7 +57,8 @@ export const startScriptedNode = async (): Promise<{ readonly address: string; s
   const [clock, meter] = [systemClock, noopMeter];
   const node = new ScriptedNode(clock);
   const port = new ClientPort({
-    ...{ node, clock, meter, logger: silentLogger },
+    ...{ clock, meter, logger: silentLogger },
+    access: testAccess(node).access,
     metrics: new RequestMetrics(meter),
     readiness: new Readiness(node, clock),
     address: { host: '127.0.0.1', port: 0 },

@@ -26,6 +26,7 @@ export interface ResultSink {
 /** One operation, or an atomic batch of operations on one shard. */
 export interface WriteRequest {
   readonly operations: readonly WriteOperation[];
+  /** Must not be shared with another request: access control rewrites its client ID in place. */
   readonly identity: WriteIdentity | undefined;
   /** On the node's monotonic clock. The write is not proposed after it. Infinity: no deadline. */
   readonly deadlineMs: number;

@@ -1,6 +1,5 @@
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
-import type { EventHub } from '../adapters/http/event-hub.js';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
@@ -8,8 +7,12 @@ import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import { Readiness } from '../adapters/requests/readiness.js';
 import { ClientPort } from '../adapters/rpc/client-port.js';
 import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
+import { hashToken } from '../adapters/users/tokens.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { securityModesOf } from '../config/security-modes.js';
+import { Access } from '../core/access/access.js';
+import type { EventFeed } from '../core/access/caller.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { Credentials } from '../ports/credentials.js';
 import type { KvNode, KvOperations } from '../ports/kv.js';
@@ -28,7 +31,7 @@ export interface ListenerDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
-  readonly events: EventHub;
+  readonly events: EventFeed;
   readonly watch: ClusterWatch;
   readonly dashboardFile: URL | undefined;
   readonly logger: Logger;
@@ -38,6 +41,27 @@ export interface ListenerDependencies {
   readonly tls?: TlsFrontEnd | undefined;
   readonly credentials?: Credentials | undefined;
 }
+
+/** Puts everything that the ports serve behind access control. */
+export const createAccess = (deps: ListenerDependencies): Access => {
+  const { config, node, forwarder, watch, events, registry, users, credentials, clock, logger, meter } = deps;
+  const { tls, auth } = securityModesOf(config);
+  const page = metricsPage(registry, config.metricNames);
+  return new Access({
+    mode: auth,
+    requiresTls: tls === 'require',
+    services: { node, forwarder, watch, events, metricsPage: page, users: users.admin },
+    directory: users.directory,
+    rootTokens: {
+      has: (hash) => credentials?.current.rootTokenHashes.includes(hash) ?? false,
+      onChange: (listener) => credentials?.onChange(listener),
+    },
+    sha256: hashToken,
+    clock,
+    logger,
+    meter,
+  });
+};
 
 /** The node's two client-facing listeners: the RPC port and the HTTP port. */
 export class Listeners {
@@ -49,14 +73,12 @@ export class Listeners {
   httpAddress = '';
 
   constructor(deps: ListenerDependencies) {
-    const { config, node, forwarder, clock, meter, registry, events, watch, dashboardFile, logger, tracing, slow } =
-      deps;
+    const { config, node, clock, meter, dashboardFile, logger, tracing, slow } = deps;
     const advertised = [config.rpcAdvertise, config.httpAdvertise].flatMap(
       (text) => parseAddress(text)?.host.toLowerCase() ?? [],
     );
     const common = {
-      node,
-      forwarder,
+      access: createAccess(deps),
       clock,
       meter,
       logger,
@@ -70,8 +92,7 @@ export class Listeners {
     this.#readiness = common.readiness;
     const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
     this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax } });
-    const shown = { events, watch, dashboardFile, metricsPage: metricsPage(registry, config.metricNames) };
-    this.#httpPort = new HttpPort({ ...common, ...shown, address: config.httpAddr, heldBytesMax });
+    this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr, heldBytesMax });
   }
 
   /** @throws ListenError */

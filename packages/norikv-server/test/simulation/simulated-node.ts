@@ -17,6 +17,7 @@ import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeUsers } from '../../src/ports/users.js';
+import { createAccess } from '../../src/wiring/listeners.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
@@ -243,14 +244,14 @@ export class SimulatedNode {
     const own = net.of(process);
     return {
       featureLevel: this.featureLevel,
-      ports: ({ config, node, forwarder, meter, logger, users }) => {
+      ports: (deps) => {
+        const { config, node, forwarder, meter, logger, users } = deps;
         const { rpcAddr: address, httpAddr } = config;
         const readiness = new Readiness(node, clock);
         const metrics = new RequestMetrics(meter);
         const { createServer } = own;
         const port = new ClientPort({
-          node,
-          forwarder,
+          access: createAccess(deps),
           clock,
           meter,
           logger,

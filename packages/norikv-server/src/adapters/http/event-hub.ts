@@ -1,23 +1,15 @@
 // A ring buffer of the node's recent events for live subscribers. Events that a subscriber misses are only counted.
 import type { Counter, Gauge, Histogram, HistogramOptions, Labels, Meter, MetricOptions, VizEvent } from 'nori-observe';
+import type { EventFeed, EventSlice } from '../../core/access/caller.js';
 
 /** Events kept for subscribers that connect later or fall behind. */
 const RING_EVENTS = 1024;
 
-/** The events since a position, and the number that had already been overwritten. */
-export interface EventSlice {
-  /** Position after the last event. */
-  readonly next: number;
-  readonly dropped: number;
-  readonly events: readonly VizEvent[];
-}
-
-/** Keeps the last events. Positions count all events ever published, from 0. */
-export class EventHub {
+/** Keeps the last events. */
+export class EventHub implements EventFeed {
   readonly #ring: VizEvent[] = [];
   #next = 0;
 
-  /** Position of the next event. */
   get next(): number {
     return this.#next;
   }
@@ -27,7 +19,6 @@ export class EventHub {
     this.#next++;
   }
 
-  /** Returns the retained events from `position` on. */
   since(position: number): EventSlice {
     const oldest = Math.max(0, this.#next - RING_EVENTS);
     const from = Math.max(position, oldest);

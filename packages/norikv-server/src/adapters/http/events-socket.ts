@@ -14,8 +14,8 @@ import type { Duplex } from 'node:stream';
 import { encode } from '@msgpack/msgpack';
 import type { Clock, TimerHandle } from 'nori-io';
 import { WebSocket, WebSocketServer } from 'ws';
-import type { ClusterWatch } from '../../ports/monitoring.js';
-import type { EventHub } from './event-hub.js';
+import type { Caller } from '../../core/access/caller.js';
+import { BEARER_PROTOCOL_PREFIX, WEBSOCKET_PROTOCOL } from '../requests/bearer-token.js';
 
 const BATCH_INTERVAL_MS = 50;
 const STATUS_INTERVAL_MS = 1_000;
@@ -23,6 +23,7 @@ const STATUS_INTERVAL_MS = 1_000;
 const PAYLOAD_BYTES_MAX = 1_024;
 const CLIENTS_MAX = 64;
 const GOING_AWAY = 1001;
+const POLICY_VIOLATION = 1008;
 /** How long a client may take to complete the closing handshake. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
@@ -52,14 +53,9 @@ export type EventsScope = 'node' | 'cluster';
 export interface Subscription {
   readonly format: EventsFormat;
   readonly scope: EventsScope;
-}
-
-export interface EventsSources {
-  readonly hub: EventHub;
-  readonly clock: Clock;
+  readonly caller: Caller;
   /** Returns the node's health report. */
   readonly status: () => unknown;
-  readonly watch: ClusterWatch;
 }
 
 interface Client extends Subscription {
@@ -86,12 +82,19 @@ class Frame {
   }
 }
 
+/** Never selects the subprotocol that holds a token, which the response would repeat. */
+const selectProtocol = (offers: ReadonlySet<string>): string | false =>
+  offers.has(WEBSOCKET_PROTOCOL)
+    ? WEBSOCKET_PROTOCOL
+    : ([...offers].find((offer) => !offer.startsWith(BEARER_PROTOCOL_PREFIX)) ?? false);
+
 /**
  * Broadcasts events and reports to WebSocket clients. A slow client never causes unbounded buffering: it gets no frames
  * while its backlog is over the limit, then one snapshot to catch up, and it is disconnected if the backlog persists.
+ *
+ * All users see the same events and reports, so a shared frame is read through the caller of any one client.
  */
 export class EventsSocket {
-  readonly #sources: EventsSources;
   readonly #clock: Clock;
   readonly #limits: EventsLimits;
   readonly #server = new WebSocketServer({
@@ -99,6 +102,7 @@ export class EventsSocket {
     clientTracking: false,
     perMessageDeflate: false,
     maxPayload: PAYLOAD_BYTES_MAX,
+    handleProtocols: selectProtocol,
   });
   readonly #clients = new Set<Client>();
   /** Events before this position have been sent to the clients that are not behind. */
@@ -108,9 +112,8 @@ export class EventsSocket {
   #statusAtMs = 0;
   #timer: TimerHandle | undefined;
 
-  constructor(sources: EventsSources, limits: Partial<EventsLimits> = {}) {
-    this.#sources = sources;
-    this.#clock = sources.clock;
+  constructor(clock: Clock, limits: Partial<EventsLimits> = {}) {
+    this.#clock = clock;
     this.#limits = { ...LIMITS_DEFAULT, ...limits };
   }
 
@@ -128,27 +131,28 @@ export class EventsSocket {
   close(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    if (this.#clients.size === 0) return;
-    const sockets = Array.from(this.#clients, ({ socket }) => socket);
-    for (const socket of sockets) socket.close(GOING_AWAY, 'The node is shutting down');
-    this.#clock.setTimer(
-      CLOSE_TIMEOUT_MS,
-      () => {
-        for (const socket of sockets) socket.terminate();
-      },
-      { unref: true },
-    );
+    for (const client of this.#clients) this.#disconnect(client, GOING_AWAY, 'The node is shutting down');
+  }
+
+  #disconnect({ socket }: Client, code: number, reason: string): void {
+    socket.close(code, reason);
+    this.#clock.setTimer(CLOSE_TIMEOUT_MS, () => socket.terminate(), { unref: true });
   }
 
   #open(socket: WebSocket, subscription: Subscription): void {
     const client: Client = { socket, ...subscription, behindSinceMs: undefined, missedFrom: 0 };
-    if (this.#clients.size === 0) this.#sent = this.#sources.hub.next;
+    if (this.#clients.size === 0) this.#sent = client.caller.events.next;
     else this.#flush();
     // Events that were overwritten before a client connected do not count as dropped.
-    const first = subscription.scope === 'cluster' ? this.#wholeCluster() : { ...this.#snapshot(0), dropped: 0 };
+    const first =
+      client.scope === 'cluster' ? this.#wholeCluster(client) : { ...this.#snapshot(client, 0), dropped: 0 };
     this.#clients.add(client);
     socket.on('error', () => socket.terminate());
-    socket.on('close', () => this.#clients.delete(client));
+    const unwatch = client.caller.onRevoked(({ message }) => this.#disconnect(client, POLICY_VIOLATION, message));
+    socket.on('close', () => {
+      unwatch();
+      this.#clients.delete(client);
+    });
     socket.send(new Frame(first).as(subscription.format));
     this.#schedule();
   }
@@ -166,20 +170,20 @@ export class EventsSocket {
     );
   }
 
-  #snapshot(from: number) {
-    const { events, dropped } = this.#sources.hub.since(from);
-    return { type: 'snapshot', status: this.#sources.status(), dropped, events };
+  #snapshot({ caller, status }: Client, from: number) {
+    const { events, dropped } = caller.events.since(from);
+    return { type: 'snapshot', status: status(), dropped, events };
   }
 
-  #wholeCluster() {
-    const { next, report } = this.#sources.watch.since(0);
+  #wholeCluster({ caller }: Client) {
+    const { next, report } = caller.watch.since(0);
     // No other subscriber needs the earlier changes.
     if (!this.#hasClientFor('cluster')) this.#reportsSent = next;
     return { type: 'cluster', isWhole: true, report };
   }
 
-  #clusterChanges() {
-    const { next, report } = this.#sources.watch.since(this.#reportsSent);
+  #clusterChanges({ caller }: Client) {
+    const { next, report } = caller.watch.since(this.#reportsSent);
     this.#reportsSent = next;
     return { type: 'cluster', isWhole: false, report };
   }
@@ -190,22 +194,25 @@ export class EventsSocket {
   }
 
   #flush(): void {
+    const [reader] = this.#clients;
+    if (reader === undefined) return;
     const nowMs = this.#clock.monotonic();
     const from = this.#sent;
-    const { next, dropped, events } = this.#sources.hub.since(from);
+    const { next, dropped, events } = reader.caller.events.since(from);
     this.#sent = next;
     const frames: Record<EventsScope, Frame[]> = { node: [], cluster: [] };
     if (events.length > 0) frames.node.push(new Frame({ type: 'events', dropped, events }));
     if (nowMs - this.#statusAtMs >= STATUS_INTERVAL_MS) {
       this.#statusAtMs = nowMs;
-      if (this.#hasClientFor('node')) frames.node.push(new Frame({ type: 'status', status: this.#sources.status() }));
-      if (this.#hasClientFor('cluster')) frames.cluster.push(new Frame(this.#clusterChanges()));
+      if (this.#hasClientFor('node')) frames.node.push(new Frame({ type: 'status', status: reader.status() }));
+      if (this.#hasClientFor('cluster')) frames.cluster.push(new Frame(this.#clusterChanges(reader)));
     }
     for (const client of this.#clients) {
       if (!this.#isReady(client, nowMs, from)) continue;
       if (client.behindSinceMs !== undefined) {
         client.behindSinceMs = undefined;
-        const missed = client.scope === 'cluster' ? this.#wholeCluster() : this.#snapshot(client.missedFrom);
+        const missed =
+          client.scope === 'cluster' ? this.#wholeCluster(client) : this.#snapshot(client, client.missedFrom);
         client.socket.send(new Frame(missed).as(client.format));
       } else for (const frame of frames[client.scope]) client.socket.send(frame.as(client.format));
     }

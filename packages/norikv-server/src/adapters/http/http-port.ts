@@ -2,10 +2,11 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import net, { type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Meter } from 'nori-observe';
+import { ERROR_TABLE } from 'norikv-protocol';
+import { type Endpoint, Refusal } from '../../core/access/access.js';
+import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
-import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
 import { BufferBudget, defaultBufferBudget } from '../net/buffer-budget.js';
@@ -14,34 +15,26 @@ import { handleCors } from '../net/cors.js';
 import { destroyAfterLinger } from '../net/linger.js';
 import { http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
 import { splitTarget } from '../net/request-target.js';
+import { bearerToken, webSocketToken } from '../requests/bearer-token.js';
+import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
 import { SingleOperations } from '../requests/single-operation.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { DashboardPage } from './dashboard-page.js';
-import type { EventHub } from './event-hub.js';
 import { type EventsFormat, type EventsLimits, type EventsScope, EventsSocket } from './events-socket.js';
 import { KvRoutes } from './kv-routes.js';
-import type { MetricsPage } from './metrics-page.js';
 import { healthReport, sendCluster, sendHealth, sendLiveness, sendMetrics, sendReadiness } from './node-routes.js';
 import OPENAPI from './openapi.json' with { type: 'json' };
 import { choiceParameter, parseQuery } from './query.js';
 import { sendError, sendHttpError, sendJson } from './reply.js';
-import { EVENTS_ROUTE, KEY_ROUTE, KEYS_ROUTE, type Methods, methodsOf, NODE_ROUTES } from './routes.js';
+import { EVENTS_ROUTE, KEY_ROUTE, KEYS_ROUTE, type Methods, methodsOf, NODE_NEEDS, NODE_ROUTES } from './routes.js';
 import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.js';
 
-const traceparentOf = ({ headers }: IncomingMessage) => headers.traceparent as string | undefined;
-
-export interface HttpPortOptions extends ListenerOptions {
-  readonly node: KvNode;
-  /** The node with request forwarding. Default: `node`. */
-  readonly forwarder?: KvOperations;
+export interface HttpPortOptions extends ListenerOptions, GateOptions {
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
-  readonly events: EventHub;
-  readonly watch: ClusterWatch;
-  readonly metricsPage: MetricsPage;
   /** The dashboard to serve at `/`. Default: none. */
   readonly dashboardFile?: URL | undefined;
   /** Further connections are rejected. Default 1,024. */
@@ -55,7 +48,8 @@ export interface HttpPortOptions extends ListenerOptions {
 
 type Query = ReadonlyMap<string, string>;
 type NodePath = keyof typeof NODE_ROUTES;
-type Sender = (response: ServerResponse, query: Query) => void;
+/** `caller` is undefined only on paths that need no token. */
+type Sender = (response: ServerResponse, query: Query, caller: Caller | undefined) => void;
 
 const CONNECTIONS_MAX = 1024;
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -63,15 +57,18 @@ const IDLE_TIMEOUT_MS = 120_000;
 const KV_PREFIX = '/kv/';
 const READINESS_PATH = '/readyz';
 const EVENTS_PATH = '/ws/events';
+const KV_ENDPOINT: Endpoint = { name: KV_PREFIX, need: 'keys' };
+const EVENTS_ENDPOINT: Endpoint = { name: EVENTS_PATH, need: 'user' };
+const UNKNOWN_ENDPOINT: Endpoint = { name: 'unknown path', need: 'public' };
 const EVENTS_FORMATS: readonly EventsFormat[] = ['msgpack', 'json'];
 const EVENTS_SCOPES: readonly EventsScope[] = ['node', 'cluster'];
 
 /**
  * Paths that accept any `Host`, because probes and scrapers use service and DNS names that are not configured here.
  *
- * A page can therefore read them through DNS rebinding. It learns the node's health and the node IDs, but no keys or
- * values, and it cannot change anything. Such a request is indistinguishable from a scrape: over plain HTTP, a browser
- * sends neither `Origin` nor `Sec-Fetch-Site` with it.
+ * Unless tokens are required, a page can therefore read them through DNS rebinding. It learns the node's health and the
+ * node IDs, but no keys or values, and it cannot change anything. Such a request is indistinguishable from a scrape:
+ * over plain HTTP, a browser sends neither `Origin` nor `Sec-Fetch-Site` with it.
  */
 const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
   '/livez',
@@ -88,10 +85,11 @@ const OPEN_PATHS: ReadonlySet<string> = new Set<NodePath>([
  *
  * 1. `RequestTracker` delays it until the earlier responses on its connection are complete.
  * 2. `HostPolicy` checks `Host` and `Origin`, and CORS preflights are handled.
- * 3. The path and method are matched against routes.ts.
- * 4. `KvRoutes` serves `/kv/`, node-routes.ts the node's own paths, and `EventsSocket` the WebSocket upgrades.
+ * 3. `Access` checks the token against what the path needs, and returns the caller's view of the node.
+ * 4. The path and method are matched against routes.ts.
+ * 5. `KvRoutes` serves `/kv/`, node-routes.ts the node's own paths, and `EventsSocket` the WebSocket upgrades.
  *
- * A request body is not read before steps 2 and 3 have passed. `BufferBudget` bounds the memory of unread responses and
+ * A request body is not read before steps 2 to 4 have passed. `BufferBudget` bounds the memory of unread responses and
  * incomplete requests. A drain closes idle connections at once and the others after their response.
  */
 export class HttpPort implements Transport {
@@ -100,7 +98,7 @@ export class HttpPort implements Transport {
   readonly #tcp: net.Server;
   readonly #server: http.Server;
   readonly #senders: Readonly<Record<NodePath, Sender>>;
-  readonly #kv: KvRoutes;
+  readonly #gate: Gate;
   readonly #events: EventsSocket;
   readonly #held: BufferBudget;
   readonly #listener: Listener;
@@ -112,24 +110,16 @@ export class HttpPort implements Transport {
   #closed = false;
 
   constructor(options: HttpPortOptions) {
-    const { node, clock, metrics, meter, logger, readiness } = options;
+    const { clock, meter, logger } = options;
     this.#options = options;
     this.#logger = logger;
     const connections = meter.gauge('http_connections', {}, { help: 'Open connections on the HTTP port.' });
     this.#listener = new Listener('http', options, connections);
-    const status = () => healthReport(node, readiness);
-    this.#events = new EventsSocket({ ...options, hub: options.events, status }, options.eventsLimits);
+    this.#gate = new Gate(options, this.#listener);
+    this.#events = new EventsSocket(clock, options.eventsLimits);
     this.#held = new BufferBudget(options.heldBytesMax ?? defaultBufferBudget(), clock, logger, () =>
       Array.from(this.#listener.sockets, (socket) => this.#held.holderOf(socket)),
     );
-    this.#kv = new KvRoutes({
-      operations: new SingleOperations(options.forwarder ?? node, clock, metrics, options.tracing),
-      clock,
-      held: this.#held,
-      httpAddress: (nodeId) => node.cluster().nodes.find((other) => other.nodeId === nodeId)?.httpAddress,
-      destroyAfterLinger: (socket) => destroyAfterLinger(socket, clock),
-      defect: (error) => logger.error({ err: error }, 'A request failed'),
-    });
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();
     this.#tcp = this.#createTcp();
@@ -182,6 +172,7 @@ export class HttpPort implements Transport {
     const server = http.createServer({ ...OFFER_OPTIONS, ...http1Limits(requestTimeoutMs) });
     // Closes connections that do not read their response. WebSockets are exempt.
     server.timeout = IDLE_TIMEOUT_MS;
+    server.on('connection', (socket) => this.#gate.openSocket(socket));
     server.on('request', (request, response) => this.#serve(request, response));
     // `KvRoutes` sends 100 Continue only after it has validated the request.
     server.on('checkContinue', (request, response) => this.#serve(request, response));
@@ -193,7 +184,7 @@ export class HttpPort implements Transport {
           'EXPECTATION_FAILED',
           `Expect is '${request.headers.expect}': only 100-continue is supported`,
         );
-      this.#listener.requests.take(request, response, refuse);
+      this.#take(request, response, refuse);
     });
     server.on('clientError', (error, socket) => this.#refuseMalformed(error, socket as Socket));
     server.on('upgrade', (request, socket, head) => {
@@ -218,22 +209,31 @@ export class HttpPort implements Transport {
   }
 
   #createSenders(): Readonly<Record<NodePath, Sender>> {
-    const { node, readiness, metricsPage, dashboardFile } = this.#options;
+    const { readiness, dashboardFile } = this.#options;
     const page = new DashboardPage(dashboardFile);
     const verbose = (query: Query) => query.has('verbose');
     return {
       '/': (response) => page.send(response.req, response),
       '/livez': (response, query) => sendLiveness(response, verbose(query)),
-      '/readyz': (response, query) => sendReadiness(response, readiness, verbose(query)),
-      '/health': (response) => sendHealth(response, node, readiness),
-      '/metrics': (response) => sendMetrics(response, metricsPage),
-      '/meta/cluster': (response) => sendCluster(response, node),
+      '/readyz': (response, query, caller) => {
+        const { ready, reasons } = readiness.verdict();
+        // The reasons can name files and other nodes.
+        sendReadiness(response, { ready, reasons: caller === undefined ? [] : reasons }, verbose(query));
+      },
+      '/health': (response, _, caller) => sendHealth(response, caller!.node, readiness),
+      '/metrics': (response, _, caller) => sendMetrics(response, caller!.metricsPage),
+      '/meta/cluster': (response, _, caller) => sendCluster(response, caller!.node),
       '/openapi.json': (response) => sendJson(response, 200, OPENAPI),
     };
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
-    this.#listener.requests.take(request, response, () => this.#route(request, response));
+    this.#take(request, response, () => this.#route(request, response));
+  }
+
+  #take(request: IncomingMessage, response: ServerResponse, serve: () => void): void {
+    this.#gate.count(request.socket, response);
+    this.#listener.requests.take(request, response, serve);
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
@@ -253,14 +253,31 @@ export class HttpPort implements Transport {
       return;
     }
     if (handleCors(this.#listener.hosts, response)) return;
-    if (path.startsWith(KV_PREFIX) || `${path}/` === KV_PREFIX) {
+    const endpoint = endpointOf(path);
+    const caller = this.#gate.authenticate(request.socket, bearerToken(request.headers), endpoint);
+    if (caller instanceof Refusal) {
+      void caller.error.then((error) => sendError(response, error));
+    } else if (endpoint === KV_ENDPOINT) {
       const keyPath = path.slice(KV_PREFIX.length);
       // A PUT or DELETE without a key gets the error for an empty key, not 405.
       const isAboutKeys = keyPath === '' && !(request.method === 'PUT' || request.method === 'DELETE');
       if (!allows(isAboutKeys ? KEYS_ROUTE : KEY_ROUTE, request, response)) return;
-      void this.#kv.within(traceparentOf(request)).serve(request, response, keyPath, search);
+      void this.#kvRoutes(caller!, request).serve(request, response, keyPath, search);
     } else if (!isNodePath(path)) this.#sendNoRoute(response, path);
-    else if (allows(NODE_ROUTES[path], request, response)) this.#send(path, response, search);
+    else if (allows(NODE_ROUTES[path], request, response)) this.#send(path, response, search, caller);
+  }
+
+  #kvRoutes(caller: Caller, { headers }: IncomingMessage): KvRoutes {
+    const { clock, metrics, tracing, logger } = this.#options;
+    const traceparent = headers.traceparent as string | undefined;
+    return new KvRoutes({
+      operations: new SingleOperations(caller.forwarder, clock, metrics, tracing, traceparent),
+      clock,
+      held: this.#held,
+      httpAddress: (nodeId) => caller.node.cluster().nodes.find((other) => other.nodeId === nodeId)?.httpAddress,
+      destroyAfterLinger: (socket) => destroyAfterLinger(socket, clock),
+      defect: (error) => logger.error({ err: error }, 'A request failed'),
+    });
   }
 
   #sendNoRoute(response: ServerResponse, path: string): void {
@@ -271,9 +288,9 @@ export class HttpPort implements Transport {
     } else sendHttpError(response, 404, 'NO_SUCH_PATH', `Unknown path ${path}; keys are at /kv/{key}`);
   }
 
-  #send(path: NodePath, response: ServerResponse, search: string): void {
+  #send(path: NodePath, response: ServerResponse, search: string, caller: Caller | undefined): void {
     try {
-      this.#senders[path](response, parseQuery(search, NODE_ROUTES[path].GET));
+      this.#senders[path](response, parseQuery(search, NODE_ROUTES[path].GET), caller);
     } catch (error) {
       if (!(error instanceof NodeError)) this.#logger.error({ err: error }, 'A request failed');
       if (!response.headersSent) sendError(response, error);
@@ -285,26 +302,39 @@ export class HttpPort implements Transport {
     socket.on('finish', () => destroyAfterLinger(socket, this.#options.clock));
     const { path, search, host = request.headers.host } = splitTarget(request.url ?? '/');
     const refused = this.#listener.hosts.refuse(host, request.headers.origin);
-    if (refused !== undefined) refuseUpgrade(socket, '403 Forbidden', refused);
-    else if (path !== EVENTS_PATH) refuseUpgrade(socket, '404 Not Found', `WebSockets are at ${EVENTS_PATH}`);
-    else if (this.#draining) refuseUpgrade(socket, '503 Service Unavailable', 'The node is shutting down');
-    else if (this.#events.full)
-      refuseUpgrade(socket, '503 Service Unavailable', 'Too many WebSocket clients are connected');
+    if (refused !== undefined) refuseUpgrade(socket, 403, refused);
+    else if (path !== EVENTS_PATH) refuseUpgrade(socket, 404, `WebSockets are at ${EVENTS_PATH}`);
     else {
-      try {
-        const query = parseQuery(search, EVENTS_ROUTE.GET);
-        const format = choiceParameter('format', query.get('format'), EVENTS_FORMATS, 'msgpack');
-        const scope = choiceParameter('scope', query.get('scope'), EVENTS_SCOPES, 'node');
-        this.#upgraded.add(socket);
-        this.#events.upgrade(request, socket, head, { format, scope });
-      } catch (error) {
-        refuseUpgrade(socket, '400 Bad Request', error instanceof Error ? error.message : String(error));
-      }
+      const caller = this.#gate.authenticate(socket, webSocketToken(request.headers), EVENTS_ENDPOINT);
+      if (caller instanceof Refusal) {
+        void caller.error.then(({ code, message }) => refuseUpgrade(socket, ERROR_TABLE[code].httpStatus, message));
+      } else if (this.#draining) refuseUpgrade(socket, 503, 'The node is shutting down');
+      else if (this.#events.full) refuseUpgrade(socket, 503, 'Too many WebSocket clients are connected');
+      else this.#subscribe(request, socket, head, search, caller!);
+    }
+  }
+
+  #subscribe(request: IncomingMessage, socket: Duplex, head: Buffer, search: string, caller: Caller): void {
+    try {
+      const query = parseQuery(search, EVENTS_ROUTE.GET);
+      const format = choiceParameter('format', query.get('format'), EVENTS_FORMATS, 'msgpack');
+      const scope = choiceParameter('scope', query.get('scope'), EVENTS_SCOPES, 'node');
+      const status = () => healthReport(caller.node, this.#options.readiness);
+      this.#upgraded.add(socket);
+      this.#events.upgrade(request, socket, head, { format, scope, caller, status });
+    } catch (error) {
+      refuseUpgrade(socket, 400, error instanceof Error ? error.message : String(error));
     }
   }
 }
 
 const isNodePath = (path: string): path is NodePath => Object.hasOwn(NODE_ROUTES, path);
+
+const endpointOf = (path: string): Endpoint => {
+  if (path.startsWith(KV_PREFIX) || `${path}/` === KV_PREFIX) return KV_ENDPOINT;
+  if (isNodePath(path)) return { name: path, need: NODE_NEEDS[path] };
+  return path === EVENTS_PATH ? EVENTS_ENDPOINT : UNKNOWN_ENDPOINT;
+};
 
 const allows = (route: Methods, { method = '' }: IncomingMessage, response: ServerResponse): boolean => {
   if (Object.hasOwn(route, method === 'HEAD' ? 'GET' : method)) return true;
@@ -320,10 +350,11 @@ const causeOf = ({ code, message, reason = message }: ClientError): string => {
   return `Malformed request: ${reason}`;
 };
 
-const refuseUpgrade = (socket: Duplex, status: string, message: string): void => {
+const refuseUpgrade = (socket: Duplex, status: number, message: string): void => {
   const text = `${message}\n`;
+  const challenge = status === 401 ? 'WWW-Authenticate: Bearer\r\n' : '';
   socket.end(
-    `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n` +
-      `Content-Length: ${Buffer.byteLength(text)}\r\n\r\n${text}`,
+    `HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\nConnection: close\r\n${challenge}` +
+      `Content-Type: text/plain; charset=utf-8\r\nContent-Length: ${Buffer.byteLength(text)}\r\n\r\n${text}`,
   );
 };

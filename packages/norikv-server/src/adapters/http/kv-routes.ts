@@ -109,12 +109,6 @@ export class KvRoutes {
     this.#context = context;
   }
 
-  /** Returns routes whose operations continue the caller's trace. */
-  within(traceparent: string | undefined): KvRoutes {
-    const operations = this.#context.operations.within(traceparent);
-    return operations === this.#context.operations ? this : new KvRoutes({ ...this.#context, operations });
-  }
-
   /** @param keyPath what follows `/kv/`, still encoded */
   async serve(request: IncomingMessage, response: ServerResponse, keyPath: string, search: string): Promise<void> {
     try {

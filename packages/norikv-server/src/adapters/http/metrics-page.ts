@@ -9,9 +9,7 @@ import {
   renderPrometheus,
 } from 'nori-observe/prometheus';
 import type { MetricNames } from '../../config/node-config.js';
-
-/** Renders the metrics in the format that an `Accept` header prefers. */
-export type MetricsPage = (accept: string | undefined) => { readonly contentType: string; readonly text: string };
+import type { MetricsPage } from '../../core/access/caller.js';
 
 /** Names that are kept: already prefixed, or conventional ones that third-party dashboards expect. */
 const GENERAL = /^(process|nodejs|norikv)_/;

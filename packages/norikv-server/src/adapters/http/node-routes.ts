@@ -1,9 +1,9 @@
 // The routes that describe the node: liveness, readiness, health, metrics and the cluster view.
 import type { ServerResponse } from 'node:http';
+import type { MetricsPage } from '../../core/access/caller.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { KvNode } from '../../ports/kv.js';
-import type { Readiness } from '../requests/readiness.js';
-import type { MetricsPage } from './metrics-page.js';
+import type { Readiness, Verdict } from '../requests/readiness.js';
 import { sendJson, sendText } from './reply.js';
 
 /** Always 200. A supervisor that restarts on a failed liveness check must not restart a node for a lost quorum. */
@@ -11,8 +11,7 @@ export const sendLiveness = (response: ServerResponse, verbose: boolean): void =
   sendText(response, 200, verbose ? '[+]process ok\nlivez check passed\n' : 'ok\n');
 
 /** 200 if the node is ready, otherwise 503 with the reasons. */
-export const sendReadiness = (response: ServerResponse, readiness: Readiness, verbose: boolean): void => {
-  const { ready, reasons } = readiness.verdict();
+export const sendReadiness = (response: ServerResponse, { ready, reasons }: Verdict, verbose: boolean): void => {
   const lines = reasons.map((reason) => (verbose ? `[-]node failed: ${reason}` : reason));
   if (verbose) {
     if (lines.length === 0) lines.push(ready ? '[+]node ok' : '[-]node failed');

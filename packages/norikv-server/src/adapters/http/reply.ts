@@ -70,6 +70,7 @@ export const sendError = (
   if (body.retryAfterMs !== undefined) {
     response.setHeader('retry-after', Math.max(1, Math.ceil(body.retryAfterMs / 1000)));
   }
+  if (body.code === 'UNAUTHENTICATED') response.setHeader('www-authenticate', 'Bearer');
   sendJson(response, status ?? ERROR_TABLE[body.code].httpStatus, body);
 };
 

@@ -1,4 +1,5 @@
 // The paths, methods and parameters of the HTTP port. A test compares them with openapi.json.
+import type { Need } from '../../core/access/access.js';
 
 /** The parameters of each method. GET implies HEAD. */
 export type Methods = Readonly<Record<string, readonly string[]>>;
@@ -28,6 +29,17 @@ export const NODE_ROUTES = {
   '/meta/cluster': { GET: [] },
   '/openapi.json': { GET: [] },
 } as const satisfies Readonly<Record<string, Methods>>;
+
+/** What each of the node's own paths requires of its caller. */
+export const NODE_NEEDS: Readonly<Record<keyof typeof NODE_ROUTES, Need>> = {
+  '/': 'public',
+  '/livez': 'probe',
+  '/readyz': 'probe',
+  '/health': 'user',
+  '/metrics': 'user',
+  '/meta/cluster': 'user',
+  '/openapi.json': 'public',
+};
 
 /** `/ws/events`: WebSocket only. */
 export const EVENTS_ROUTE = { GET: ['format', 'scope'] } as const satisfies Methods;

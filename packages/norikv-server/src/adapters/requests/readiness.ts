@@ -14,14 +14,14 @@ export interface Verdict {
  * and polls the node only while there are watchers.
  */
 export class Readiness {
-  readonly #node: KvNode;
+  readonly #node: Pick<KvNode, 'status'>;
   readonly #clock: Clock;
   readonly #watchers = new Set<(ready: boolean) => void>();
   #timer: TimerHandle | undefined;
   #lastReady = false;
   #draining = false;
 
-  constructor(node: KvNode, clock: Clock) {
+  constructor(node: Pick<KvNode, 'status'>, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
   }

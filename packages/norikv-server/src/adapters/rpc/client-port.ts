@@ -4,8 +4,10 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
+import { Refusal } from '../../core/access/access.js';
+import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode, KvOperations } from '../../ports/kv.js';
+import type { KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
@@ -13,20 +15,21 @@ import { BufferBudget, defaultBufferBudget, type Holder } from '../net/buffer-bu
 import { sendClientError } from '../net/client-error.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
+import { bearerToken } from '../requests/bearer-token.js';
+import { Gate, type GateOptions } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { grpcTimeoutMs } from './call-timeout.js';
 import { toConnectError } from './error-details.js';
+import { methodEndpoint } from './method-needs.js';
+import type { RunnerContext } from './operation-runner.js';
 import { PipelineStream } from './pipeline-stream.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
 import { createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
-import { type UnaryMethod, unaryMethods } from './unary-methods.js';
-import { UnaryStream } from './unary-stream.js';
+import { UNARY_METHODS } from './unary-methods.js';
+import { failCall, UnaryStream } from './unary-stream.js';
 
-export interface ClientPortOptions extends ListenerOptions {
-  readonly node: KvNode;
-  /** The node with request forwarding, for callers that do not route to leaders. Default: `node`. */
-  readonly forwarder?: KvOperations;
+export interface ClientPortOptions extends ListenerOptions, GateOptions {
   readonly meter: Meter;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -69,6 +72,8 @@ const PIPELINE_PATH = '/norikv.v1.Kv/Pipeline';
 const GRPC_PROTO = /^application\/grpc(\+proto)?\s*(;|$)/i;
 
 const WINDOW_BYTES = 4 * 1024 * 1024;
+/** A stream's window until its connection has presented a required token. It bounds what the stream can buffer. */
+const ANONYMOUS_WINDOW_BYTES = 65_535;
 const SESSION_MEMORY_MIB = 64;
 const HEADER_PAIRS_MAX = 64;
 const TCP_KEEP_ALIVE_DELAY_MS = 60_000;
@@ -97,7 +102,8 @@ interface Session {
  * ```
  *
  * The first two routes are the hot paths and work directly on node:http2 streams. All routes forward requests to the
- * leader, except the pipelines of the TypeScript SDK, which routes by itself.
+ * leader, except the pipelines of the TypeScript SDK, which routes by itself. Each route gets the node from `Access`,
+ * for the token in the call's headers, before it reads a message.
  *
  * No client can hold resources indefinitely: connections and streams are limited, `BufferBudget` bounds their buffers,
  * and a periodic sweep closes silent connections and stalled requests. A drain sends GOAWAY, completes the requests in
@@ -109,8 +115,7 @@ export class ClientPort implements Transport {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #handler: RpcHandler;
-  readonly #forwarder: KvOperations;
-  readonly #methods: ReadonlyMap<string, UnaryMethod>;
+  readonly #gate: Gate;
   readonly #tcp: net.Server;
   readonly #http1: http.Server;
   readonly #http2: http2.Http2Server;
@@ -127,7 +132,7 @@ export class ClientPort implements Transport {
   #closed = false;
 
   constructor(options: ClientPortOptions) {
-    const { node, clock, meter, logger, metrics, readiness, tracing } = options;
+    const { clock, meter, logger, metrics, readiness, tracing } = options;
     this.#options = options;
     this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: defaultBufferBudget(), ...options.limits };
     this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#holders());
@@ -140,11 +145,9 @@ export class ClientPort implements Transport {
     const shutdownSignal = this.#shutdownController.signal;
     // Every call in flight adds a listener.
     setMaxListeners(0, drainSignal, shutdownSignal);
-    this.#forwarder = options.forwarder ?? node;
-    this.#methods = unaryMethods({ ...options, node: this.#forwarder });
+    this.#gate = new Gate(options, this.#listener);
     this.#handler = createRpcHandler({
-      node,
-      forwarder: this.#forwarder,
+      gate: this.#gate,
       clock,
       metrics,
       tracing,
@@ -201,7 +204,9 @@ export class ClientPort implements Transport {
 
   #createHttp1(): http.Server {
     const server = http.createServer(http1Limits(this.#limits.requestTimeoutMs));
+    server.on('connection', (socket) => this.#gate.openSocket(socket));
     server.on('request', (request, response) => {
+      this.#gate.count(request.socket, response);
       this.#listener.requests.take(request, response, () => {
         if (!this.#refuse(request.headers.host, request.headers.origin, response)) this.#handler(request, response);
       });
@@ -217,7 +222,7 @@ export class ClientPort implements Transport {
       maxSessionMemory: SESSION_MEMORY_MIB,
       maxHeaderListPairs: HEADER_PAIRS_MAX,
       settings: {
-        initialWindowSize: WINDOW_BYTES,
+        initialWindowSize: this.#options.access.isRequired ? ANONYMOUS_WINDOW_BYTES : WINDOW_BYTES,
         maxConcurrentStreams: this.#limits.streamsMax,
         maxHeaderListSize: HEADER_BYTES_MAX,
         enablePush: false,
@@ -268,6 +273,10 @@ export class ClientPort implements Transport {
     http2Session.setLocalWindowSize(WINDOW_BYTES);
     http2Session.on('error', (error) => this.#logger.debug({ err: error }, 'An HTTP/2 connection failed'));
     http2Session.on('close', () => this.#sessions.delete(http2Session));
+    this.#gate.open(http2Session, http2Session.socket.remoteAddress, {
+      close: () => http2Session.close(),
+      onAdmitted: () => http2Session.settings({ initialWindowSize: WINDOW_BYTES }),
+    });
     if (this.#draining) http2Session.close();
   }
 
@@ -280,25 +289,20 @@ export class ClientPort implements Transport {
       stream.destroy();
       return;
     }
+    this.#gate.count(session.http2, stream);
+    const path = headers[':path'] ?? '';
     if (isCorePipeline(headers)) {
-      const timeout = headers['grpc-timeout'] as string | undefined;
-      const node =
-        headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER] ? this.#options.node : this.#forwarder;
-      const context = { ...this.#options, node };
-      const pipeline = new PipelineStream(stream, context, this.#held, grpcTimeoutMs(timeout), (ended) => {
-        session.pipelines.delete(ended);
-        this.#pipelines.add(-1);
-      });
-      session.pipelines.add(pipeline);
-      this.#pipelines.add(1);
+      const caller = this.#authenticate(session, stream, headers);
+      if (caller !== undefined) this.#openPipeline(session, stream, headers, caller);
       return;
     }
-    const isSingle = hasSingleRequest(headers[':path'] ?? '');
-    session.calls.set(stream, isSingle ? this.#clock.monotonic() : Number.POSITIVE_INFINITY);
+    session.calls.set(stream, hasSingleRequest(path) ? this.#clock.monotonic() : Number.POSITIVE_INFINITY);
     stream.on('close', () => session.calls.delete(stream));
-    const method = isGrpcCall(headers) ? this.#methods.get(headers[':path']!) : undefined;
+    const method = isGrpcCall(headers) ? UNARY_METHODS.get(path) : undefined;
     if (method !== undefined) {
-      void new UnaryStream(stream, headers, method, this.#options, this.#held);
+      const caller = this.#authenticate(session, stream, headers);
+      if (caller !== undefined)
+        void new UnaryStream(stream, headers, method, this.#contextOf(caller.forwarder), this.#held);
       return;
     }
     if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });
@@ -306,6 +310,43 @@ export class ClientPort implements Transport {
     const response = new http2.Http2ServerResponse(stream);
     const host = headers[':authority'] ?? headers.host;
     if (!this.#refuse(host, headers.origin, response)) this.#handler(request, response);
+  }
+
+  /** Returns the caller of a gRPC call of `Kv`, or fails the call. */
+  #authenticate(
+    session: Session,
+    stream: http2.ServerHttp2Stream,
+    headers: http2.IncomingHttpHeaders,
+  ): Caller | undefined {
+    const caller = this.#gate.authenticate(session.http2, bearerToken(headers), methodEndpoint(headers[':path']!));
+    if (!(caller instanceof Refusal)) return caller;
+    stream.resume();
+    void caller.error.then((error) => failCall(stream, error, this.#clock));
+    return undefined;
+  }
+
+  #openPipeline(
+    session: Session,
+    stream: http2.ServerHttp2Stream,
+    headers: http2.IncomingHttpHeaders,
+    caller: Caller,
+  ): void {
+    const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
+    const routesItself = headers['user-agent'] === SDK_USER_AGENT && !headers[FORWARD_HEADER];
+    const context = this.#contextOf(routesItself ? caller.node : caller.forwarder);
+    const unwatch = caller.onRevoked((error) => pipeline.revoke(error));
+    const pipeline = new PipelineStream(stream, context, this.#held, timeoutMs, (ended) => {
+      unwatch();
+      session.pipelines.delete(ended);
+      this.#pipelines.add(-1);
+    });
+    session.pipelines.add(pipeline);
+    this.#pipelines.add(1);
+  }
+
+  #contextOf(node: KvOperations): RunnerContext {
+    const { clock, metrics, logger, tracing } = this.#options;
+    return { node, clock, metrics, logger, tracing };
   }
 
   /** Responds to forbidden origins and CORS preflights. Returns true if it has responded. */

@@ -22,7 +22,8 @@ const buffers = new MessageBuffers();
  *
  * ```text
  * open ──client half-closes──> finishing ──all completed──> ended (OK)
- *   │ └──drain()─────────────> finishing ──all completed──> ended (UNAVAILABLE)
+ *   │ ├──drain()─────────────> finishing ──all completed──> ended (UNAVAILABLE)
+ *   │ └──revoke()────────────> finishing ──all completed──> ended (UNAUTHENTICATED)
  *   ├──malformed bytes────────────────────────────────────> ended (INVALID_ARGUMENT)
  *   ├──grpc-timeout, or a stalled message─────────────────> ended (DEADLINE_EXCEEDED)
  *   └──reset, connection lost─────────────────────────────> closed
@@ -110,6 +111,11 @@ export class PipelineStream implements RunnerOutput {
   /** Stops reading, completes the operations already read, and ends with `UNAVAILABLE`. */
   drain(): void {
     this.#finish(new NodeError('UNAVAILABLE', 'The node is shutting down; connect to another node or retry'));
+  }
+
+  /** Like {@link drain}, for a dropped token. The guard fails the operations that have not started. */
+  revoke(error: NodeError): void {
+    this.#finish(error);
   }
 
   /** Ends the stream if a message has been incomplete for `timeoutMs`, unless backpressure is the cause. */

@@ -9,19 +9,26 @@ import {
   ConnectError,
   type ConnectRouter,
   createConnectRouter,
+  createContextKey,
+  createContextValues,
+  type HandlerContext,
   type Interceptor,
   type ServiceImpl,
 } from '@connectrpc/connect';
-import type { UniversalHandler } from '@connectrpc/connect/protocol';
+import type { UniversalHandler, UniversalServerRequest } from '@connectrpc/connect/protocol';
 import { universalRequestFromNodeRequest } from '@connectrpc/connect-node';
 import type { Clock } from 'nori-io';
-import { Admin, Health, Kv, LIMITS, Meta, ServerReflection, ServerReflectionV1Alpha } from 'norikv-protocol';
+import { Admin, Health, Kv, LIMITS, Meta, ServerReflection, ServerReflectionV1Alpha, Users } from 'norikv-protocol';
+import { Refusal } from '../../core/access/access.js';
+import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { BufferBudget } from '../net/buffer-budget.js';
+import type { Connection } from '../net/is-tls.js';
 import { splitTarget } from '../net/request-target.js';
+import { bearerToken } from '../requests/bearer-token.js';
+import type { Gate } from '../requests/gate.js';
 import type { Readiness } from '../requests/readiness.js';
 import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { adminService } from './admin-service.js';
@@ -32,14 +39,14 @@ import { readAsText } from './grpc-web-text.js';
 import { healthService } from './health-service.js';
 import { kvService } from './kv-handlers.js';
 import { metaService } from './meta-service.js';
+import { methodEndpoint } from './method-needs.js';
 import { reflectionService } from './reflection-service.js';
 import { gzip, limitRequestBody } from './request-limit.js';
 import { closeAfterResponse, ResponseWriter, sendTrailersOnly } from './send-response.js';
+import { usersService } from './users-service.js';
 
 export interface RpcContext {
-  readonly node: KvNode;
-  /** Serves the Kv service. */
-  readonly forwarder: KvOperations;
+  readonly gate: Gate;
   readonly clock: Clock;
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
@@ -61,7 +68,7 @@ export type RpcHandler = (
 
 /** Services that serve while the node is ready, and those that serve whenever it runs. */
 const DEPENDENT = [Kv, Meta];
-const INDEPENDENT = [Admin, Health, ServerReflection];
+const INDEPENDENT = [Admin, Users, Health, ServerReflection];
 const SERVICES: readonly DescService[] = [...DEPENDENT, ...INDEPENDENT];
 /** The same service under an earlier name. */
 const ALIASES: readonly DescService[] = [ServerReflectionV1Alpha];
@@ -78,6 +85,7 @@ const STREAMED_PATHS = new Set(
 /** Whether a request on this path consists of a single message. */
 export const hasSingleRequest = (path: string): boolean => !STREAMED_PATHS.has(path);
 
+const UNAUTHORIZED = 401;
 const METHOD_NOT_ALLOWED = 405;
 const GRPC = /^application\/grpc(?!-web)/i;
 const NOT_AN_RPC =
@@ -116,12 +124,51 @@ const errorInterceptor = (logger: Logger): Interceptor => {
   };
 };
 
+/** What `Access` decided for a call. Undefined: it may be served, but has no caller. */
+const VERDICT = createContextKey<Caller | NodeError | undefined>(undefined);
+
+/** Keeps a refused call from its service. Connect then sends the error in the caller's protocol. */
+const refusalInterceptor: Interceptor = (next) => (request) => {
+  const verdict = request.contextValues.get(VERDICT);
+  return verdict instanceof NodeError ? Promise.reject(verdict) : next(request);
+};
+
+/** Stands in for the body of a refused call, which Connect would read before it runs any interceptor. */
+const refusedBody = (error: NodeError): UniversalServerRequest['body'] => ({
+  [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(toConnectError(error)) }),
+});
+
+/** Implements a service by building it for the caller of each call. */
+const perCaller = <S extends DescService>(service: S, build: (caller: Caller) => ServiceImpl<S>): ServiceImpl<S> => {
+  type Method = (request: unknown, context: HandlerContext) => unknown;
+  const method =
+    (name: string): Method =>
+    (request, context) =>
+      (build(context.values.get(VERDICT) as Caller) as Record<string, Method>)[name]!(request, context);
+  return Object.fromEntries(service.methods.map(({ localName }) => [localName, method(localName)])) as ServiceImpl<S>;
+};
+
+/** A signal that also aborts when the caller's token is dropped. */
+const untilRevoked = (signal: AbortSignal, caller: Caller): AbortSignal => {
+  const controller = new AbortController();
+  const stop = caller.onRevoked((error) => controller.abort(toConnectError(error)));
+  // `signal` aborts when the call closes, for whatever reason.
+  signal.addEventListener('abort', () => {
+    stop();
+    controller.abort(signal.reason);
+  });
+  return controller.signal;
+};
+
 const addServices = (router: ConnectRouter, context: RpcContext): void => {
-  const { node, forwarder, clock, metrics, readiness, logger, drainSignal, tracing } = context;
+  const { clock, metrics, readiness, logger, drainSignal, tracing } = context;
   const names = (services: readonly DescService[]) => services.map((service) => service.typeName);
-  router.service(Kv, kvService({ node: forwarder, clock, metrics, logger, tracing }));
-  router.service(Meta, metaService(node, drainSignal));
-  router.service(Admin, adminService(node, readiness));
+  const addGuarded = <S extends DescService>(service: S, build: (caller: Caller) => ServiceImpl<S>) =>
+    router.service(service, perCaller(service, build));
+  addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }));
+  addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
+  addGuarded(Admin, ({ node }) => adminService(node, readiness));
+  addGuarded(Users, ({ users }) => usersService(users));
   router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));
   const reflection = reflectionService(SERVICES, ALIASES);
   router.service(ServerReflection, reflection);
@@ -130,7 +177,7 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
 
 /** Builds the handler of the client port. */
 export const createRpcHandler = (context: RpcContext): RpcHandler => {
-  const { logger } = context;
+  const { gate, logger } = context;
   const router = createConnectRouter({
     acceptCompression: [gzip],
     readMaxBytes: LIMITS.requestBytesMax,
@@ -138,7 +185,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
     jsonOptions: { ignoreUnknownFields: false },
     shutdownSignal: context.shutdownSignal,
-    interceptors: [errorInterceptor(logger)],
+    interceptors: [errorInterceptor(logger), refusalInterceptor],
   });
   addServices(router, context);
   const handlers = new Map<string, UniversalHandler>(router.handlers.map((handler) => [handler.requestPath, handler]));
@@ -146,20 +193,31 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
   const handle = async (handler: UniversalHandler, ...[request, response]: Parameters<RpcHandler>): Promise<void> => {
     const writer = new ResponseWriter(response, (bytes) => context.held.count(bytes));
     if ('stream' in request) closeAfterResponse(request, context.clock);
+    const connection = connectionOf(request);
+    const admission = gate.authenticate(connection, bearerToken(request.headers), methodEndpoint(handler.requestPath));
+    const verdict = admission instanceof Refusal ? await admission.error : admission;
     // Connect builds a URL from the authority, but gRPC clients may send a list of nodes there. Only the path matters.
     request.headers['stream' in request ? ':authority' : 'host'] = 'node';
-    const received = universalRequestFromNodeRequest(request, response, undefined, undefined);
+    const values = createContextValues().set(VERDICT, verdict);
+    const received = universalRequestFromNodeRequest(request, response, undefined, values);
     const text = readAsText(received);
     const universal = text?.request ?? received;
-    const connection = 'stream' in request ? (request.stream.session ?? request.stream) : request.socket;
     const arrival = context.held.arriving(connection);
-    const body = limitRequestBody(universal, arrival);
+    let { body, signal } = universal;
+    if (verdict instanceof NodeError) {
+      body = refusedBody(verdict);
+      request.resume();
+    } else {
+      body = limitRequestBody(universal, arrival);
+      if (verdict !== undefined && handler.method.methodKind !== 'unary') signal = untilRevoked(signal, verdict);
+    }
     // Connect would also reject an oversized length, but with a different code.
     universal.header.delete('content-length');
     dropExcessiveTimeout(universal.header);
     // Not every request is read to its end.
-    const result = await handler({ ...universal, body }).finally(arrival.ended);
+    const result = await handler({ ...universal, body, signal }).finally(arrival.ended);
     if (result.status === METHOD_NOT_ALLOWED) response.setHeader('allow', handler.allowedMethods.join(', '));
+    if (result.status === UNAUTHORIZED) response.setHeader('www-authenticate', 'Bearer');
     await writer.send(text?.encodeResponse(result) ?? result);
   };
 
@@ -179,6 +237,9 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     });
   };
 };
+
+const connectionOf = (request: IncomingMessage | Http2ServerRequest): Connection =>
+  'stream' in request ? (request.stream.session ?? request.stream) : request.socket;
 
 /** Rejects a request that reached no service: with a status for gRPC, and with plain text otherwise. */
 const refuse = (

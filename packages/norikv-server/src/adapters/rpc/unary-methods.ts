@@ -16,7 +16,7 @@ import { type CallContext, UnaryCalls } from './unary-calls.js';
 import { encodeFound, encodeWritten, requests } from './unary-codecs.js';
 
 /** Serves one call. Any rejection other than a `NodeError` is a bug. */
-export type UnaryMethod = (message: Uint8Array, call: CallContext) => Promise<Uint8Array>;
+export type UnaryMethod = (message: Uint8Array, call: CallContext, parts: RunnerContext) => Promise<Uint8Array>;
 
 const readable = <T>(name: string, read: () => T): T => {
   try {
@@ -35,62 +35,59 @@ const ABSENT = frameMessage(new Uint8Array(0));
 const frames = new OperationFrameDecoder();
 const MEMORY = { take: (length: number) => Buffer.allocUnsafe(length) };
 
-const batch =
-  (parts: RunnerContext): UnaryMethod =>
-  (message, { deadlineMs, signal }) =>
-    new Promise((resolve, reject) => {
-      const output = {
-        congested: false,
-        write: (results: ResultColumns) => resolve(results.toGrpcMessage(MEMORY)),
-        settled: () => {},
-      };
-      const runner = new OperationRunner({ ...parts, output, whole: true, deadlineMs });
-      signal.addEventListener('abort', () => {
-        runner.close();
-        reject(new NodeError('CANCELLED', 'The client disconnected'));
-      });
-      const frame = readable('norikv.v1.OperationFrame', () => frames.decode(message));
-      runner.submit(frame);
-      if (frame.keys.length === 0) resolve(ABSENT);
+const batch: UnaryMethod = (message, { deadlineMs, signal }, parts) =>
+  new Promise((resolve, reject) => {
+    const output = {
+      congested: false,
+      write: (results: ResultColumns) => resolve(results.toGrpcMessage(MEMORY)),
+      settled: () => {},
+    };
+    const runner = new OperationRunner({ ...parts, output, whole: true, deadlineMs });
+    signal.addEventListener('abort', () => {
+      runner.close();
+      reject(new NodeError('CANCELLED', 'The client disconnected'));
     });
+    const frame = readable('norikv.v1.OperationFrame', () => frames.decode(message));
+    runner.submit(frame);
+    if (frame.keys.length === 0) resolve(ABSENT);
+  });
 
-/** Returns the methods by path. */
-export const unaryMethods = (parts: RunnerContext): ReadonlyMap<string, UnaryMethod> => {
-  const calls = new UnaryCalls(parts);
-  return new Map<string, UnaryMethod>([
-    [
-      '/norikv.v1.Kv/Get',
-      async (message, call) => {
-        const found = await calls.get(
-          readable('norikv.v1.GetRequest', () => requests.get(message)),
-          call,
-        );
-        return found === undefined ? ABSENT : encodeFound(found.value, found.version);
-      },
-    ],
-    [
-      '/norikv.v1.Kv/Put',
-      async (message, call) => {
-        const { version } = await calls.put(
-          readable('norikv.v1.PutRequest', () => requests.put(message)),
-          call,
-        );
-        return encodeWritten(version);
-      },
-    ],
-    [
-      '/norikv.v1.Kv/Delete',
-      async (message, call) => {
-        const { version, existed } = await calls.delete(decode(DeleteRequestSchema, message), call);
-        const response = create(DeleteResponseSchema, { deleted: existed, version: fromVersion(version) });
-        return frameMessage(toBinary(DeleteResponseSchema, response));
-      },
-    ],
-    [
-      '/norikv.v1.Kv/Scan',
-      async (message, call) =>
-        frameMessage(toBinary(ScanResponseSchema, await calls.scan(decode(ScanRequestSchema, message), call))),
-    ],
-    ['/norikv.v1.Kv/Batch', batch(parts)],
-  ]);
-};
+/** The methods by path. */
+export const UNARY_METHODS: ReadonlyMap<string, UnaryMethod> = new Map<string, UnaryMethod>([
+  [
+    '/norikv.v1.Kv/Get',
+    async (message, call, parts) => {
+      const found = await new UnaryCalls(parts).get(
+        readable('norikv.v1.GetRequest', () => requests.get(message)),
+        call,
+      );
+      return found === undefined ? ABSENT : encodeFound(found.value, found.version);
+    },
+  ],
+  [
+    '/norikv.v1.Kv/Put',
+    async (message, call, parts) => {
+      const { version } = await new UnaryCalls(parts).put(
+        readable('norikv.v1.PutRequest', () => requests.put(message)),
+        call,
+      );
+      return encodeWritten(version);
+    },
+  ],
+  [
+    '/norikv.v1.Kv/Delete',
+    async (message, call, parts) => {
+      const { version, existed } = await new UnaryCalls(parts).delete(decode(DeleteRequestSchema, message), call);
+      const response = create(DeleteResponseSchema, { deleted: existed, version: fromVersion(version) });
+      return frameMessage(toBinary(DeleteResponseSchema, response));
+    },
+  ],
+  [
+    '/norikv.v1.Kv/Scan',
+    async (message, call, parts) => {
+      const page = await new UnaryCalls(parts).scan(decode(ScanRequestSchema, message), call);
+      return frameMessage(toBinary(ScanResponseSchema, page));
+    },
+  ],
+  ['/norikv.v1.Kv/Batch', batch],
+]);

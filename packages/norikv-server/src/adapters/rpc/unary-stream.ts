@@ -1,6 +1,7 @@
 // A unary `Kv` call in the gRPC wire format, directly on a node:http2 stream. Generated gRPC clients use this path.
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { ConnectError } from '@connectrpc/connect';
+import type { Clock } from 'nori-io';
 import { LIMITS, MESSAGE_PREFIX_BYTES, writeMessagePrefix } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import type { Arrival, BufferBudget } from '../net/buffer-budget.js';
@@ -104,6 +105,7 @@ export class UnaryStream implements CallContext, DisconnectSignal {
       const response = await this.#method(
         isCompressed || this.#encoding !== 'identity' ? await this.#unpacked(bytes, isCompressed) : bytes,
         this,
+        this.#context,
       );
       if (this.#isOver) return;
       if (this.#encoding === 'gzip' && response.length > COMPRESSED_BYTES_MIN)
@@ -148,13 +150,8 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     this.#isOver = true;
     this.#arrival?.ended();
     if (isGone(stream)) return;
-    const error = toNodeError(reason);
     if (!(reason instanceof NodeError)) this.#context.logger.error({ err: reason }, 'A call failed');
-    stream.respond({ ...HEAD, ...grpcTrailers(error) }, { endStream: true });
-    if (stream.readableEnded) return;
-    // After the response, stop a client that is still sending.
-    stream.resume();
-    this.#context.clock.nextTurn(() => stream.close(constants.NGHTTP2_NO_ERROR));
+    failCall(stream, toNodeError(reason), this.#context.clock);
   }
 
   #closed(): void {
@@ -164,6 +161,16 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     this.#onDisconnect?.();
   }
 }
+
+/** Ends a gRPC call that has no response yet with an error, as trailers only. */
+export const failCall = (stream: ServerHttp2Stream, error: NodeError, clock: Clock): void => {
+  if (isGone(stream)) return;
+  stream.respond({ ...HEAD, ...grpcTrailers(error) }, { endStream: true });
+  if (stream.readableEnded) return;
+  // After the response, stop a client that is still sending.
+  stream.resume();
+  clock.nextTurn(() => stream.close(constants.NGHTTP2_NO_ERROR));
+};
 
 const packed = async (response: Uint8Array): Promise<Uint8Array> => {
   const compressed = await gzip.compress(response.subarray(MESSAGE_PREFIX_BYTES));

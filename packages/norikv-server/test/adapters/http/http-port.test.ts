@@ -409,8 +409,7 @@ describe('the HTTP port', () => {
 
   test('names port and flag when the port is in use', async () => {
     const address = { host: '127.0.0.1', port: server.port };
-    const metricsPage = () => ({ contentType: 'text/plain', text: '' });
-    const second = new HttpPort({ ...server, meter: noopMeter, address, metricsPage });
+    const second = new HttpPort({ ...server, meter: noopMeter, address });
     await expect(second.listen()).rejects.toThrow(new RegExp(`Port ${server.port} .*--http-addr`));
     await second.close();
   });

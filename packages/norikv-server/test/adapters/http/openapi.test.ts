@@ -4,6 +4,7 @@ import { ERROR_TABLE, type ErrorCodeName } from 'norikv-protocol';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import openapi from '../../../src/adapters/http/openapi.json' with { type: 'json' };
 import { EVENTS_ROUTE, KEY_ROUTE, KEYS_ROUTE, type Methods, NODE_ROUTES } from '../../../src/adapters/http/routes.js';
+import { generateToken } from '../../../src/adapters/users/tokens.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { startHttpPort } from '../support/ports.js';
 
@@ -48,16 +49,20 @@ test('it has the routes and parameters that there are, and no others', () => {
 });
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
+/** One requires TLS. The other requires tokens, and cannot check them. */
+let secured: (typeof server)[];
 
 beforeAll(async () => {
   server = await startHttpPort();
+  secured = [await startHttpPort({}, { requiresTls: true }), await startHttpPort({}, { mode: 'require' })];
+  secured[1]!.users.hasQuorum = false;
 });
 beforeEach(async () => {
   server.node.failure = undefined;
   server.node.ready = true;
   await fetch(`${server.url}/kv/there`, { method: 'PUT', body: '1' });
 });
-afterAll(() => server.transport.close());
+afterAll(() => Promise.all([server, ...secured].map(({ transport }) => transport.close())));
 
 const FOREIGN = { origin: 'http://elsewhere.test' };
 const TOO_MUCH = 'x'.repeat((2 << 20) + 1);
@@ -87,14 +92,18 @@ test.each(operations.filter(({ name }) => name !== 'GET /ws/events'))(
   async ({ name, described }) => {
     const [method = '', path = ''] = name.split(' ');
     const seen = new Set<number>();
-    const ask = async ({ search = '', key = 'there', ...init }: (typeof OCCASIONS)[string][number] = {}) => {
+    const ask = async (
+      { search = '', key = 'there', ...init }: (typeof OCCASIONS)[string][number] = {},
+      { url } = server,
+    ) => {
       const body = method === 'POST' ? '[{"op":"put","key":"there","value":"1"}]' : method === 'PUT' ? '1' : null;
-      const response = await fetch(`${server.url}${path.replace('{key}', key)}${search}`, { method, body, ...init });
+      const response = await fetch(`${url}${path.replace('{key}', key)}${search}`, { method, body, ...init });
       await response.arrayBuffer();
       seen.add(response.status);
     };
     await ask({ search: '?nonsense=1' });
     await ask({ headers: FOREIGN });
+    for (const other of secured) await ask({ headers: { authorization: `Bearer ${generateToken().text}` } }, other);
     for (const occasion of OCCASIONS[name] ?? [{}]) await ask(occasion);
     await ask();
     server.node.ready = false;

@@ -222,6 +222,7 @@ describe('a third-party gRPC client', () => {
         'norikv.v1.Admin',
         'norikv.v1.Kv',
         'norikv.v1.Meta',
+        'norikv.v1.Users',
       ]);
       expect(answers[0]).toMatchObject({ validHost: 'h', originalRequest: { host: 'h' } });
       const itself = await ask({ case: 'fileContainingSymbol', value: `grpc.reflection.${version}.ServerReflection` });

@@ -1,27 +1,23 @@
 // A client port and an HTTP port around a MemoryNode, on free ports.
 import { systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
-import { EventHub } from '../../../src/adapters/http/event-hub.js';
 import { HttpPort, type HttpPortOptions } from '../../../src/adapters/http/http-port.js';
 import type { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { ClientPort, type ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../../src/adapters/telemetry/request-metrics.js';
 import { type Logger, silentLogger } from '../../../src/ports/logger.js';
-import type { ClusterReport } from '../../../src/ports/monitoring.js';
+import { type TestAccessOptions, testAccess } from './access.js';
 import { MemoryNode } from './memory-node.js';
 
-const NO_REPORT: ClusterReport = {
-  ...{ atMs: 0, nodeId: 'node-1', clusterId: '', epoch: 0, replicationFactor: 1 },
-  ...{ nodes: [], groups: [], problems: [] },
-};
 const LOOPBACK = { host: '127.0.0.1', port: 0 };
 
-const environment = () => {
+const environment = (security: TestAccessOptions) => {
   const clock = systemClock;
   const node = new MemoryNode(clock);
   const meter = new RecordingMeter();
   return {
+    ...testAccess(node, { meter, ...security }),
     clock,
     node,
     meter,
@@ -31,32 +27,32 @@ const environment = () => {
   };
 };
 
+type Security = TestAccessOptions & Pick<HttpPortOptions, 'anonymousLimits'>;
+
 /** Starts a client port. */
 export const startClientPort = async (
   limits: Partial<ClientPortLimits> = {},
   logger: Logger = silentLogger,
   allowedOrigins: readonly string[] = [],
   tls?: TlsFrontEnd,
+  security: Security = {},
 ) => {
-  const parts = { ...environment(), logger };
-  const transport = new ClientPort({ ...parts, address: LOOPBACK, limits, allowedOrigins, tls });
+  const parts = { ...environment(security), logger };
+  const transport = new ClientPort({ ...security, ...parts, address: LOOPBACK, limits, allowedOrigins, tls });
   const { port } = await transport.listen();
   return { ...parts, transport, port, target: `127.0.0.1:${port}`, url: `http://127.0.0.1:${port}` };
 };
 
 /** Starts an HTTP port. */
-export const startHttpPort = async (options: Partial<HttpPortOptions> = {}) => {
-  const parts = environment();
-  const events = new EventHub();
-  const metricsPage = () => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text: 'up 1\n' });
-  const watch = { since: (from: number) => ({ next: from + 1, report: { ...NO_REPORT, epoch: from } }) };
+export const startHttpPort = async (options: Partial<HttpPortOptions> = {}, security: Security = {}) => {
+  const parts = environment(security);
   const transport = new HttpPort({
-    ...{ ...parts, events, watch, metricsPage, address: LOOPBACK },
+    ...{ ...security, ...parts, address: LOOPBACK },
     dashboardFile: new URL('page.html', import.meta.url),
     ...options,
   });
   const { port } = await transport.listen();
-  return { ...parts, events, watch, transport, port, url: `http://127.0.0.1:${port}` };
+  return { ...parts, transport, port, url: `http://127.0.0.1:${port}` };
 };
 
 /** Polls until `condition` holds. Rejects after ten seconds. */

@@ -1,0 +1,27 @@
+// What each RPC method requires of its caller. A method that is missing here is denied.
+import type { Endpoint, Need } from '../../core/access/access.js';
+
+const NEEDS: Readonly<Record<string, Need>> = {
+  '/norikv.v1.Kv/Get': 'keys',
+  '/norikv.v1.Kv/Put': 'keys',
+  '/norikv.v1.Kv/Delete': 'keys',
+  '/norikv.v1.Kv/Scan': 'keys',
+  '/norikv.v1.Kv/Batch': 'keys',
+  '/norikv.v1.Kv/Pipeline': 'keys',
+  '/norikv.v1.Meta/WatchCluster': 'user',
+  '/norikv.v1.Admin/Status': 'user',
+  '/norikv.v1.Admin/Flush': 'admin',
+  '/norikv.v1.Admin/Decommission': 'admin',
+  '/norikv.v1.Users/ListUsers': 'user-admin',
+  '/norikv.v1.Users/ChangeUser': 'user-admin',
+  '/norikv.v1.Users/AwaitUsers': 'user-admin',
+  // The gRPC probes of Kubernetes cannot use TLS.
+  '/grpc.health.v1.Health/Check': 'probe',
+  '/grpc.health.v1.Health/List': 'public',
+  '/grpc.health.v1.Health/Watch': 'public',
+  '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo': 'public',
+  '/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': 'public',
+};
+
+/** @param path of a method that the port serves */
+export const methodEndpoint = (path: string): Endpoint => ({ name: path, need: NEEDS[path] });

@@ -1,0 +1,159 @@
+import type { Clock } from 'nori-io';
+import { type Meter, noopMeter } from 'nori-observe';
+import type { NodeError } from '../../domain/node-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { UserDirectory } from '../../ports/users.js';
+import {
+  INVALID_TOKEN,
+  NO_TOKEN,
+  TLS_REQUIRED,
+  TOKEN_JUST_LEARNED,
+  UNCLASSIFIED,
+  USERS_NEED_TLS,
+  USERS_UNCONFIRMED,
+} from './access-errors.js';
+import { Accounts, type RootTokens } from './accounts.js';
+import { AuditLog, type DenialReason } from './audit-log.js';
+import type { Caller, Origin, Services } from './caller.js';
+import { type AccessMode, Guard, type Policy } from './guard.js';
+import { GuardedCaller } from './guarded-caller.js';
+
+/**
+ * What an endpoint requires of its caller.
+ *
+ * - `probe`: nothing, not even TLS.
+ * - `public`: no token.
+ * - `user`: the token of any user.
+ * - `keys`: a user's token, and a grant for each key or range.
+ * - `admin`: an admin's token.
+ * - `user-admin`: an admin's token and TLS, in every mode.
+ */
+export type Need = 'probe' | 'public' | 'user' | 'keys' | 'admin' | 'user-admin';
+
+/** An RPC method or an HTTP route. */
+export interface Endpoint {
+  /** For the audit log. It must not contain a key. */
+  readonly name: string;
+  /** Undefined: nobody has classified the endpoint, so it is denied. */
+  readonly need: Need | undefined;
+}
+
+/** A request that will not be served. The transport reads none of its body, and responds with the error. */
+export class Refusal {
+  /** @param error never rejects. It takes a few seconds at most, if the node has to ask the meta group's leader */
+  constructor(readonly error: Promise<NodeError>) {}
+}
+
+export interface AccessOptions {
+  readonly mode: AccessMode;
+  /** Whether plaintext requests are refused. */
+  readonly requiresTls: boolean;
+  readonly services: Services;
+  readonly directory: UserDirectory;
+  readonly rootTokens: RootTokens;
+  readonly sha256: Policy['sha256'];
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly meter: Meter;
+}
+
+/** Only root's token can have another form. */
+const USER_TOKEN_PREFIX = 'nkv_';
+const LINE_ENDINGS = ['\n', '\r\n'];
+const NO_ORIGIN: Origin = { address: '', isTls: false };
+
+/**
+ * The one place that authenticates and authorizes clients. The ports hold none of the node's {@link Services}. They
+ * get them from {@link Access.authenticate}, for each request or stream:
+ *
+ * 1. The transport passes the token and the endpoint before it reads a body. The token is hashed once.
+ * 2. `Accounts` finds the hash among root's tokens and the users of the meta state.
+ * 3. A caller that does not meet the endpoint's need gets a {@link Refusal}. Any other gets a `GuardedCaller`.
+ * 4. That checks each operation against the account's current grants, before it is executed or forwarded. Peers
+ *    trust each other, so the leader does not check a forwarded request again.
+ *
+ * Under `permissive`, what would be denied is counted and served. Under `off`, callers get the services unwrapped.
+ *
+ * Invariants:
+ *
+ * - Admission is synchronous. Only a refusal can wait, so no request is buffered for a caller that is not known yet.
+ * - A user's token is `UNAUTHENTICATED` only after the node has confirmed that its users are up to date. Otherwise the
+ *   error is `UNAVAILABLE`, which clients retry.
+ * - After a restart, the users on disk give no access to keys or admin calls until they are confirmed.
+ */
+export class Access {
+  readonly #options: AccessOptions;
+  readonly #policy: Policy;
+  readonly #unguarded: Caller;
+
+  constructor(options: AccessOptions) {
+    const { mode, requiresTls, services, directory, sha256, clock, logger, meter } = options;
+    this.#options = options;
+    const audit = new AuditLog(clock, logger, mode === 'off' && !requiresTls ? noopMeter : meter);
+    this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256 };
+    const nobody = new GuardedCaller(services, new Guard(this.#policy, NO_ORIGIN, undefined));
+    this.#unguarded = { ...services, users: nobody.users, onRevoked: (listener) => nobody.onRevoked(listener) };
+    if (mode !== 'require') return;
+    // Confirm the users as soon as there is a leader to ask, so that the first request need not be retried.
+    services.node.onClusterChange(() => {
+      if (!directory.isCaughtUp) void directory.refresh();
+    });
+  }
+
+  /** Whether callers need a token. */
+  get isRequired(): boolean {
+    return this.#policy.mode === 'require';
+  }
+
+  /** Returns undefined if a `probe` or `public` endpoint may serve the request, but only without the services. */
+  authenticate(token: string | undefined, origin: Origin, endpoint: Endpoint): Caller | Refusal | undefined {
+    const { need } = endpoint;
+    const { mode, requiresTls, services, directory } = this.#options;
+    if (!origin.isTls) {
+      if (requiresTls && need !== 'probe') return this.#refuse(origin, endpoint, 'plaintext', TLS_REQUIRED);
+      if (need === 'user-admin') return this.#refuse(origin, endpoint, 'plaintext', USERS_NEED_TLS);
+    }
+    if (need === undefined) return this.#refuse(origin, endpoint, 'permission_denied', UNCLASSIFIED);
+    const isEnforced = mode === 'require' || need === 'user-admin';
+    // A user needs a guard even under `off`, because all nodes must scope its client IDs alike.
+    if (mode === 'off' && !isEnforced && !token?.startsWith(USER_TOKEN_PREFIX)) return this.#unguarded;
+    const guard = new Guard(this.#policy, origin, token === undefined ? undefined : this.#hashOf(token));
+    const { account } = guard;
+    if (!isEnforced) {
+      // The guard counts the operations of the other endpoints.
+      if (account === undefined && need === 'user') guard.deny('read', endpoint.name);
+    } else if (need === 'probe' || need === 'public') {
+      if (account === undefined || !origin.isTls) return undefined;
+    } else if (account === undefined) {
+      if (token?.startsWith(USER_TOKEN_PREFIX)) return new Refusal(this.#explain(guard, origin, endpoint));
+      return this.#refuse(origin, endpoint, 'unauthenticated', token === undefined ? NO_TOKEN : INVALID_TOKEN);
+    } else if (need !== 'user') {
+      // The guard confirms an admin before each call that manages users.
+      const isStale = need !== 'user-admin' && !account.isRoot && !directory.isCaughtUp;
+      if (isStale) return new Refusal(this.#explain(guard, origin, endpoint));
+      const error = need === 'keys' || account.isAdmin ? undefined : guard.deny('admin', endpoint.name, 'require');
+      if (error !== undefined) return new Refusal(Promise.resolve(error));
+    }
+    return new GuardedCaller(services, guard);
+  }
+
+  #hashOf(token: string): string {
+    const { sha256, rootTokens } = this.#options;
+    const hash = sha256(token);
+    if (this.#policy.accounts.find(hash) !== undefined) return hash;
+    // `sha256sum root.token` includes the file's line ending.
+    return LINE_ENDINGS.map((ending) => sha256(token + ending)).find((each) => rootTokens.has(each)) ?? hash;
+  }
+
+  #refuse(origin: Origin, { name }: Endpoint, reason: DenialReason, error: NodeError): Refusal {
+    this.#policy.audit.denied(undefined, origin, name, reason);
+    return new Refusal(Promise.resolve(error));
+  }
+
+  /** The error for a token that the local users cannot settle. The directory limits the requests to the leader. */
+  async #explain(guard: Guard, origin: Origin, endpoint: Endpoint): Promise<NodeError> {
+    if (!(await this.#policy.directory.refresh())) return USERS_UNCONFIRMED;
+    if (guard.account !== undefined) return TOKEN_JUST_LEARNED;
+    return this.#refuse(origin, endpoint, 'unauthenticated', INVALID_TOKEN).error;
+  }
+}

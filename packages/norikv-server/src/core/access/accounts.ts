@@ -1,0 +1,86 @@
+import { ROOT_USER, type User } from '../../domain/users/user.js';
+import type { UserDirectory } from '../../ports/users.js';
+import { Grants } from './grants.js';
+
+/** The tokens of root, which a file defines. */
+export interface RootTokens {
+  /** @param hash the SHA-256 of a token, in lower-case hex */
+  has(hash: string): boolean;
+  /** Calls `listener` after the tokens may have changed. */
+  onChange(listener: () => void): unknown;
+}
+
+/** The owner of a token, with its permissions at one moment. */
+export interface Account {
+  readonly name: string;
+  /** Undefined for root. */
+  readonly tokenId: string | undefined;
+  readonly isRoot: boolean;
+  readonly isAdmin: boolean;
+  readonly grants: Grants;
+}
+
+const ROOT: Account = {
+  name: ROOT_USER,
+  tokenId: undefined,
+  isRoot: true,
+  isAdmin: true,
+  grants: new Grants({ isAdmin: true, grants: [] }),
+};
+
+interface Watcher {
+  readonly hash: string;
+  readonly onDropped: () => void;
+}
+
+/** Finds the account of a token by its hash, among root and the cluster's users, and reports dropped tokens. */
+export class Accounts {
+  /** Grows whenever a result of {@link Accounts.find} may have changed. */
+  generation = 0;
+  readonly #root: RootTokens;
+  readonly #directory: UserDirectory;
+  /** Holds only valid tokens, so wrong ones cannot fill it. */
+  readonly #found = new Map<string, Account>();
+  readonly #grants = new WeakMap<User, Grants>();
+  readonly #watchers = new Set<Watcher>();
+
+  constructor(root: RootTokens, directory: UserDirectory) {
+    this.#root = root;
+    this.#directory = directory;
+    root.onChange(() => this.#changed());
+    directory.onChange(() => this.#changed());
+  }
+
+  find(hash: string | undefined): Account | undefined {
+    if (hash === undefined) return undefined;
+    return this.#found.get(hash) ?? (this.#root.has(hash) ? ROOT : this.#findUser(hash));
+  }
+
+  /** Calls `onDropped` once, when the token is no longer valid. Returns the function that unsubscribes. */
+  watch(hash: string, onDropped: () => void): () => void {
+    const watcher = { hash, onDropped };
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
+  #findUser(hash: string): Account | undefined {
+    const user = this.#directory.table.userOfToken(hash);
+    if (user === undefined) return undefined;
+    const grants = this.#grants.get(user) ?? new Grants(user);
+    this.#grants.set(user, grants);
+    const tokenId = user.tokens.find((token) => token.hash === hash)?.id;
+    const account = { name: user.name, tokenId, isRoot: false, isAdmin: user.isAdmin, grants };
+    this.#found.set(hash, account);
+    return account;
+  }
+
+  #changed(): void {
+    this.generation++;
+    this.#found.clear();
+    for (const watcher of this.#watchers) {
+      if (this.find(watcher.hash) !== undefined) continue;
+      this.#watchers.delete(watcher);
+      watcher.onDropped();
+    }
+  }
+}

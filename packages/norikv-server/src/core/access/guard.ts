@@ -1,0 +1,125 @@
+import { LIMITS } from 'norikv-protocol';
+import type { NodeError } from '../../domain/node-error.js';
+import type { UserDirectory } from '../../ports/users.js';
+import {
+  DROPPED_TOKEN,
+  type Permission,
+  permissionDenied,
+  USERS_NEED_TLS,
+  USERS_UNCONFIRMED,
+} from './access-errors.js';
+import type { Account, Accounts } from './accounts.js';
+import type { AuditLog } from './audit-log.js';
+import type { Origin } from './caller.js';
+
+/** The `auth` setting. */
+export type AccessMode = 'off' | 'permissive' | 'require';
+
+/** What the guards of a node share. */
+export interface Policy {
+  readonly mode: AccessMode;
+  readonly accounts: Accounts;
+  readonly directory: UserDirectory;
+  readonly audit: AuditLog;
+  /** The SHA-256 of a text, in lower-case hex. */
+  readonly sha256: (text: string) => string;
+}
+
+/** The token of one request or stream: its current account, and what happens when that lacks a permission. */
+export class Guard {
+  readonly #policy: Policy;
+  readonly #origin: Origin;
+  readonly #hash: string | undefined;
+  #account: Account | undefined;
+  #generation = -1;
+  /** The last denial, because a stream may repeat it for every operation and a stack trace is expensive. */
+  #denial: { readonly permission: Permission; readonly error: NodeError } | undefined;
+  /** The last client ID, and what {@link Guard.scopeClientId} made of it. */
+  #clientId = '';
+  #scopedId = '';
+
+  /** @param hash of the token; undefined if the request has none */
+  constructor(policy: Policy, origin: Origin, hash: string | undefined) {
+    this.#policy = policy;
+    this.#origin = origin;
+    this.#hash = hash;
+  }
+
+  /** Undefined if the token is missing, unknown or dropped. Costs one comparison unless the users have changed. */
+  get account(): Account | undefined {
+    const { accounts } = this.#policy;
+    if (this.#generation !== accounts.generation) {
+      this.#generation = accounts.generation;
+      this.#account = accounts.find(this.#hash);
+      this.#denial = undefined;
+      this.#clientId = '';
+    }
+    return this.#account;
+  }
+
+  /** Records that the account lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */
+  deny(permission: Permission, operation: string, mode = this.#policy.mode): NodeError | undefined {
+    if (mode === 'off') return undefined;
+    const { account } = this;
+    const reason = account === undefined ? 'unauthenticated' : 'permission_denied';
+    this.#policy.audit.denied(account, this.#origin, operation, reason, mode === 'require');
+    if (mode === 'permissive') return undefined;
+    if (account === undefined) return DROPPED_TOKEN;
+    if (this.#denial?.permission !== permission) {
+      this.#denial = { permission, error: permissionDenied(account.name, permission) };
+    }
+    return this.#denial.error;
+  }
+
+  /**
+   * Maps a client ID into the user's own space of IDs. A user who presents another's ID thus can neither read its
+   * outcomes nor suppress its writes. The result depends only on the user's name, so a retry is still deduplicated
+   * with another token of that user, and on a node with another mode. Root keeps its IDs, as older nodes would.
+   */
+  scopeClientId(clientId: string): string {
+    const { account } = this;
+    if (account === undefined || account.isRoot) return clientId;
+    if (clientId !== this.#clientId) {
+      this.#scopedId = this.#policy.sha256(`${account.name} ${clientId}`).slice(0, 2 * LIMITS.clientIdBytes);
+    }
+    // Even if it is equal, so that the other rows of the frame compare by reference.
+    this.#clientId = clientId;
+    return this.#scopedId;
+  }
+
+  /** Runs and logs an admin call. @throws NodeError */
+  async asAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
+    const { account } = this;
+    const error = account?.isAdmin ? undefined : this.deny('admin', fields.operation, mode);
+    if (error !== undefined) throw error;
+    return this.#policy.audit.adminCall(account, this.#origin, fields, call);
+  }
+
+  /**
+   * {@link Guard.asAdmin} for calls whose effect would outlast a revocation. The node first fetches the latest users,
+   * so that a token dropped a moment ago cannot create another admin on a follower.
+   */
+  async asConfirmedAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
+    const { account } = this;
+    const needsRefresh = mode === 'require' && account?.isAdmin === true && !account.isRoot;
+    if (needsRefresh && !(await this.#policy.directory.refresh())) {
+      return this.asAdmin(fields, () => Promise.reject(USERS_UNCONFIRMED), mode);
+    }
+    return this.asAdmin(fields, call, mode);
+  }
+
+  /** Managing users needs an admin's token and TLS in every mode. @throws NodeError */
+  async asUserAdmin<T>(fields: AuditFields, call: () => Promise<T>): Promise<T> {
+    if (!this.#origin.isTls) throw USERS_NEED_TLS;
+    return this.asConfirmedAdmin(fields, call, 'require');
+  }
+
+  onRevoked(listener: (error: NodeError) => void): () => void {
+    if (this.#policy.mode !== 'require' || this.#hash === undefined) return ignore;
+    return this.#policy.accounts.watch(this.#hash, () => listener(DROPPED_TOKEN));
+  }
+}
+
+type AuditFields = Parameters<AuditLog['adminCall']>[2];
+
+const ignore = (): void => {};

@@ -1,0 +1,166 @@
+// The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
+// an interface does not compile until it has a rule here.
+import type { NodeError } from '../../domain/node-error.js';
+import type { UserCommand } from '../../domain/users/user.js';
+import { commandProblem } from '../../domain/users/user-validation.js';
+import type {
+  ClusterSnapshot,
+  Departure,
+  KvNode,
+  KvOperations,
+  NodeStatus,
+  ReadConsistency,
+  ResultSink,
+  ScanPage,
+  ScanQuery,
+  WriteRequest,
+} from '../../ports/kv.js';
+import type { ClusterWatch } from '../../ports/monitoring.js';
+import type { Trace } from '../../ports/trace.js';
+import type { UserAdmin } from '../../ports/users.js';
+import { failRequest } from '../store/respond.js';
+import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
+import type { Guard } from './guard.js';
+
+/** Checks the keys of each operation against the current grants. An allowed get or write allocates nothing. */
+class GuardedNode implements KvNode {
+  readonly #operations: KvOperations;
+  readonly #node: KvNode;
+  readonly #guard: Guard;
+
+  /** @param operations serves reads and writes: `node` itself, or its forwarder */
+  constructor(operations: KvOperations, node: KvNode, guard: Guard) {
+    this.#operations = operations;
+    this.#node = node;
+    this.#guard = guard;
+  }
+
+  get(
+    key: Uint8Array,
+    consistency: ReadConsistency,
+    deadlineMs: number,
+    sink: ResultSink,
+    tag: number,
+    maxStalenessMs?: number,
+    trace?: Trace,
+  ): void {
+    const error = this.#guard.account?.grants.canRead(key) ? undefined : this.#guard.deny('read', 'get');
+    if (error === undefined) this.#operations.get(key, consistency, deadlineMs, sink, tag, maxStalenessMs, trace);
+    else sink.failed(tag, error);
+  }
+
+  write(request: WriteRequest): void {
+    const error = this.#writeError(request);
+    if (error !== undefined) {
+      failRequest(request, error);
+      return;
+    }
+    const identity: { clientId: string } | undefined = request.identity;
+    if (identity !== undefined) identity.clientId = this.#guard.scopeClientId(identity.clientId);
+    this.#operations.write(request);
+  }
+
+  #writeError({ operations }: WriteRequest): NodeError | undefined {
+    const grants = this.#guard.account?.grants;
+    for (let i = 0; i < operations.length; i++) {
+      const { kind, key } = operations[i]!;
+      if (!grants?.canWrite(key)) return this.#guard.deny('write', kind);
+    }
+    return undefined;
+  }
+
+  async scan(query: ScanQuery): Promise<ScanPage> {
+    const error = this.#guard.account?.grants.canScan(query) ? undefined : this.#guard.deny('scan', 'scan');
+    if (error !== undefined) throw error;
+    return this.#operations.scan(query);
+  }
+
+  status(): NodeStatus {
+    return this.#node.status();
+  }
+
+  cluster(): ClusterSnapshot {
+    return this.#node.cluster();
+  }
+
+  onClusterChange(listener: () => void): () => void {
+    return this.#node.onClusterChange(listener);
+  }
+
+  flush(): Promise<void> {
+    return this.#guard.asAdmin({ operation: 'flush' }, () => this.#node.flush());
+  }
+
+  decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
+    // Any other text comes from the caller, and may be a secret or hold control characters.
+    const target = this.cluster().nodes.find((member) => member.nodeId === nodeId)?.nodeId;
+    const fields = { operation: isLeaving ? 'decommission' : 'cancel decommission', ...(target && { target }) };
+    return this.#guard.asConfirmedAdmin(fields, () => this.#node.decommission(nodeId, isLeaving));
+  }
+}
+
+/** Describes a change for the audit log, without hashes, and without prefixes, which may be whole keys. */
+const describe = (command: UserCommand): object => {
+  // The text of an invalid change may be a token that was passed by mistake.
+  if (commandProblem(command) !== undefined) return {};
+  const { change } = command;
+  return {
+    target: change.name,
+    ...('grants' in change && { admin: change.isAdmin, grants: change.grants.length }),
+    ...(change.kind === 'add' && { targetTokenIds: change.tokens.map(({ id }) => id) }),
+    ...(change.kind === 'add-token' && { targetTokenIds: [change.token.id] }),
+    ...(change.kind === 'drop-token' && { targetTokenIds: [change.tokenId] }),
+  };
+};
+
+const guardUsers = (users: UserAdmin, guard: Guard): UserAdmin => ({
+  list: () => guard.asUserAdmin({ operation: 'user list' }, () => users.list()),
+  change: (command) => {
+    const { change, expectedRevision } = command;
+    const fields = { operation: `user ${change.kind}`, ...describe(command), expectedRevision };
+    return guard.asUserAdmin(fields, () => users.change(command));
+  },
+  awaitRevision: (revision) =>
+    guard.asUserAdmin({ operation: 'user await', revision }, () => users.awaitRevision(revision)),
+});
+
+/** A caller with a guard. It is made for one request or stream, so it creates only the wrappers that are used. */
+export class GuardedCaller implements Caller {
+  readonly #services: Services;
+  readonly #guard: Guard;
+
+  constructor(services: Services, guard: Guard) {
+    this.#services = services;
+    this.#guard = guard;
+  }
+
+  get node(): KvNode {
+    return new GuardedNode(this.#services.node, this.#services.node, this.#guard);
+  }
+
+  get forwarder(): KvOperations {
+    return new GuardedNode(this.#services.forwarder, this.#services.node, this.#guard);
+  }
+
+  get users(): UserAdmin {
+    return guardUsers(this.#services.users, this.#guard);
+  }
+
+  // Every user may read the rest. It holds no keys, values or client IDs.
+
+  get watch(): ClusterWatch {
+    return this.#services.watch;
+  }
+
+  get events(): EventFeed {
+    return this.#services.events;
+  }
+
+  get metricsPage(): MetricsPage {
+    return this.#services.metricsPage;
+  }
+
+  onRevoked(listener: (error: NodeError) => void): () => void {
+    return this.#guard.onRevoked(listener);
+  }
+}

@@ -1,0 +1,287 @@
+import { RecordingMeter } from 'nori-observe';
+import { VirtualClock } from 'nori-testkit';
+import { describe, expect, test } from 'vitest';
+import { generateToken, hashToken } from '../../../src/adapters/users/tokens.js';
+import { type Need, Refusal } from '../../../src/core/access/access.js';
+import type { Caller, Origin } from '../../../src/core/access/caller.js';
+import type { AccessMode } from '../../../src/core/access/guard.js';
+import type { UserChange } from '../../../src/domain/users/user.js';
+import type { ResultSink } from '../../../src/ports/kv.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+import { permissions, ROOT_TOKEN, testAccess } from '../../adapters/support/access.js';
+import { MemoryNode } from '../../adapters/support/memory-node.js';
+
+const TLS: Origin = { address: '192.0.2.1', isTls: true };
+const PLAINTEXT: Origin = { ...TLS, isTls: false };
+const NEVER = Number.POSITIVE_INFINITY;
+const MODES: readonly AccessMode[] = ['off', 'permissive', 'require'];
+
+const setUp = (mode: AccessMode, requiresTls = false) => {
+  const clock = new VirtualClock();
+  const meter = new RecordingMeter();
+  const node = new MemoryNode(clock);
+  const lines: Record<string, unknown>[] = [];
+  const log = (fields: object, message: string) => void lines.push({ ...fields, message });
+  const logger = { ...silentLogger, info: log, warn: log };
+  const parts = testAccess(node, { mode, requiresTls, clock, meter, logger });
+  const admit = (token: string | undefined, need: Need | undefined, origin = TLS) =>
+    parts.access.authenticate(token, origin, { name: 'endpoint', need });
+  return {
+    ...{ ...parts, clock, node, lines, admit },
+    shop: parts.users.add('shop', permissions(['shared:'], ['shop:'])),
+    callerOf: (token: string | undefined, need: Need = 'keys', origin = TLS) => admit(token, need, origin) as Caller,
+    /** `OK`, or the code of the refusal. */
+    verdict: async (...request: Parameters<typeof admit>) => {
+      const result = admit(...request);
+      return result instanceof Refusal ? (await result.error).code : 'OK';
+    },
+    denials: (reason: string, enforced: boolean) =>
+      meter.value('norikv_access_denied_total', { reason, enforced: String(enforced) }),
+  };
+};
+
+/** Returns the codes of the operations that `start` fails at once. */
+const failures = (start: (sink: ResultSink) => void): string[] => {
+  const codes: string[] = [];
+  start({ value() {}, absent() {}, written() {}, failed: (_, { code }) => codes.push(code) });
+  return codes;
+};
+
+const get = ({ forwarder }: Caller, key: string) =>
+  failures((sink) => forwarder.get(Buffer.from(key), 'lease', NEVER, sink, 0));
+
+const put = ({ forwarder }: Caller, keys: readonly string[], clientId?: string) =>
+  failures((sink) => {
+    const common = { kind: 'put', value: new Uint8Array(0), ttlMs: 0, ifAbsent: false, ifVersion: undefined } as const;
+    const operations = keys.map((key, tag) => ({ ...common, key: Buffer.from(key), tag }));
+    const identity = clientId === undefined ? undefined : { clientId, sequence: 1, floor: 1, ageMs: 0 };
+    forwarder.write({ operations, identity, deadlineMs: NEVER, sink, cancelled: false });
+  });
+
+const change = ({ users }: Caller, to: UserChange) => users.change({ expectedRevision: 1, changeId: 7, change: to });
+
+describe('modes', () => {
+  test('off returns the node unwrapped', () => {
+    const { callerOf, node, events } = setUp('off');
+    for (const token of [undefined, 'the token of a proxy']) {
+      expect(callerOf(token).node).toBe(node);
+      expect(callerOf(token).forwarder).toBe(node);
+      expect(callerOf(token).events).toBe(events);
+    }
+  });
+
+  test('off neither checks nor counts the operations of a user', () => {
+    const { callerOf, shop, lines, denials } = setUp('off', true);
+    expect(put(callerOf(shop), ['other'])).toEqual([]);
+    expect([lines, denials('permission_denied', false)]).toEqual([[], 0]);
+  });
+
+  test('permissive serves everything, and counts each operation that require would deny', async () => {
+    const { callerOf, shop, node, denials, lines } = setUp('permissive');
+    const anonymous = callerOf(undefined);
+    expect([get(anonymous, 'a'), put(anonymous, ['a']), get(callerOf('wrong'), 'a')]).toEqual([[], [], []]);
+    callerOf(undefined, 'user');
+    callerOf(undefined, 'probe');
+    expect([get(callerOf(shop), 'shop:1'), put(callerOf(shop), ['shared:1'])]).toEqual([[], []]);
+    await callerOf(shop, 'admin').node.flush();
+    expect([node.writes.length, node.flushes]).toEqual([2, 1]);
+    expect([denials('unauthenticated', false), denials('permission_denied', false)]).toEqual([4, 2]);
+    expect(denials('unauthenticated', true) + denials('permission_denied', true)).toBe(0);
+    expect(lines[0]).toMatchObject({ client: TLS.address, message: expect.stringContaining('would deny') });
+  });
+
+  test('permissive stops counting a stream once the node has learned its token', async () => {
+    const { callerOf, users, denials } = setUp('permissive');
+    users.isLagging = true;
+    const caller = callerOf(users.add('new', permissions([''])));
+    get(caller, 'a');
+    await users.refresh();
+    get(caller, 'a');
+    expect(denials('unauthenticated', false)).toBe(1);
+  });
+
+  test.each(MODES)("%s: managing users needs an admin's token over TLS", async (mode) => {
+    const { verdict, callerOf, shop, users } = setUp(mode);
+    const admin = users.add('ops', permissions([], [], true));
+    const verdicts = [undefined, 'wrong', shop, admin, ROOT_TOKEN].map((token) => verdict(token, 'user-admin'));
+    expect(await Promise.all(verdicts)).toEqual([
+      'UNAUTHENTICATED',
+      'UNAUTHENTICATED',
+      'PERMISSION_DENIED',
+      'OK',
+      'OK',
+    ]);
+    expect(await verdict(ROOT_TOKEN, 'user-admin', PLAINTEXT)).toBe('UNAUTHENTICATED');
+    // The guard holds even behind an endpoint that is classified too low.
+    const callers = [
+      callerOf(shop),
+      callerOf(admin, 'keys', PLAINTEXT),
+      ...(mode === 'require' ? [] : [callerOf(undefined)]),
+    ];
+    for (const caller of callers) {
+      await expect(change(caller, { kind: 'remove', name: 'shop' })).rejects.toThrow(/TLS|not an admin|token/);
+      await expect(caller.users.list()).rejects.toThrow(/TLS|not an admin|token/);
+    }
+    expect(users.table.users.has('shop')).toBe(true);
+  });
+
+  test.each(MODES)('%s: an unclassified endpoint is denied, even to root', async (mode) => {
+    expect(await setUp(mode).verdict(ROOT_TOKEN, undefined)).toBe('PERMISSION_DENIED');
+  });
+
+  test.each(MODES)('%s: only probes may use plaintext if TLS is required', async (mode) => {
+    const { verdict, denials } = setUp(mode, true);
+    const verdicts = (['probe', 'public', 'keys'] as const).map((need) => verdict(ROOT_TOKEN, need, PLAINTEXT));
+    expect(await Promise.all(verdicts)).toEqual(['OK', 'UNAUTHENTICATED', 'UNAUTHENTICATED']);
+    expect(denials('plaintext', true)).toBe(2);
+  });
+});
+
+describe('auth=require', () => {
+  test('fails an atomic batch whole if one key is not granted', () => {
+    const { callerOf, shop, node } = setUp('require');
+    expect(put(callerOf(shop), ['shop:1', 'shared:1'])).toEqual(['PERMISSION_DENIED', 'PERMISSION_DENIED']);
+    expect(node.writes).toEqual([]);
+  });
+
+  test('applies a change of grants to the next operation of a stream', () => {
+    const { callerOf, shop, users } = setUp('require');
+    const caller = callerOf(shop);
+    expect(get(caller, 'new:1')).toEqual(['PERMISSION_DENIED']);
+    users.commit({ kind: 'grant', name: 'shop', ...permissions(['new:']) });
+    expect(get(caller, 'new:1')).toEqual([]);
+    users.commit({ kind: 'revoke', name: 'shop', ...permissions(['new:']) });
+    expect(get(caller, 'new:1')).toEqual(['PERMISSION_DENIED']);
+    users.commit({ kind: 'remove', name: 'shop' });
+    expect(get(caller, 'shop:1')).toEqual(['UNAUTHENTICATED']);
+  });
+
+  test('refuses admin calls behind an endpoint that is classified too low', async () => {
+    const { callerOf, shop, node } = setUp('require');
+    await expect(callerOf(shop).node.flush()).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    await expect(callerOf(shop).node.decommission('node-1', true)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    expect([node.flushes, node.leaving.size]).toEqual([0, 0]);
+  });
+
+  test('has a client retry a token that a follower has not applied yet', async () => {
+    const { verdict, users } = setUp('require');
+    users.isLagging = true;
+    const token = users.add('new', permissions(['']));
+    expect([await verdict(token, 'keys'), await verdict(token, 'keys')]).toEqual(['UNAVAILABLE', 'OK']);
+  });
+
+  test('calls a token wrong only after confirming the users, and admits root without a quorum', async () => {
+    const { verdict, users, shop } = setUp('require');
+    const { text } = generateToken();
+    expect(await verdict(text, 'keys')).toBe('UNAUTHENTICATED');
+    users.hasQuorum = false;
+    expect(await verdict(text, 'keys')).toBe('UNAVAILABLE');
+    const verdicts = [undefined, 'not a token', shop, ROOT_TOKEN].map((token) => verdict(token, 'keys'));
+    expect(await Promise.all(verdicts)).toEqual(['UNAUTHENTICATED', 'UNAUTHENTICATED', 'OK', 'OK']);
+    expect(users.refreshes).toBe(2);
+  });
+
+  test('does not trust the users on disk with keys after a restart', async () => {
+    const { verdict, users, shop } = setUp('require');
+    Object.assign(users, { isLagging: true, isCaughtUp: false, hasQuorum: false });
+    users.commit({ kind: 'remove', name: 'shop' });
+    expect([await verdict(shop, 'keys'), await verdict(ROOT_TOKEN, 'keys')]).toEqual(['UNAVAILABLE', 'OK']);
+    // Monitoring must keep working during the outage.
+    expect(await verdict(shop, 'user')).toBe('OK');
+    users.hasQuorum = true;
+    expect(await verdict(shop, 'keys')).toBe('UNAUTHENTICATED');
+  });
+
+  test('confirms the users by itself once the cluster view changes', async () => {
+    const { verdict, users, node, shop } = setUp('require');
+    users.isCaughtUp = false;
+    node.changeCluster();
+    await undefined;
+    node.changeCluster();
+    expect([await verdict(shop, 'keys'), users.refreshes]).toEqual(['OK', 1]);
+  });
+
+  test('does not let a removed admin change the cluster through a lagging follower', async () => {
+    const { callerOf, users, node } = setUp('require');
+    const admin = users.add('ops', permissions([], [], true));
+    users.isLagging = true;
+    users.commit({ kind: 'remove', name: 'ops' });
+    const caller = callerOf(admin, 'user-admin');
+    users.hasQuorum = false;
+    await expect(caller.node.decommission('node-1', true)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    users.hasQuorum = true;
+    const granting = change(caller, { kind: 'grant', name: 'shop', ...permissions([], [], true) });
+    await expect(granting).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    expect([users.table.users.get('shop')!.isAdmin, node.leaving.size]).toEqual([false, 0]);
+  });
+
+  test.each(['\n', '\r\n'])('accepts a root hash that includes the line ending %j', async (ending) => {
+    const { verdict, setRootToken } = setUp('require');
+    setRootToken(`other${ending}`);
+    expect([await verdict('other', 'admin'), await verdict(ROOT_TOKEN, 'admin')]).toEqual(['OK', 'UNAUTHENTICATED']);
+  });
+
+  test('does not accept a stored hash as a token', async () => {
+    const { verdict, shop } = setUp('require');
+    for (const token of [shop, ROOT_TOKEN]) expect(await verdict(hashToken(token), 'user')).toBe('UNAUTHENTICATED');
+  });
+});
+
+test('a client ID differs between users, but not between the tokens of a user or the modes of nodes', () => {
+  const CLIENT_ID = '00'.repeat(16);
+  const [first, ...others] = MODES.map((mode) => {
+    const { callerOf, users, shop, node } = setUp(mode);
+    const second = generateToken();
+    users.commit({ kind: 'add-token', name: 'shop', token: { ...second, createdMs: 1 } });
+    for (const token of [shop, second.text, users.add('other', permissions([], [''])), ROOT_TOKEN]) {
+      put(callerOf(token), ['shop:1'], CLIENT_ID);
+    }
+    const caller = callerOf(shop);
+    for (const clientId of ['11'.repeat(16), CLIENT_ID]) put(caller, ['shop:1'], clientId);
+    return node.writes.map(({ identity }) => identity!.clientId);
+  });
+  const [shop, , other, , otherClient] = first!;
+  expect(first).toEqual([shop, shop, other, CLIENT_ID, otherClient, shop]);
+  expect(new Set(first).size).toBe(4);
+  expect(shop).toMatch(/^[0-9a-f]{32}$/);
+  expect(others).toEqual([first, first]);
+});
+
+describe('the audit log', () => {
+  test('has every admin call with its user and status, and no secret or key', async () => {
+    const { callerOf, users, lines, shop } = setUp('require');
+    const admin = users.add('ops', permissions([], [], true));
+    const caller = callerOf(admin, 'admin');
+    const token = { ...generateToken(), createdMs: 1 };
+    await caller.node.flush();
+    await caller.node.flush();
+    await caller.node.decommission('node-1', true);
+    await caller.node.decommission(shop, true);
+    await change(caller, { kind: 'add', name: 'new', ...permissions(['secret-key']), tokens: [token] });
+    await change(caller, { kind: 'remove', name: shop }).catch(() => {});
+    const by = { audit: true, user: 'ops', tokenId: admin.slice(4, 16), client: TLS.address, message: 'Admin call' };
+    const added = { target: 'new', admin: false, grants: 1, targetTokenIds: [token.id], expectedRevision: 1 };
+    expect(lines).toEqual([
+      { ...by, operation: 'flush', status: 'OK' },
+      { ...by, operation: 'flush', status: 'OK' },
+      { ...by, operation: 'decommission', target: 'node-1', status: 'OK' },
+      { ...by, operation: 'decommission', status: 'OK' },
+      { ...by, operation: 'user add', ...added, status: 'OK' },
+      { ...by, operation: 'user remove', expectedRevision: 1, status: 'INTERNAL' },
+    ]);
+  });
+
+  test('has one denial per user or address and interval, ten in all, and counts the rest', () => {
+    const { callerOf, admit, shop, lines, clock, denials } = setUp('require');
+    for (let i = 0; i < 100; i++) get(callerOf(shop), 'secret-key');
+    for (let i = 0; i < 100; i++) admit('secret-token', 'user', { ...TLS, address: `192.0.2.${i % 20}` });
+    expect(lines).toHaveLength(10);
+    expect(lines[0]).toMatchObject({ user: 'shop', operation: 'get', reason: 'permission_denied' });
+    expect(lines[1]).toMatchObject({ client: '192.0.2.0', operation: 'endpoint', reason: 'unauthenticated' });
+    clock.advance(10_000);
+    get(callerOf(shop), 'secret-key');
+    expect(lines.slice(10)).toMatchObject([{ omitted: 190 }, { user: 'shop' }]);
+    expect([denials('permission_denied', true), denials('unauthenticated', true)]).toEqual([101, 100]);
+    expect(JSON.stringify(lines)).not.toMatch(/secret|nkv_/);
+  });
+});

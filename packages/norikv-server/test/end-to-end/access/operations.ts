@@ -1,0 +1,152 @@
+// The specification of access control: for each RPC method and HTTP route, sample requests and who may make them.
+import { create, toBinary } from '@bufbuild/protobuf';
+import { OPERATION_KIND, ScanRequestSchema } from 'norikv-protocol';
+
+/** `stranger` may write another prefix than `shop:`, and `viewer` has no grants. */
+const USERS = ['viewer', 'stranger', 'reader', 'writer', 'admin', 'root'] as const;
+const WITHOUT_USER = ['none', 'malformed', 'unknown', 'dropped'] as const;
+/** `plaintext` is root's token without TLS. */
+export const CREDENTIALS = ['plaintext', ...WITHOUT_USER, ...USERS] as const;
+export type Credential = (typeof CREDENTIALS)[number];
+
+const ALLOWED = {
+  probe: CREDENTIALS,
+  public: [...WITHOUT_USER, ...USERS],
+  user: USERS,
+  read: ['reader', 'writer', 'admin', 'root'],
+  write: ['writer', 'admin', 'root'],
+  admin: ['admin', 'root'],
+} as const satisfies Record<string, readonly Credential[]>;
+
+export interface Sample<Request> {
+  readonly name?: string;
+  readonly allowed: keyof typeof ALLOWED;
+  /** @param key exists, starts with `shop:`, has a hash tag, and is used by no other request */
+  readonly request: (key: string) => Request;
+  /** Whether the request changes the key. */
+  readonly writes?: true;
+  /** The result for a caller that is allowed. Default: `OK`. */
+  readonly result?: string;
+}
+
+export const expectedResult = ({ allowed, result = 'OK' }: Sample<unknown>, credential: Credential): string => {
+  if ((ALLOWED[allowed] as readonly Credential[]).includes(credential)) return result;
+  return (USERS as readonly Credential[]).includes(credential) ? 'PERMISSION_DENIED' : 'UNAUTHENTICATED';
+};
+
+const utf8 = (text: string) => new TextEncoder().encode(text);
+/** A key in the same shard that only admins may write together with `key`. */
+const foreign = (key: string) => key.replace('shop:', 'other:');
+const value = utf8('new');
+
+const frame = (kind: keyof typeof OPERATION_KIND, ...keys: string[]) => ({
+  kinds: new Uint8Array(keys.length).fill(OPERATION_KIND[kind]),
+  keys: keys.map(utf8),
+  values: kind === 'put' ? keys.map(() => value) : [],
+});
+const scanFrame = (prefix: string) => ({
+  ...frame('scan', ''),
+  scans: [toBinary(ScanRequestSchema, create(ScanRequestSchema, { prefix: utf8(prefix), limit: 1 }))],
+});
+const atomicFrame = (key: string) => ({ ...frame('put', key, foreign(key)), atomicStarts: [0], atomicCounts: [2] });
+
+const FRAMES: readonly Sample<object>[] = [
+  { name: 'get', allowed: 'read', request: (key) => frame('get', key) },
+  { name: 'put', allowed: 'write', writes: true, request: (key) => frame('put', key) },
+  { name: 'delete', allowed: 'write', writes: true, request: (key) => frame('delete', key) },
+  { name: 'atomic', allowed: 'admin', writes: true, request: atomicFrame },
+  { name: 'scan', allowed: 'read', request: () => scanFrame('shop:') },
+  { name: 'wide scan', allowed: 'admin', request: () => scanFrame('shop') },
+];
+
+const empty = (allowed: keyof typeof ALLOWED): Sample<object>[] => [{ allowed, request: () => ({}) }];
+const REFLECTION: Sample<object>[] = [
+  { allowed: 'public', request: () => ({ messageRequest: { case: 'listServices', value: '' } }) },
+];
+
+/** By service and method. */
+export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = {
+  'norikv.v1.Kv/Get': [{ allowed: 'read', request: (key) => ({ key: utf8(key) }) }],
+  'norikv.v1.Kv/Put': [{ allowed: 'write', writes: true, request: (key) => ({ key: utf8(key), value }) }],
+  'norikv.v1.Kv/Delete': [{ allowed: 'write', writes: true, request: (key) => ({ key: utf8(key) }) }],
+  'norikv.v1.Kv/Scan': [
+    { name: 'one shard', allowed: 'read', request: (key) => ({ prefix: utf8(key) }) },
+    { name: 'wide', allowed: 'admin', request: () => ({ start: utf8('shop:'), limit: 1 }) },
+  ],
+  'norikv.v1.Kv/Batch': FRAMES,
+  'norikv.v1.Kv/Pipeline': FRAMES,
+  'norikv.v1.Meta/WatchCluster': empty('user'),
+  'norikv.v1.Admin/Status': empty('user'),
+  'norikv.v1.Admin/Flush': empty('admin'),
+  'norikv.v1.Admin/Decommission': [{ allowed: 'admin', request: () => ({ nodeId: 'n1', cancel: true }) }],
+  'norikv.v1.Users/ListUsers': empty('admin'),
+  'norikv.v1.Users/ChangeUser': [
+    {
+      allowed: 'admin',
+      request: () => ({ changeId: 99n, name: 'reader', change: { case: 'remove', value: {} } }),
+      // The revision is out of date.
+      result: 'VERSION_MISMATCH',
+    },
+  ],
+  'norikv.v1.Users/AwaitUsers': empty('admin'),
+  'grpc.health.v1.Health/Check': empty('probe'),
+  'grpc.health.v1.Health/List': empty('public'),
+  'grpc.health.v1.Health/Watch': empty('public'),
+  'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': REFLECTION,
+  'grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': REFLECTION,
+};
+
+export interface HttpRequest {
+  readonly search?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+}
+
+const batch = (op: string, ...keys: string[]): HttpRequest => ({
+  body: JSON.stringify(keys.map((key) => ({ op, key, ...(op === 'put' && { value: 'new' }) }))),
+});
+
+/** By method and route. */
+export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[]>> = {
+  'GET /kv/': [
+    { allowed: 'read', request: () => ({ search: '?prefix=shop:&limit=1&reverse=true' }) },
+    { name: 'foreign after', allowed: 'read', request: () => ({ search: '?prefix=shop:&limit=1&after=other:' }) },
+    { name: 'wide', allowed: 'admin', request: () => ({ search: '?limit=1&after=shop:' }) },
+  ],
+  'POST /kv/': [
+    { name: 'get', allowed: 'read', request: (key) => batch('get', key) },
+    { name: 'put', allowed: 'write', writes: true, request: (key) => batch('put', key) },
+    { name: 'delete', allowed: 'write', writes: true, request: (key) => batch('delete', key) },
+    {
+      name: 'atomic',
+      allowed: 'admin',
+      writes: true,
+      request: (key) => ({ ...batch('put', key, foreign(key)), search: '?atomic=true' }),
+    },
+  ],
+  'GET /kv/{key}': empty('read'),
+  'PUT /kv/{key}': [
+    { allowed: 'write', writes: true, request: () => ({ body: 'new' }) },
+    {
+      name: 'If-Match',
+      allowed: 'write',
+      writes: true,
+      request: () => ({ body: 'new', headers: { 'if-match': '*' } }),
+    },
+  ],
+  'DELETE /kv/{key}': [{ allowed: 'write', writes: true, request: () => ({}) }],
+  'GET /': empty('public'),
+  'GET /livez': empty('probe'),
+  'OPTIONS /livez': empty('probe'),
+  'GET /readyz': empty('probe'),
+  'OPTIONS /readyz': empty('probe'),
+  'GET /health': empty('user'),
+  'OPTIONS /health': empty('user'),
+  'GET /metrics': empty('user'),
+  'GET /meta/cluster': empty('user'),
+  'GET /openapi.json': empty('public'),
+  'GET /ws/events': [
+    { allowed: 'user', request: () => ({}) },
+    { name: 'cluster', allowed: 'user', request: () => ({ search: '?scope=cluster' }) },
+  ],
+};

@@ -1,12 +1,20 @@
 // A cluster of each released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
-// new formats are written only once all nodes can read them. Without new formats, a node can be rolled back.
+// new formats are written only once all nodes can read them. A release of level 3 can be rolled back to until the
+// cluster has a user.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
-import { AUTOMATIC_LEVEL_MAX } from '../../src/domain/cluster/features.js';
+import { AUTOMATIC_LEVEL_MAX, USERS_LEVEL } from '../../src/domain/cluster/features.js';
+import { startNodeOn } from '../../src/node.js';
+import { silentLogger } from '../../src/ports/logger.js';
+import type { UserAdmin } from '../../src/ports/users.js';
+import { testConfig } from '../../src/testing/test-config.js';
+import type { NodeHost } from '../../src/wiring/node-host.js';
+import { systemHost } from '../../src/wiring/system-host.js';
+import { add } from '../domain/users/samples.js';
 import { Load } from './load.js';
 import { buildReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
@@ -73,7 +81,32 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
     isUpgraded = true;
     await load.close();
   }
-  if (hasNewFormats) await expectRefused(one, binary);
+  if (!hasNewFormats) await addFirstUser(one, 1);
+  await expectRefused(one, binary);
+};
+
+/** Adds it through a new node in this process, because the port would need TLS. @param old the node to upgrade first */
+const addFirstUser = async (one: ServerCluster, old: number): Promise<void> => {
+  let admin!: UserAdmin;
+  const host: NodeHost = {
+    ...systemHost,
+    ports: (deps) => {
+      admin = deps.users.admin;
+      return systemHost.ports(deps);
+    },
+  };
+  const config = testConfig([{ rpc: 0, http: 0, peer: 0, gossip: 0 }], 0, 'new', join(one.dir, 'new'));
+  const seeds = one.argumentsOfNew('new').at(-1)!.split(',');
+  const node = await startNodeOn(host, { ...config, join: seeds }, { logger: silentLogger });
+  const outcome = () => admin.change({ expectedRevision: 0, changeId: 1, change: add('shop') }).then(String, String);
+  try {
+    await expect.poll(outcome, { timeout: 60_000 }).toMatch(`Node n${old} runs version`);
+    await one.upgrade(old);
+    await expect.poll(outcome, { timeout: 60_000 }).toBe('1');
+    await Promise.race([untilLevel(one, USERS_LEVEL), one.broken]);
+  } finally {
+    await node.stop('done');
+  }
 };
 
 /** The epoch rises with the old node's registration only if its own state machine accepts that entry too. */

@@ -4,10 +4,17 @@
 //   ca.crt, gossip.key, root-token.sha256     shared: copied to every node's directory
 //   NAME/                                     a node's `certs-dir`: the shared files, tls.crt and tls.key
 //   .next/, .retired/                         secrets that a rotation has added, and has replaced
-import { createHash, createPrivateKey, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
+import { createHash, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { CredentialsError } from '../../ports/credentials.js';
+import { notAfterMs } from '../credentials/certificate-chain.js';
+import { type CredentialFile, readCredentialFile } from '../credentials/credential-file.js';
+import { CA_FILES, NODE_FILES } from '../credentials/file-names.js';
+import { parseCertificates, parsePrivateKey } from '../credentials/pem.js';
+import { parseGossipKeys, parseRootTokenHashes } from '../credentials/secret-lists.js';
+import { generateToken } from '../users/tokens.js';
 import {
   type CertificateRequest,
   createCa,
@@ -19,16 +26,18 @@ import {
   type Validity,
 } from './certificates.js';
 import { PkiError } from './pki-error.js';
-import { type Files, readIfPresent, withLock, writeFiles } from './secret-files.js';
+import { type Files, withLock, writeFiles } from './secret-files.js';
 
-const SHARED_FILES = ['ca.crt', 'gossip.key', 'root-token.sha256'] as const;
+/** The shared files, and how to read their entries in canonical form. */
+export const SHARED_FILES = {
+  [NODE_FILES.ca]: (file: CredentialFile) => parseCertificates(file).map((cert) => cert.toString().trim()),
+  [NODE_FILES.gossipKeys]: (file: CredentialFile) => parseGossipKeys(file).map((key) => Buffer.from(key).toString('base64')),
+  [NODE_FILES.rootTokenHashes]: parseRootTokenHashes,
+};
 /** The names by which a node is reached from its own machine. */
 export const LOOPBACK_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
 
 export const newGossipKey = (): string => randomBytes(32).toString('base64');
-export const newRootToken = (): string =>
-  `nkv_${randomBytes(6).toString('hex')}_${randomBytes(32).toString('base64url')}`;
-export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 export interface CaDirectory {
   readonly ca: KeyPair;
@@ -37,13 +46,13 @@ export interface CaDirectory {
 
 /** Creates a CA, a gossip key and a root token in `dir`. @throws PkiError `ALREADY_EXISTS` */
 export const initCaDirectory = async (dir: string, validity: Validity = {}): Promise<CaDirectory> => {
-  const [ca, rootToken] = [await createCa(validity), newRootToken()];
+  const [ca, rootToken] = [await createCa(validity), generateToken()];
   const files: Files = [
-    [join(dir, 'ca.key'), ca.key],
-    [join(dir, 'root.token'), `${rootToken}\n`],
-    [join(dir, 'gossip.key'), `${newGossipKey()}\n`],
-    [join(dir, 'root-token.sha256'), `${sha256(rootToken)}\n`],
-    [join(dir, 'ca.crt'), ca.cert],
+    [join(dir, CA_FILES.key), ca.key],
+    [join(dir, CA_FILES.rootToken), `${rootToken.text}\n`],
+    [join(dir, NODE_FILES.gossipKeys), `${newGossipKey()}\n`],
+    [join(dir, NODE_FILES.rootTokenHashes), `${rootToken.hash}\n`],
+    [join(dir, NODE_FILES.ca), ca.cert],
   ];
   await mkdir(dir, { recursive: true, mode: 0o700 });
   await withLock(dir, async () => {
@@ -55,7 +64,7 @@ export const initCaDirectory = async (dir: string, validity: Validity = {}): Pro
         '`norikv cert rotate`. For another cluster, choose another --certs-dir.',
     );
   });
-  return { ca, rootToken };
+  return { ca, rootToken: rootToken.text };
 };
 
 export interface NodeDirectoryOptions extends Validity, Pick<CertificateRequest, 'withoutSans'> {
@@ -76,46 +85,56 @@ export const writeNodeDirectory = (dir: string, nodeId: string, options: NodeDir
     if (statSync(nodeDir, { throwIfNoEntry: false })?.isDirectory() === false) {
       throw new PkiError('ALREADY_EXISTS', `${nodeDir} is a file. Choose another node ID.`);
     }
-    const ca = signerOf(dir, await readRequired(dir, 'ca.crt'), await readRequired(dir, 'ca.key'));
+    const ca = signerOf(await readRequired(dir, NODE_FILES.ca), await readRequired(dir, CA_FILES.key));
     const files = [...(await nodeFiles(dir, ca, nodeId, options))];
-    for (const name of SHARED_FILES) files.unshift([join(nodeDir, name), await readRequired(dir, name)]);
+    for (const [name, entriesOf] of Object.entries(SHARED_FILES)) {
+      const file = await readRequired(dir, name);
+      // A damaged file must not replace the node's copy.
+      entriesOf(file);
+      files.unshift([join(nodeDir, name), file.text]);
+    }
     await writeFiles(files);
     return nodeDir;
   });
 
 /** Locks a directory that holds a CA, and runs `change`. */
 export const changeCaDirectory = async <T>(dir: string, change: () => Promise<T>): Promise<T> => {
-  await readRequired(dir, 'ca.crt');
+  await readRequired(dir, NODE_FILES.ca);
+  if (existsSync(join(dir, NODE_FILES.cert))) {
+    throw new PkiError('FAILED_PRECONDITION', `${dir} is the directory of one node. Set ${CA_OPTION}.`);
+  }
   return withLock(dir, change);
 };
 
-export const readRequired = async (dir: string, name: string): Promise<string> => {
-  const text = await readIfPresent(join(dir, name));
-  if (text !== undefined) return text;
-  const advice = existsSync(join(dir, 'ca.crt'))
-    ? 'Set --certs-dir to the directory that `norikv cert init` created, or restore the file from a backup.'
-    : 'Run `norikv cert init` first, or set --certs-dir to the directory that it created.';
+const CA_OPTION = '--certs-dir to the directory that `norikv cert init` created';
+
+export const readRequired = async (dir: string, name: string): Promise<CredentialFile> => {
+  const file = await readCredentialFile(join(dir, name));
+  if (file !== undefined) return file;
+  const advice = existsSync(join(dir, NODE_FILES.ca))
+    ? `Set ${CA_OPTION}, or restore the file from a backup.`
+    : 'Run `norikv cert init` first, or correct --certs-dir.';
   throw new PkiError('FAILED_PRECONDITION', `${join(dir, name)} does not exist. ${advice}`);
 };
 
 /** The IDs of the nodes that have a directory below `dir`. */
 export const nodeIdsOf = async (dir: string): Promise<string[]> =>
-  (await readdir(dir)).filter((name) => !name.startsWith('.') && existsSync(join(dir, name, 'tls.crt'))).sort();
+  (await readdir(dir)).filter((name) => !name.startsWith('.') && existsSync(join(dir, name, NODE_FILES.cert))).sort();
 
-/** When the certificate in a node's directory expires. Undefined if it is missing or damaged. */
+/** When the certificate in a node's directory expires. Undefined if it is missing. */
 export const expiryOf = async (nodeDir: string): Promise<number | undefined> => {
-  const [cert] = certificatesOf((await readIfPresent(join(nodeDir, 'tls.crt'))) ?? '');
-  return cert && Date.parse(cert.validTo);
+  const file = await readCredentialFile(join(nodeDir, NODE_FILES.cert));
+  return file && notAfterMs(parseCertificates(file)[0]!);
 };
 
-export const describeNodeCertificate = async (nodeDir: string): Promise<{ hosts: string[]; expiresMs: number }> => ({
-  hosts: await hostsOf(await readRequired(nodeDir, 'tls.crt')),
-  expiresMs: (await expiryOf(nodeDir))!,
-});
+export const describeNodeCertificate = async (nodeDir: string): Promise<{ hosts: string[]; expiresMs: number }> => {
+  const [cert] = parseCertificates(await readRequired(nodeDir, NODE_FILES.cert));
+  return { hosts: await hostsOf(cert!.toString()), expiresMs: notAfterMs(cert!) };
+};
 
-/** A copy of a private key that is about to be replaced. */
-export const retiredCopy = (dir: string, name: string, text: string): Files[number] => [
-  join(dir, '.retired', `${sha256(text).slice(0, 12)}-${name}`),
+/** A copy of a secret that is about to be replaced. */
+export const retiredCopy = (dir: string, name: string, { text }: CredentialFile): Files[number] => [
+  join(dir, '.retired', `${createHash('sha256').update(text).digest('hex').slice(0, 12)}-${name}`),
   text,
 ];
 
@@ -126,62 +145,47 @@ export const nodeFiles = async (
   nodeId: string,
   { newKey, hosts, ...options }: NodeDirectoryOptions,
 ): Promise<Files> => {
-  const [certPath, keyPath] = [join(dir, nodeId, 'tls.crt'), join(dir, nodeId, 'tls.key')];
-  const oldKey = await readIfPresent(keyPath);
+  const [certPath, keyPath] = [join(dir, nodeId, NODE_FILES.cert), join(dir, nodeId, NODE_FILES.key)];
+  const oldKey = await readCredentialFile(keyPath);
   const isKept = oldKey !== undefined && newKey !== true;
-  if (isKept) parseKey(keyPath, oldKey, 'Add --new-key to replace it.');
-  const caEndMs = Date.parse(new X509Certificate(ca.cert).validTo);
-  if (caEndMs <= Date.now() && options.notAfterMs === undefined) {
+  const caEndMs = notAfterMs(new X509Certificate(ca.cert));
+  if (caEndMs <= (options.notBeforeMs ?? Date.now())) {
     throw new PkiError('FAILED_PRECONDITION', `The CA in ${dir} has expired. Replace it with \`norikv cert rotate\`.`);
   }
   const { cert, key } = await issueCertificate(ca, {
     ...options,
     nodeId,
-    hosts: hosts ?? (await currentHosts(certPath, nodeId)),
+    hosts: hosts ?? (await currentHosts(dir, nodeId)),
     notAfterMs: Math.min(options.notAfterMs ?? Date.now() + NODE_DAYS * DAY_MS, caEndMs),
-    ...(isKept ? { key: oldKey } : {}),
+    ...(isKept ? { key: pemOf(withAdvice(() => parsePrivateKey(oldKey), 'Or add --new-key to replace it.')) } : {}),
   });
   if (isKept) return [[certPath, cert]];
   const retired = oldKey === undefined ? [] : [retiredCopy(dir, `${nodeId}.key`, oldKey)];
   return [...retired, [keyPath, key], [certPath, cert]];
 };
 
-const currentHosts = async (path: string, nodeId: string): Promise<readonly string[]> => {
-  const text = await readIfPresent(path);
-  if (text === undefined) return LOOPBACK_HOSTS;
-  const hosts = await hostsOf(certificatesOf(text)[0]?.toString() ?? '').catch(() => {
-    const command = `norikv cert node ${nodeId} HOST...`;
-    throw new PkiError('INVALID_ARGUMENT', `${path} is damaged, so its hosts are unknown. Name them: \`${command}\`.`);
-  });
+const currentHosts = async (dir: string, nodeId: string): Promise<readonly string[]> => {
+  const file = await readCredentialFile(join(dir, nodeId, NODE_FILES.cert));
+  if (file === undefined) return LOOPBACK_HOSTS;
+  const [cert] = withAdvice(() => parseCertificates(file), `Or name its hosts: \`norikv cert node ${nodeId} HOST...\`.`);
+  const hosts = await hostsOf(cert!.toString());
   return hosts.filter((_, at) => at !== hosts.indexOf(nodeId));
 };
 
-/** The certificates of a PEM text, without damaged ones. */
-export const certificatesOf = (text: string): X509Certificate[] =>
-  (text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((pem) => {
-    try {
-      return [new X509Certificate(pem)];
-    } catch {
-      return [];
-    }
-  });
-
-const parseKey = (path: string, text: string, advice: string): KeyObject => {
+const withAdvice = <T>(parse: () => T, advice: string): T => {
   try {
-    return createPrivateKey(text);
-  } catch {
-    throw new PkiError('INVALID_ARGUMENT', `${path} is not an unencrypted private key in PEM format. ${advice}`);
+    return parse();
+  } catch (error) {
+    throw new CredentialsError(`${(error as Error).message}. ${advice}`);
   }
 };
 
+const pemOf = (key: KeyObject): string => key.export({ type: 'pkcs8', format: 'pem' }).toString();
+
 /** Finds the certificate of the CA's key in a bundle. */
-export const signerOf = (dir: string, bundle: string, key: string): KeyPair => {
-  const path = join(dir, 'ca.key');
-  const parsed = parseKey(path, key, 'Decrypt it, or restore it from a backup.');
-  const cert = certificatesOf(bundle).find((each) => each.ca && each.checkPrivateKey(parsed));
-  if (cert !== undefined) return { cert: cert.toString(), key };
-  throw new PkiError(
-    'INVALID_ARGUMENT',
-    `${join(dir, 'ca.crt')} has no CA certificate for ${path}. Restore both files from a backup.`,
-  );
+export const signerOf = (bundle: CredentialFile, keyFile: CredentialFile): KeyPair => {
+  const key = parsePrivateKey(keyFile);
+  const cert = parseCertificates(bundle).find((each) => each.ca && each.checkPrivateKey(key));
+  if (cert !== undefined) return { cert: cert.toString(), key: pemOf(key) };
+  throw new CredentialsError(`${bundle.path} has no CA certificate for ${keyFile.path}; restore both from a backup`);
 };

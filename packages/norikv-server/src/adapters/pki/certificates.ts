@@ -4,8 +4,10 @@ import { isIP } from 'node:net';
 import { PkiError } from './pki-error.js';
 
 export const DAY_MS = 86_400_000;
-export const CA_DAYS = 3650;
+const CA_DAYS = 3650;
 export const NODE_DAYS = 365;
+/** Nodes warn this long before their certificate expires. */
+export const RENEW_DAYS = 30;
 /** A new certificate is valid from this long ago, so that machines with slow clocks accept it. */
 const BACKDATE_MS = DAY_MS;
 const CURVES: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp384r1: 'P-384', secp521r1: 'P-521' };
@@ -18,7 +20,7 @@ export interface KeyPair {
 
 /** The validity period, in milliseconds since the epoch. */
 export interface Validity {
-  /** Default: a day ago. */
+  /** Default: a day ago, or a day before an end in the past. */
   readonly notBeforeMs?: number;
   /** Default: in {@link CA_DAYS} or {@link NODE_DAYS}. */
   readonly notAfterMs?: number;
@@ -63,7 +65,7 @@ const signingKeyOf = (pem: string): Promise<webcrypto.CryptoKey> => {
 };
 
 const periodOf = ({ notBeforeMs, notAfterMs }: Validity, days: number) => ({
-  notBefore: new Date(notBeforeMs ?? Date.now() - BACKDATE_MS),
+  notBefore: new Date(notBeforeMs ?? Math.min(Date.now(), notAfterMs ?? Infinity) - BACKDATE_MS),
   notAfter: new Date(notAfterMs ?? Date.now() + days * DAY_MS),
 });
 

@@ -6,24 +6,17 @@
 //   remove     only the new secret is accepted
 //
 // Each step rewrites the CA's directory and the node directories in it. An interrupted step can be run again.
-import { existsSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  certificatesOf,
-  changeCaDirectory,
-  newGossipKey,
-  newRootToken,
-  nodeFiles,
-  nodeIdsOf,
-  readRequired,
-  retiredCopy,
-  sha256,
-  signerOf,
-} from './ca-directory.js';
+import { type CredentialFile, readCredentialFile } from '../credentials/credential-file.js';
+import { CA_FILES, NODE_FILES } from '../credentials/file-names.js';
+import { parseCertificates } from '../credentials/pem.js';
+import { generateToken } from '../users/tokens.js';
+import { changeCaDirectory, newGossipKey, nodeFiles, nodeIdsOf, readRequired, retiredCopy, SHARED_FILES, signerOf } from './ca-directory.js';
 import { createCa } from './certificates.js';
 import { PkiError } from './pki-error.js';
-import { type Files, readIfPresent, writeFiles } from './secret-files.js';
+import { type Files, writeFiles } from './secret-files.js';
 
 export type Secret = 'ca' | 'gossip-key' | 'root-token';
 export type Step = 'add' | 'promote' | 'remove';
@@ -38,39 +31,29 @@ interface Next {
 
 interface Kind {
   /** The shared file, which lists what nodes accept. */
-  readonly shared: string;
+  readonly shared: keyof typeof SHARED_FILES;
   /** The file that only the operator has. */
   readonly own: string | undefined;
-  readonly entriesOf: (text: string) => string[];
   readonly create: () => Promise<Next>;
 }
 
-const linesOf = (text: string): string[] =>
-  text
-    .split(/[\r\n]/)
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'));
-
 const KINDS: Readonly<Record<Secret, Kind>> = {
   ca: {
-    shared: 'ca.crt',
-    own: 'ca.key',
-    entriesOf: (text) => certificatesOf(text).map((cert) => cert.toString().trim()),
+    shared: NODE_FILES.ca,
+    own: CA_FILES.key,
     create: () => createCa().then(({ cert, key }) => ({ entry: cert.trim(), own: key })),
   },
   'gossip-key': {
-    shared: 'gossip.key',
+    shared: NODE_FILES.gossipKeys,
     own: undefined,
-    entriesOf: linesOf,
     create: async () => ({ entry: newGossipKey(), own: '' }),
   },
   'root-token': {
-    shared: 'root-token.sha256',
-    own: 'root.token',
-    entriesOf: linesOf,
+    shared: NODE_FILES.rootTokenHashes,
+    own: CA_FILES.rootToken,
     create: async () => {
-      const token = newRootToken();
-      return { entry: sha256(token), own: `${token}\n` };
+      const { text, hash } = generateToken();
+      return { entry: hash, own: `${text}\n` };
     },
   },
 };
@@ -78,10 +61,6 @@ const KINDS: Readonly<Record<Secret, Kind>> = {
 /** Runs one step. Returns the IDs of the nodes whose directories it has updated. @throws PkiError */
 export const rotate = (dir: string, secret: Secret, step: Step): Promise<string[]> =>
   changeCaDirectory(dir, async () => {
-    if (existsSync(join(dir, 'tls.crt'))) {
-      const advice = 'Set --certs-dir to the directory that `norikv cert init` created.';
-      throw new PkiError('FAILED_PRECONDITION', `${dir} is the directory of one node. ${advice}`);
-    }
     const rotation = new Rotation(dir, secret, await nodeIdsOf(dir));
     await rotation[step]();
     return rotation.nodeIds;
@@ -124,12 +103,12 @@ class Rotation {
     }
     const files = [...this.#sharedFiles([next.entry, ...entries.filter((entry) => entry !== next.entry)])];
     if (own !== undefined) {
-      const old = await readIfPresent(join(dir, own));
+      const old = await readCredentialFile(join(dir, own));
       if (old !== undefined) files.push(retiredCopy(dir, own, old));
       files.push([join(dir, own), next.own]);
     }
     if (secret === 'ca') {
-      const ca = signerOf(this.#nextDir, next.entry, next.own);
+      const ca = signerOf(await readRequired(this.#nextDir, shared), await readRequired(this.#nextDir, CA_FILES.key));
       // Certificates are public, so a stolen key must not be certified again.
       for (const id of this.nodeIds) files.push(...(await nodeFiles(dir, ca, id, { newKey: true })));
     }
@@ -144,17 +123,17 @@ class Rotation {
       const message = `The old secret is still in use. Run ${this.#command('promote')} first.`;
       throw new PkiError('FAILED_PRECONDITION', message);
     }
-    const [text, entries] = [await readRequired(dir, shared), await this.#entries()];
-    const kept = this.secret === 'ca' ? await this.#signerOfAllNodes(text) : entries[0]!;
-    await writeFiles([...(entries.length > 1 ? [retiredCopy(dir, shared, text)] : []), ...this.#sharedFiles([kept])]);
+    const [file, entries] = [await readRequired(dir, shared), await this.#entries()];
+    const kept = this.secret === 'ca' ? [await this.#signerOfAllNodes(file)] : entries.slice(0, 1);
+    await writeFiles([...(entries.length > 1 ? [retiredCopy(dir, shared, file)] : []), ...this.#sharedFiles(kept)]);
   }
 
-  async #signerOfAllNodes(bundle: string): Promise<string> {
+  async #signerOfAllNodes(bundle: CredentialFile): Promise<string> {
     const { dir } = this;
-    const { cert } = signerOf(dir, bundle, await readRequired(dir, 'ca.key'));
-    const { publicKey } = certificatesOf(cert)[0]!;
+    const { cert } = signerOf(bundle, await readRequired(dir, CA_FILES.key));
+    const { publicKey } = new X509Certificate(cert);
     for (const id of this.nodeIds) {
-      if (certificatesOf(await readRequired(join(dir, id), 'tls.crt'))[0]?.verify(publicKey)) continue;
+      if (parseCertificates(await readRequired(join(dir, id), NODE_FILES.cert))[0]!.verify(publicKey)) continue;
       throw new PkiError(
         'FAILED_PRECONDITION',
         `The certificate of ${id} is not from the current CA. Run \`norikv cert node ${id}\` and copy it first.`,
@@ -164,18 +143,16 @@ class Rotation {
   }
 
   async #entries(): Promise<string[]> {
-    const { shared, entriesOf } = this.#kind;
-    const entries = entriesOf(await readRequired(this.dir, shared));
-    if (entries.length > 0) return entries;
-    const message = `${join(this.dir, shared)} is empty or damaged. Restore it from the directory of a node.`;
-    throw new PkiError('INVALID_ARGUMENT', message);
+    const { shared } = this.#kind;
+    return SHARED_FILES[shared](await readRequired(this.dir, shared));
   }
 
   async #next(): Promise<Next | undefined> {
-    const { shared, own, entriesOf } = this.#kind;
-    const [entry] = entriesOf((await readIfPresent(join(this.#nextDir, shared))) ?? '');
+    const { shared, own } = this.#kind;
+    const file = await readCredentialFile(join(this.#nextDir, shared));
+    const entry = file && SHARED_FILES[shared](file)[0];
     if (entry === undefined) return undefined;
-    return { entry, own: own === undefined ? '' : await readRequired(this.#nextDir, own) };
+    return { entry, own: own === undefined ? '' : (await readRequired(this.#nextDir, own)).text };
   }
 
   #sharedFiles(entries: readonly string[]): Files {

@@ -1,17 +1,10 @@
-// Reads and writes the files of a certificate directory.
-import { mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
+// Writes the files of a certificate directory.
+import { mkdir, open, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
-import { decodeText } from '../../config/text.js';
 
 /** File contents by path, in the order in which they take effect. */
 export type Files = readonly (readonly [path: string, text: string])[];
-
-const ifMissing = (error: NodeJS.ErrnoException): undefined => {
-  if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error;
-};
-
-export const readIfPresent = (path: string): Promise<string | undefined> => readFile(path).then(decodeText, ifMissing);
 
 const temporaryOf = (path: string): string => join(dirname(path), `.${basename(path)}.tmp`);
 
@@ -37,7 +30,7 @@ const writeTemporary = async (path: string, text: string): Promise<void> => {
   const file = await open(temporaryOf(path), 'wx', path.endsWith('.crt') ? 0o644 : 0o600);
   try {
     // When root renews a certificate in place, the node's user must still be able to read it.
-    const replaced = process.getuid?.() === 0 ? await stat(path).catch(ifMissing) : undefined;
+    const replaced = process.getuid?.() === 0 ? await stat(path).catch(() => undefined) : undefined;
     if (replaced !== undefined) await file.chown(replaced.uid, replaced.gid);
     await file.writeFile(text);
     await file.sync();

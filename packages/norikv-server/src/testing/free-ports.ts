@@ -18,7 +18,7 @@ export const freePorts = async (count: number): Promise<readonly number[]> => {
   return [...found];
 };
 
-const portIfFree = async (port: number): Promise<number | undefined> => {
+export const portIfFree = async (port: number): Promise<number | undefined> => {
   const tcp = createServer();
   const udp = createSocket('udp4');
   try {

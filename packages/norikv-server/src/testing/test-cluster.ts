@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NoriClient } from 'norikv-client';
+import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { freePorts, HOST } from './free-ports.js';
 import type { NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
@@ -15,11 +15,15 @@ import { testConfig } from './test-config.js';
 export interface TestClusterOptions {
   /** The number of nodes, 1 to 9. Default: 3. */
   readonly nodes?: number;
+  /** Requires TLS and tokens, with a CA and a root token that are created for the cluster. Default: false. */
+  readonly secure?: boolean;
 }
 
 const NODES_MAX = 9;
 /** Another process may take a port between the check and the node's start. */
 const START_TRIES = 3;
+/** Certificates outlast any `advanceTime` that a test is likely to ask for. */
+const CERTIFICATES_END_MS = Date.UTC(9999, 0);
 /** Directories of open clusters, which are removed when the process exits. */
 const directories = new Set<string>();
 const removeDirectories = () => {
@@ -30,13 +34,16 @@ const removeDirectories = () => {
  * Starts a cluster of real nodes in this process. Resolves when all nodes are ready.
  * @throws TestClusterError
  */
-export const startTestCluster = async ({ nodes = 3 }: TestClusterOptions = {}): Promise<TestCluster> => {
+export const startTestCluster = async ({ nodes = 3, secure = false }: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
+  if (typeof secure !== 'boolean') {
+    throw new TestClusterError('INVALID_ARGUMENT', `secure must be true or false, but is a ${typeof secure}.`);
+  }
   for (let tries = 1; ; tries++) {
     try {
-      return await TestCluster.start(await mkdtemp(join(tmpdir(), 'norikv-test-')), await portsOf(nodes));
+      return await TestCluster.start(await mkdtemp(join(tmpdir(), 'norikv-test-')), await portsOf(nodes), secure);
     } catch (error) {
       const { code } = ((error as Error).cause ?? {}) as { readonly code?: string };
       if (tries === START_TRIES || !code?.endsWith('_IN_USE')) throw error;
@@ -60,32 +67,37 @@ const portsOf = async (nodes: number): Promise<readonly NodePorts[]> => {
 export class TestCluster {
   /** The client address (`host:port`) of each node. It does not change when the node restarts. */
   readonly endpoints: readonly string[];
-  /** `http://host:port` of all nodes: REST, metrics and the dashboard. */
+  /** `http://host:port` of all nodes, or `https://` in a secure cluster: REST, metrics and the dashboard. */
   readonly httpEndpoints: readonly string[];
+  /** In a secure cluster, the directory with `ca.crt` and `root.token`, for `NORIKV_CERTS_DIR`. */
+  readonly certsDir: string | undefined;
   readonly #id = randomBytes(16).toString('hex');
   readonly #dir: string;
   readonly #ports: readonly NodePorts[];
   readonly #shared;
   readonly #nodes: NodeHandle[] = [];
+  #rootToken: string | undefined;
   #client: NoriClient | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(dir: string, ports: readonly NodePorts[]) {
+  private constructor(dir: string, ports: readonly NodePorts[], secure: boolean) {
     this.#dir = dir;
     this.#ports = ports;
     this.#shared = newSharedState(ports.length);
     this.endpoints = ports.map(({ rpc }) => `${HOST}:${rpc}`);
-    this.httpEndpoints = ports.map(({ http }) => `http://${HOST}:${http}`);
+    this.httpEndpoints = ports.map(({ http }) => `${secure ? 'https' : 'http'}://${HOST}:${http}`);
+    this.certsDir = secure ? join(dir, 'certs') : undefined;
     if (directories.size === 0) process.on('exit', removeDirectories);
     directories.add(dir);
   }
 
   /** For {@link startTestCluster}. */
-  static async start(dir: string, ports: readonly NodePorts[]): Promise<TestCluster> {
-    const cluster = new TestCluster(dir, ports);
+  static async start(dir: string, ports: readonly NodePorts[], secure = false): Promise<TestCluster> {
+    const cluster = new TestCluster(dir, ports, secure);
     try {
+      if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
       await Promise.all(ports.map((_, index) => cluster.#startNode(index)));
-      cluster.#client = await NoriClient.connect({ endpoints: cluster.endpoints });
+      cluster.#client = await NoriClient.connect(cluster.clientOptions);
       return cluster;
     } catch (error) {
       await cluster.close();
@@ -96,6 +108,20 @@ export class TestCluster {
   /** A client connected to all nodes. It is closed with the cluster. */
   get client(): NoriClient {
     return this.#client!;
+  }
+
+  /** In a secure cluster, the token that may do everything. */
+  get rootToken(): string | undefined {
+    return this.#rootToken;
+  }
+
+  /**
+   * Options for `NoriClient.connect`: the endpoints and, in a secure cluster, the CA and the root token. They override
+   * the `NORIKV_*` variables, which may be meant for another cluster.
+   */
+  get clientOptions(): NoriClientOptions {
+    const { endpoints, certsDir } = this;
+    return { endpoints, tls: certsDir !== undefined && { caFile: join(certsDir, 'ca.crt') }, token: this.#rootToken ?? '' };
   }
 
   /** Ends a node as SIGKILL would. Its data is kept. */
@@ -173,6 +199,13 @@ export class TestCluster {
     if (directories.size === 0) process.off('exit', removeDirectories);
   }
 
+  async #createCertificates(dir: string): Promise<void> {
+    const { initCaDirectory, writeNodeDirectory } = await import('../adapters/pki/ca-directory.js');
+    const validity = { notAfterMs: CERTIFICATES_END_MS };
+    this.#rootToken = (await initCaDirectory(dir, validity)).rootToken;
+    for (const index of this.#ports.keys()) await writeNodeDirectory(dir, `n${index + 1}`, validity);
+  }
+
   async #startNode(index: number): Promise<void> {
     const id = `n${index + 1}`;
     const node = new NodeHandle(id, {
@@ -180,7 +213,7 @@ export class TestCluster {
       index,
       ports: this.#ports,
       shared: this.#shared,
-      config: testConfig(this.#ports, index, id, join(this.#dir, id)),
+      config: testConfig(this.#ports, index, id, join(this.#dir, id), this.certsDir && join(this.certsDir, id)),
     });
     this.#nodes[index] = node;
     await node.ready;

@@ -8,7 +8,13 @@ import type { NodePorts } from './messages.js';
 const MIB = 1024 * 1024;
 
 /** @param ports of all nodes */
-export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: string, dataDir: string): NodeConfig => {
+export const testConfig = (
+  ports: readonly NodePorts[],
+  index: number,
+  nodeId: string,
+  dataDir: string,
+  certsDir: string | undefined,
+): NodeConfig => {
   const at = (port: number) => ({ host: HOST, port });
   const { rpc, http, peer, gossip } = ports[index]!;
   // The nodes share the default budget. Tests hold little data, so the sizes stay small even if it is large.
@@ -26,6 +32,7 @@ export const testConfig = (ports: readonly NodePorts[], index: number, nodeId: s
     join: ports.length === 1 ? [] : ports.map((each) => `${HOST}:${each.gossip}`),
     expect: ports.length,
     insecure: false,
+    ...(certsDir === undefined ? {} : { certsDir, tls: 'require', auth: 'require' }),
     logLevel: 'silent',
     logFormat: 'json',
     drainTimeoutMs: 0,

@@ -1,33 +1,55 @@
-// Calls to the Admin and Meta services, which the SDK does not cover.
+// Calls to the services that the SDK does not cover.
+import type { DescService } from '@bufbuild/protobuf';
 import type { Client } from '@connectrpc/connect';
-import type { Admin, ClusterView, Meta } from 'norikv-protocol';
+import type { Admin, ClusterView } from 'norikv-protocol';
+import { connectionTo, isCredentialFailure } from './connection.js';
 import { CommandFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
 /** Calls one node. The RPC libraries are loaded on first use. @throws CommandFailure with the RPC status as its code */
-export const callAdmin = async <T>(
+export const callService = async <Service extends DescService, T>(
+  session: SessionOptions,
   endpoint: string,
-  call: (admin: Client<typeof Admin>, meta: Client<typeof Meta>) => Promise<T>,
+  service: Service,
+  call: (client: Client<Service>) => Promise<T>,
 ): Promise<T> => {
-  const [{ Code, ConnectError, createClient }, { createConnectTransport }, { Admin, Meta }] = await Promise.all([
+  const [{ Code, ConnectError, createClient }, { createConnectTransport }, connection] = await Promise.all([
     import('@connectrpc/connect'),
     import('@connectrpc/connect-node'),
-    import('norikv-protocol'),
+    connectionTo(session, endpoint),
   ]);
-  const transport = createConnectTransport({ baseUrl: `http://${endpoint}`, httpVersion: '1.1' });
+  const { headers, ...nodeOptions } = connection.options;
+  const transport = createConnectTransport({
+    baseUrl: connection.origin,
+    httpVersion: '1.1',
+    nodeOptions,
+    interceptors: [
+      (next) => (request) => {
+        for (const [name, value] of Object.entries(headers)) request.header.set(name, value);
+        return next(request);
+      },
+    ],
+  });
   try {
-    return await call(createClient(Admin, transport), createClient(Meta, transport));
+    return await call(createClient(service, transport));
   } catch (error) {
     if (error instanceof CommandFailure) throw error;
     const failure = ConnectError.from(error);
+    if (failure.code === Code.Unauthenticated) throw connection.refusal(failure.rawMessage);
     const code = Code[failure.code].replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
-    throw new CommandFailure(code, failure.rawMessage);
+    throw connection.handshakeFailure(error) ?? new CommandFailure(code, failure.rawMessage);
   }
 };
 
-/** Tries the endpoints in order, until one responds. */
+export const callAdmin = async <T>(
+  session: SessionOptions,
+  endpoint: string,
+  call: (admin: Client<typeof Admin>) => Promise<T>,
+): Promise<T> => callService(session, endpoint, (await import('norikv-protocol')).Admin, call);
+
+/** Tries the endpoints in order, until one responds. If none does, a token or certificate error is the one to report. */
 export const callAnyEndpoint = async <T>(
-  { endpoints }: SessionOptions,
+  { endpoints }: Pick<SessionOptions, 'endpoints'>,
   call: (endpoint: string) => Promise<T>,
 ): Promise<T> => {
   let failure: unknown;
@@ -36,22 +58,23 @@ export const callAnyEndpoint = async <T>(
       return await call(endpoint);
     } catch (error) {
       if (!(error instanceof CommandFailure) || error.code === 'INVALID_ARGUMENT') throw error;
-      failure = error;
+      if (!isCredentialFailure(failure)) failure = error;
     }
   }
   throw failure;
 };
 
+/** The cluster as one node sees it. */
+export const viewOf = async (session: SessionOptions, endpoint: string): Promise<ClusterView> =>
+  callService(session, endpoint, (await import('norikv-protocol')).Meta, async (meta) => {
+    const { timeoutMs } = session;
+    for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
+    throw new CommandFailure('UNAVAILABLE', `${endpoint} sent no view of the cluster.`);
+  });
+
 /** The cluster as the first endpoint that responds sees it. */
-export const readView = (session: SessionOptions): Promise<ClusterView> => {
-  const { timeoutMs } = session;
-  return callAnyEndpoint(session, (endpoint) =>
-    callAdmin(endpoint, async (_, meta) => {
-      for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
-      throw new CommandFailure('UNAVAILABLE', `${endpoint} sent no view of the cluster.`);
-    }),
-  );
-};
+export const readView = (session: SessionOptions): Promise<ClusterView> =>
+  callAnyEndpoint(session, (endpoint) => viewOf(session, endpoint));
 
 /** For each shard, the IDs of the nodes with a replica. */
 export const replicasByShard = ({ stores, shardReplicas, shardReplicaCounts }: ClusterView): string[][] => {

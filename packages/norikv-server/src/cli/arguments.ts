@@ -7,18 +7,27 @@ import { usageFailure } from './failure.js';
 
 const UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** `HOST:PORT,…`, each also as `http://HOST:PORT`. */
+/** `HOST:PORT,…`, each also as `http://HOST:PORT` or `https://HOST:PORT`. Returns them without the scheme. */
 export const parseEndpoints = (text: string): string[] => {
   const endpoints = trimmed(text)
     .split(',')
-    .map((each) => trimmed(each).replace(/^http:\/\/([^/]*)\/?$/i, '$1'));
+    .map((each) => trimmed(each).replace(/^https?:\/\/([^/]*)\/?$/i, '$1'));
   for (const endpoint of endpoints) {
     const address = parseAddress(endpoint);
     if (address === undefined || address.port === 0) {
-      throw usageFailure(`--endpoints: ${shown(text)} is not allowed; allowed: HOST:PORT,HOST:PORT,...`);
+      // A URL may contain a password or a token.
+      const safe = text.replace(/[^/,]*@/g, '...@');
+      throw usageFailure(`--endpoints: ${shown(safe)} is not allowed; allowed: HOST:PORT,HOST:PORT,...`);
     }
   }
   return endpoints;
+};
+
+/** The scheme of those endpoints that have one. */
+export const parseScheme = (text: string): 'http' | 'https' | undefined => {
+  const [isPlain, isTls] = [/http:\/\//i.test(text), /https:\/\//i.test(text)];
+  if (isPlain && isTls) throw usageFailure('--endpoints has both http:// and https://; use one scheme for all nodes');
+  return isPlain ? 'http' : isTls ? 'https' : undefined;
 };
 
 /**

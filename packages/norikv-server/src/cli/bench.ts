@@ -1,5 +1,6 @@
 // norikv bench: generates load from this process and reports throughput and latency.
 import { Command } from 'commander';
+import { shown } from '../config/text.js';
 import { parseChoice, parseInteger, parseNumber } from './arguments.js';
 import { type BenchPlan, DISTRIBUTIONS, parseMix } from './bench/plan.js';
 import { CommandFailure, usageFailure } from './failure.js';
@@ -53,6 +54,11 @@ export const benchCommand = (): Command =>
       if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
       else await writeOut(formatReport(report));
       const results = Object.values(report.operations);
+      const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) => results.some(({ errors }) => code in errors));
+      if (denial !== undefined) {
+        const message = `Operations were refused. Use a token with a grant for --key-prefix ${shown(plan.keyPrefix)}.`;
+        throw new CommandFailure(denial, message);
+      }
       if (results.some((result) => result.count === 0 && Object.keys(result.errors).length > 0)) {
         throw new CommandFailure('BENCH_FAILED', 'All operations of one kind failed. The report lists the errors.');
       }

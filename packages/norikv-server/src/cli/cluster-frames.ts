@@ -1,30 +1,38 @@
 // Reads cluster reports from a node's `/ws/events?scope=cluster`.
 import type { ClusterFrame } from '../ports/monitoring.js';
+import { isCredentialFailure, openSocket } from './connection.js';
+import type { SessionOptions } from './session.js';
 
 /** A node sends a frame every second, so a longer silence means that it is unreachable. */
 const SILENCE_MS = 4000;
 
-/** Yields a node's frames until the connection closes or times out. */
-export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
-  const { WebSocket } = await import('ws');
-  const socket = new WebSocket(`ws://${address}/ws/events?format=json&scope=cluster`, { handshakeTimeout: SILENCE_MS });
+/**
+ * Yields a node's frames until the connection closes or times out.
+ * @throws CommandFailure if the token or the node's certificate is refused
+ */
+export async function* framesOf(session: SessionOptions, address: string): AsyncGenerator<ClusterFrame> {
   const frames: ClusterFrame[] = [];
   let isOver = false;
+  let failure: Error | undefined;
   let wake = () => {};
-  socket.on('message', (data) => {
-    frames.push(JSON.parse(String(data)) as ClusterFrame);
+  const end = (error?: Error): void => {
+    isOver = true;
+    failure ??= error;
     wake();
-  });
-  for (const end of ['close', 'error']) {
-    socket.on(end, () => {
-      isOver = true;
+  };
+  const socket = await openSocket(session, address, '/ws/events?format=json&scope=cluster', {
+    onMessage: (text) => {
+      frames.push(JSON.parse(text) as ClusterFrame);
       wake();
-    });
-  }
+    },
+    onError: end,
+    onClose: () => end(),
+  });
   try {
     for (;;) {
       const frame = frames.shift();
       if (frame !== undefined) yield frame;
+      else if (isCredentialFailure(failure)) throw failure;
       else if (isOver) return;
       else {
         await new Promise<void>((resolve) => {
@@ -45,11 +53,11 @@ export async function* framesOf(address: string): AsyncGenerator<ClusterFrame> {
 }
 
 /** Returns a frame with the whole last hour, or undefined if the node does not respond. */
-export const wholeFrame = async (address: string): Promise<ClusterFrame | undefined> => {
+export const wholeFrame = async (session: SessionOptions, address: string): Promise<ClusterFrame | undefined> => {
   let count = 0;
   // The node polls its peers only while it has a subscriber. Their reports have arrived by the third frame.
-  for await (const _ of framesOf(address)) if (++count === 3) break;
+  for await (const _ of framesOf(session, address)) if (++count === 3) break;
   if (count === 0) return undefined;
-  for await (const frame of framesOf(address)) return frame;
+  for await (const frame of framesOf(session, address)) return frame;
   return undefined;
 };

@@ -6,7 +6,7 @@
 //                              ├── a node exits: reported, the others keep running
 //                              └── the last node exits ──▶ exit 1
 import { type ChildProcess, spawn } from 'node:child_process';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf } from '../config/memory-budget.js';
@@ -16,7 +16,7 @@ import { asWord, shown, trimmed } from '../config/text.js';
 import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { memoryEnvironment, memoryOptions } from './memory-options.js';
-import { surviveBrokenPipe, writeOut } from './output.js';
+import { quoted, surviveBrokenPipe, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
 import { threadPoolSize } from './thread-pool.js';
 
@@ -32,6 +32,7 @@ interface ClusterFlags {
   readonly dataDir: string;
   readonly basePort: string;
   readonly memoryBudget: string;
+  readonly secure?: true;
 }
 
 interface Layout {
@@ -40,6 +41,8 @@ interface Layout {
   readonly dataDir: string;
   /** Of one node. */
   readonly budgetBytes: number;
+  /** The CA's directory, as an absolute path. Undefined without --secure. */
+  readonly certsDir: string | undefined;
 }
 
 interface Member {
@@ -67,14 +70,21 @@ export const clusterCommand = (): Command =>
         .default(AUTO)
         .env('NORIKV_MEMORY_BUDGET'),
     )
-    .action(async (flags: ClusterFlags) => {
+    .option('--secure', 'require TLS and tokens, with certificates that are created in the data directory')
+    .action(async (flags: ClusterFlags, command: Command) => {
+      if (command.optsWithGlobals().certsDir !== undefined) {
+        throw usageFailure('--certs-dir: a local cluster creates its own certificates; use --secure');
+      }
       const nodes = parseInteger('--nodes', flags.nodes, 1, NODES_MAX);
       const basePort = parseInteger('--base-port', flags.basePort, 1, PORT_MAX);
       const dataDir = parsePath('--data-dir', flags.dataDir);
       const budgetBytes = budgetBytesOf(parseBudget(flags.memoryBudget), machineMemory(), nodes);
       surviveBrokenPipe();
-      await runCluster({ nodes, basePort, dataDir, budgetBytes });
+      const certsDir = flags.secure ? resolve(dataDir, 'certs') : undefined;
+      await runCluster({ nodes, basePort, dataDir, budgetBytes, certsDir });
     });
+
+const idOf = (at: number): string => `n${at + 1}`;
 
 /** Undefined stands for the default. */
 const parseBudget = (text: string): MemorySize | undefined => {
@@ -86,7 +96,10 @@ const parseBudget = (text: string): MemorySize | undefined => {
 };
 
 const runCluster = async (layout: Layout): Promise<void> => {
-  const { nodes, basePort } = layout;
+  const { nodes, basePort, certsDir } = layout;
+  const ids = Array.from({ length: nodes }, (_, at) => idOf(at));
+  const security = certsDir === undefined ? undefined : await import('./cluster-security.js');
+  await security?.prepareCertificates(certsDir!, ids);
   const stop = new StopSignal();
   const members = Array.from({ length: nodes }, (_, i) => startMember(i, layout));
   let isStopping = false;
@@ -111,6 +124,8 @@ const runCluster = async (layout: Layout): Promise<void> => {
     if (typeof lines !== 'string') {
       await writeOut(lines.map((line) => `${line ?? ''}\n`).join(''));
       const endpoints = members.map((_, i) => `127.0.0.1:${basePort + i * PORT_STEP}`).join(',');
+      const dashboard = `127.0.0.1:${basePort + PORTS.http}`;
+      if (security !== undefined) await writeOut(security.connectionHelp(certsDir!, endpoints, dashboard));
       await writeOut(`norikv cluster ready: --endpoints ${endpoints}; Ctrl-C stops all nodes\n`);
       const allEnded = Promise.all(members.map((member) => reportExit(member, () => isStopping)));
       if (typeof (await Promise.race([stop.received, allEnded])) !== 'string') {
@@ -128,16 +143,17 @@ const reportExit = async (member: Member, isStopping: () => boolean): Promise<vo
   process.stderr.write(`norikv: node ${member.id} exited. To restart it: ${member.command}\n`);
 };
 
-const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes }: Layout): Member => {
+const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes, certsDir }: Layout): Member => {
   const address = (node: number, port: keyof typeof PORTS): string =>
     `127.0.0.1:${basePort + node * PORT_STEP + PORTS[port]}`;
-  const id = `n${at + 1}`;
+  const id = idOf(at);
   const seeds = Array.from({ length: nodes }, (_, node) => address(node, 'gossip')).join(',');
   const args = [
     ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
     ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
     ...['--gossip-addr', address(at, 'gossip'), '--http-addr', address(at, 'http')],
     ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
+    ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
     ...[
       '--join',
       seeds,
@@ -168,13 +184,17 @@ const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes }: Layo
     process: child,
     ready: firstLine(child, ended),
     ended,
-    command: [...(process.env.npm_command === 'exec' ? ['npx'] : []), 'norikv', ...args].map(quoted).join(' '),
+    command: commandOf(args),
     lastLogLine: () => log.trim().split('\n').at(-1)!,
   };
 };
 
-/** Quotes a word for the shell. */
-const quoted = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+/** The shell's NORIKV_CERTS_DIR belongs to a client, so the command clears it. */
+const commandOf = (args: readonly string[]): string => {
+  const { NORIKV_CERTS_DIR, npm_command } = process.env;
+  const prefix = [...(NORIKV_CERTS_DIR ? ['NORIKV_CERTS_DIR='] : []), ...(npm_command === 'exec' ? ['npx'] : [])];
+  return [...prefix, 'norikv', ...args].map(quoted).join(' ');
+};
 
 /** Drops NORIKV_* variables, which would give every node the same settings. */
 const environment = (): Record<string, string | undefined> =>

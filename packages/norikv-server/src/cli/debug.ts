@@ -31,7 +31,7 @@ const bundleCommand = (): Command =>
       const nowMs = Date.now();
       const name = `norikv-debug-${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}`;
       const file = given ?? `${name}.tar.gz`;
-      const { nodes, lastHour } = await collectDiagnostics(session);
+      const { nodes, lastHour, refusal } = await collectDiagnostics(session);
       const files = [
         { path: 'README.txt', content: readme(nodes) },
         { path: 'machine.json', content: jsonText(describeMachine()) },
@@ -48,7 +48,8 @@ const bundleCommand = (): Command =>
         await writeOut(formatTable([['NODE', 'MISSING'], ...nodes.map((node) => [node.name, missingOf(node) ?? '-'])]));
       } else await writeOut(`OK ${file}\n${missingText(nodes)}`);
       if (nodes.every((node) => node.files.size === 0)) {
-        throw new CommandFailure('UNAVAILABLE', `No node responded. ${file} describes only this machine.`);
+        const cause = refusal?.message.replace(/\.$/, '') ?? 'No node responded';
+        throw new CommandFailure(refusal?.code ?? 'UNAVAILABLE', `${cause}. ${file} describes only this machine.`);
       }
     });
 
@@ -93,7 +94,7 @@ const missingText = (nodes: readonly NodeDiagnostics[]): string =>
     .join('');
 
 const readme = (nodes: readonly NodeDiagnostics[]): string => `NoriKV debug bundle.
-It contains node names and addresses, but no keys, values or passwords.
+It contains node names and addresses, but no keys, values, tokens or private keys.
 
 machine.json         versions, platform and limits of the machine that ran the command
 config.json          effective settings for a node on that machine

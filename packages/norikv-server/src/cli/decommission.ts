@@ -33,7 +33,7 @@ export const decommissionCommand = (): Command =>
 const requestRemoval = (session: SessionOptions, nodeId: string, cancel: boolean): Promise<DecommissionResponse> => {
   const { timeoutMs } = session;
   return callAnyEndpoint(session, (endpoint) =>
-    callAdmin(endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
+    callAdmin(session, endpoint, (admin) => admin.decommission({ nodeId, cancel }, { timeoutMs })),
   );
 };
 
@@ -78,7 +78,7 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
 /** Returns 0 if the number is unknown, as with older nodes. It is needed only for the progress line. */
 const readGroupCount = (session: SessionOptions): Promise<number> => {
   const { timeoutMs } = session;
-  return callAnyEndpoint(session, (endpoint) => callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }))).then(
+  return callAnyEndpoint(session, (endpoint) => callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }))).then(
     ({ groupCount }) => groupCount,
     () => 0,
   );

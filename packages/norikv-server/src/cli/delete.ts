@@ -59,10 +59,11 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
   try {
     await withClient(session, (client) => deleteAll(client, prefix, progress));
   } catch (error) {
+    if (error instanceof CommandFailure) throw error;
     const { code, message } = error as { readonly code?: string; readonly message: string };
     throw new CommandFailure(
       code ?? 'INTERNAL',
-      `${message} ${progress.deleted} keys were deleted. Run the command again to continue.`,
+      `${message.replace(/\.$/, '')}. ${progress.deleted} keys were deleted. Run the command again to continue.`,
     );
   }
   const { deleted } = progress;

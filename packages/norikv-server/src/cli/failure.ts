@@ -3,8 +3,11 @@
 import { ConfigError } from '../config/config-error.js';
 import { StartupError, type StartupErrorCode } from '../domain/startup-error.js';
 
-/** Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. */
-export const EXIT = { done: 0, failed: 1, usage: 2, notFound: 3, needsHelp: 4 } as const;
+/**
+ * Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. `denied`: a node
+ * refused the command for its token, or for want of TLS.
+ */
+export const EXIT = { done: 0, failed: 1, usage: 2, notFound: 3, needsHelp: 4, denied: 5 } as const;
 
 /** One of {@link EXIT}. */
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
@@ -33,6 +36,9 @@ export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   ADDRESS_UNUSABLE: EXIT.failed,
 };
 
+const exitOfCode = (code: string): ExitCode =>
+  code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED' ? EXIT.denied : EXIT.failed;
+
 /** Ends a command with an exit code and the line `norikv: CODE: message`. */
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure';
@@ -40,7 +46,7 @@ export class CommandFailure extends Error {
   constructor(
     readonly code: string,
     message: string,
-    readonly exitCode: ExitCode = EXIT.failed,
+    readonly exitCode: ExitCode = exitOfCode(code),
   ) {
     super(message);
   }
@@ -64,5 +70,5 @@ const codeOf = (error: unknown): string => {
 const exitCodeOf = (error: unknown): ExitCode => {
   if (error instanceof CommandFailure) return error.exitCode;
   if (error instanceof StartupError) return STARTUP_EXIT[error.code];
-  return error instanceof ConfigError ? EXIT.usage : EXIT.failed;
+  return error instanceof ConfigError ? EXIT.usage : exitOfCode(codeOf(error));
 };

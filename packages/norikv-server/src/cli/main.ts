@@ -9,6 +9,11 @@ const describeParseError = (error: CommanderError): { exitCode: ExitCode; line: 
   if (error.code === 'commander.help') {
     return describeFailure(usageFailure('a command is missing; `norikv --help` lists them'));
   }
+  // Commander would repeat the token.
+  if (/^error: unknown option '--token[=']/.test(error.message)) {
+    const message = '--token is not an option, because other users could see it; use --token-file or NORIKV_TOKEN';
+    return describeFailure(usageFailure(message));
+  }
   return describeFailure(usageFailure(error.message.replace(/^error: /, '')));
 };
 

@@ -53,6 +53,10 @@ export const writeResult = (format: OutputFormat, { json, table, plain }: Result
 /** Resolves when stdout has been flushed. */
 export const flushOut = (): Promise<void> => new Promise((resolve) => process.stdout.write('', () => resolve()));
 
+/** Quotes a word for the shell. */
+export const quoted = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
 /** Aligns the rows in columns. */
 export const formatTable = (rows: readonly (readonly string[])[]): string => {
   const widths: number[] = [];

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { version } from '../../package.json';
 import { benchCommand } from './bench.js';
+import { certCommand } from './cert.js';
 import { clusterCommand } from './cluster.js';
 import { configCommand } from './config-print.js';
 import { debugCommand } from './debug.js';
@@ -20,7 +21,8 @@ const EXIT_CODES = `Exit codes:
   1  failure
   2  invalid usage or configuration
   3  key not found
-  4  operator action needed before the node is restarted`;
+  4  operator action needed before the node is restarted
+  5  not authenticated, or not permitted`;
 
 export const buildProgram = (): Command => {
   const program = addSessionOptions(new Command('norikv'))
@@ -38,6 +40,7 @@ export const buildProgram = (): Command => {
     topCommand(),
     decommissionCommand(),
     benchCommand(),
+    certCommand(),
     configCommand(),
     debugCommand(),
   ];

@@ -2,6 +2,7 @@
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
 import { withNodeId } from '../core/monitoring/merge.js';
 import { callAdmin, readView, shardsOf } from './admin.js';
+import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
@@ -45,15 +46,18 @@ export const checkSafeToStop = async (session: SessionOptions, nodeId: string): 
   }
   const { timeoutMs } = session;
   const statuses = new Map<string, StatusResponse | undefined>();
+  const causes: string[] = [];
   const call = async (endpoint: string): Promise<void> => {
     try {
-      const status = await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
+      const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
       // Another process may have taken over a member's address.
       if (Buffer.compare(status.clusterId, view.clusterId) === 0) statuses.set(status.nodeId, status);
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
+      if (isCredentialFailure(error)) causes.push(`${endpoint}: ${error.message.replace(/\.$/, '')}.`);
     }
   };
   await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(call));
-  return obstaclesToStop(view, statuses, nodeId);
+  const obstacles = obstaclesToStop(view, statuses, nodeId);
+  return obstacles.length === 0 ? [] : [...obstacles, ...causes.sort()];
 };

@@ -1,8 +1,10 @@
 // The global options, and a client connected with them.
+import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import type { NoriClient } from 'norikv-client';
+import type { Credentials, NoriClient } from 'norikv-client';
 import { trimmed } from '../config/text.js';
-import { parseChoice, parseEndpoints, parseInteger } from './arguments.js';
+import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
+import { usageFailure } from './failure.js';
 import type { OutputFormat } from './output.js';
 
 const TIMEOUT_DEFAULT_MS = 10_000;
@@ -13,6 +15,16 @@ export interface SessionOptions {
   readonly output: OutputFormat;
   /** The timeout of one operation. */
   readonly timeoutMs: number;
+  /** The CA and the token. The first call loads the SDK and reads their files. @throws CommandFailure */
+  readonly credentials: () => Promise<Credentials>;
+}
+
+interface GlobalFlags {
+  readonly endpoints: string;
+  readonly output: string;
+  readonly timeoutMs: string;
+  readonly certsDir?: string;
+  readonly tokenFile?: string;
 }
 
 /** Adds the global options. Commander accepts them before and after the command name. */
@@ -28,24 +40,71 @@ export const addSessionOptions = (program: Command): Command => {
     .addOption(new Option('-o, --output <FORMAT>', 'output format: plain, json or table').default('plain'))
     .addOption(
       new Option('--timeout-ms <N>', 'timeout of one operation in milliseconds').default(String(TIMEOUT_DEFAULT_MS)),
-    );
+    )
+    .option('--certs-dir <DIR>', 'use TLS, and trust ca.crt in this directory (env: NORIKV_CERTS_DIR)')
+    .option('--token-file <FILE>', 'file with the token (env: NORIKV_TOKEN_FILE, or NORIKV_TOKEN for the token)')
+    .hook('preAction', (_, command) => {
+      // `certs-dir` is also a node setting, and Commander gives the flag to the program alone.
+      const { certsDir } = program.opts<GlobalFlags>();
+      if (certsDir !== undefined) command.setOptionValueWithSource('certsDir', certsDir, 'cli');
+    });
+};
+
+export const outputFormatOf = (command: Command): OutputFormat =>
+  parseChoice('--output', command.optsWithGlobals<GlobalFlags>().output, ['plain', 'json', 'table']);
+
+/** Undefined if it is unset or blank. */
+const variable = (name: string): string | undefined => trimmed(process.env[name] ?? '') || undefined;
+
+export const certsDirOf = (command: Command): string | undefined => {
+  const { certsDir } = command.optsWithGlobals<GlobalFlags>();
+  if (certsDir !== undefined) return parsePath('--certs-dir', certsDir);
+  const dir = variable('NORIKV_CERTS_DIR');
+  return dir && parsePath('NORIKV_CERTS_DIR', dir);
 };
 
 export const sessionOptions = (command: Command): SessionOptions => {
-  const given = command.optsWithGlobals<{ endpoints: string; output: string; timeoutMs: string }>();
+  const given = command.optsWithGlobals<GlobalFlags>();
+  let credentials: Promise<Credentials> | undefined;
   return {
     endpoints: parseEndpoints(given.endpoints),
-    output: parseChoice('--output', given.output, ['plain', 'json', 'table']),
+    output: outputFormatOf(command),
     timeoutMs: parseInteger('--timeout-ms', given.timeoutMs, 1, TIMEOUT_MAX_MS),
+    credentials: () => (credentials ??= loadCredentials(command)),
   };
+};
+
+const loadCredentials = async (command: Command): Promise<Credentials> => {
+  const given = command.optsWithGlobals<GlobalFlags>();
+  const scheme = parseScheme(given.endpoints);
+  if (scheme === 'http' && given.certsDir !== undefined) {
+    throw usageFailure('--certs-dir selects TLS, but the endpoints begin with http://; remove one of the two');
+  }
+  if (/^nkv_[0-9a-f]{12}_/.test(trimmed(given.tokenFile ?? ''))) {
+    throw usageFailure('--token-file takes the path of a file; to give the token itself, set NORIKV_TOKEN');
+  }
+  const certsDir = scheme === 'http' ? undefined : certsDirOf(command);
+  const options = {
+    endpoints: parseEndpoints(given.endpoints),
+    tls: certsDir === undefined ? scheme === 'https' : { caFile: join(certsDir, 'ca.crt') },
+    tokenFile: given.tokenFile === undefined ? undefined : parsePath('--token-file', given.tokenFile),
+  };
+  const { Credentials } = await import('norikv-client');
+  try {
+    return new Credentials(options, { NORIKV_TOKEN: variable('NORIKV_TOKEN'), NORIKV_TOKEN_FILE: variable('NORIKV_TOKEN_FILE') });
+  } catch (error) {
+    throw usageFailure((error as Error).message);
+  }
 };
 
 /** Connects, runs `use`, and closes. The SDK is loaded only here, so that help and usage errors are fast. */
 export const withClient = async <T>(options: SessionOptions, use: (client: NoriClient) => Promise<T>): Promise<T> => {
   const { NoriClient } = await import('norikv-client');
   const { endpoints, timeoutMs } = options;
+  const { tls, token = '' } = await options.credentials();
   // The SDK has the same default. Without an explicit timeout it gives up sooner on a node that is not listening.
-  const client = await NoriClient.connect({ endpoints, ...(timeoutMs === TIMEOUT_DEFAULT_MS ? {} : { timeoutMs }) });
+  const timeout = timeoutMs === TIMEOUT_DEFAULT_MS ? {} : { timeoutMs };
+  const client = await NoriClient.connect({ endpoints, tls, token, ...timeout });
   try {
     return await use(client);
   } finally {

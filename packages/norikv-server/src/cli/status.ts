@@ -69,9 +69,11 @@ const reportSafeToStop = async (session: SessionOptions, nodeId: string): Promis
 
 const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
   const { endpoints, timeoutMs } = session;
+  // An unusable token file is not the fault of a node.
+  await session.credentials();
   const query = async (endpoint: string): Promise<NodeResult> => {
     try {
-      return { endpoint, status: await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs })) };
+      return { endpoint, status: await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs })) };
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
       return { endpoint, code: error.code, message: error.message };

@@ -1,9 +1,10 @@
 // norikv top: a live terminal view of the cluster, from the same reports as the dashboard.
 import { Command } from 'commander';
 import { MergedEvents } from '../core/monitoring/merge.js';
-import { callAdmin } from './admin.js';
+import { callAnyEndpoint, viewOf } from './admin.js';
 import { framesOf, wholeFrame } from './cluster-frames.js';
-import { CommandFailure } from './failure.js';
+import { isCredentialFailure } from './connection.js';
+import { CommandFailure, EXIT } from './failure.js';
 import { writeJson, writeOut } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { topScreen } from './top-screen.js';
@@ -23,39 +24,28 @@ export const topCommand = (): Command =>
       const session = sessionOptions(command);
       const nodes = await httpAddresses(session);
       if (flags.once || !process.stdout.isTTY || session.output === 'json') await showOnce(nodes, session);
-      else await watch(nodes);
+      else await watch(nodes, session);
     });
 
 /** The HTTP addresses of all members, according to the first endpoint that responds. */
-const httpAddresses = async ({ endpoints, timeoutMs }: SessionOptions): Promise<string[]> => {
-  let failure: unknown;
-  for (const endpoint of endpoints) {
-    try {
-      const nodes = await callAdmin(endpoint, async (_, meta) => {
-        for await (const { view } of meta.watchCluster({}, { timeoutMs })) return view?.nodes ?? [];
-        return [];
-      });
-      const addresses = nodes.flatMap(({ httpAddress }) => httpAddress || []);
-      if (addresses.length > 0) return addresses;
-    } catch (error) {
-      failure = error;
-    }
-  }
-  throw failure ?? new CommandFailure('UNAVAILABLE', 'No node advertises an HTTP address.');
+const httpAddresses = (session: SessionOptions): Promise<string[]> =>
+  callAnyEndpoint(session, async (endpoint) => {
+    const addresses = (await viewOf(session, endpoint)).nodes.flatMap(({ httpAddress }) => httpAddress || []);
+    if (addresses.length > 0) return addresses;
+    throw new CommandFailure('UNAVAILABLE', 'No node advertises an HTTP address.');
+  });
+
+const showOnce = async (nodes: readonly string[], session: SessionOptions): Promise<void> => {
+  const { report } = await callAnyEndpoint({ endpoints: nodes }, async (address) => {
+    const frame = await wholeFrame(session, address);
+    if (frame !== undefined) return frame;
+    throw new CommandFailure('UNAVAILABLE', `No node responds over HTTP. Tried ${nodes.join(', ')}.`);
+  });
+  if (session.output === 'json') await writeJson(report);
+  else await writeOut(`${topScreen(report, new MergedEvents().take(report, true), WIDE).join('\n')}\n`);
 };
 
-const showOnce = async (nodes: readonly string[], { output }: SessionOptions): Promise<void> => {
-  for (const address of nodes) {
-    const frame = await wholeFrame(address);
-    if (frame === undefined) continue;
-    if (output === 'json') await writeJson(frame.report);
-    else await writeOut(`${topScreen(frame.report, new MergedEvents().take(frame.report, true), WIDE).join('\n')}\n`);
-    return;
-  }
-  throw new CommandFailure('UNAVAILABLE', `No node responds over HTTP. Tried ${nodes.join(', ')}.`);
-};
-
-const watch = async (nodes: string[]): Promise<void> => {
+const watch = async (nodes: string[], session: SessionOptions): Promise<void> => {
   const { stdin, stdout } = process;
   const hasColors = (process.env.NO_COLOR ?? '') === '';
   let draw = () => {};
@@ -75,7 +65,9 @@ const watch = async (nodes: string[]): Promise<void> => {
   const follow = async (): Promise<never> => {
     for (let at = 0; ; at = (at + 1) % nodes.length) {
       const incidents = new MergedEvents();
-      for await (const frame of framesOf(nodes[at]!)) {
+      let cause = '';
+      try {
+      for await (const frame of framesOf(session, nodes[at]!)) {
         const events = incidents.take(frame.report, frame.isWhole);
         const { nodes: known } = frame.report;
         nodes = [
@@ -86,7 +78,12 @@ const watch = async (nodes: string[]): Promise<void> => {
         draw = () => show(topScreen(frame.report, events, { columns: stdout.columns, rows: stdout.rows, hasColors }));
         draw();
       }
-      stdout.write(`\u001B[H${nodes[at]} is unreachable. Trying ${nodes[(at + 1) % nodes.length]}\u001B[K`);
+      } catch (error) {
+        // Another node may have a valid certificate, but it would refuse the token too.
+        if (!isCredentialFailure(error) || error.exitCode !== EXIT.failed) throw error;
+        cause = ` ${error.message}.`;
+      }
+      stdout.write(`\u001B[H${nodes[at]} is unreachable.${cause} Trying ${nodes[(at + 1) % nodes.length]}\u001B[K`);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS / nodes.length));
     }
   };

@@ -23,6 +23,7 @@ describe('accepts', () => {
 
   test('lists of endpoints', () => {
     expect(parseEndpoints('127.0.0.1:7447, [::1]:7447')).toEqual(['127.0.0.1:7447', '[::1]:7447']);
+    expect(parseEndpoints('https://a:1/')).toEqual(['a:1']);
     expect(parseEndpoints('http://a:1/, HTTP://[::1]:2')).toEqual(['a:1', '[::1]:2']);
   });
 

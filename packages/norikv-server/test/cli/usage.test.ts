@@ -89,6 +89,7 @@ describe('help and version', () => {
       'top',
       'decommission',
       'bench',
+      'cert',
       'config',
       'debug',
     ]) {
@@ -126,6 +127,11 @@ describe('norikv config print', () => {
     const after = await norikv(['config', 'print', '--node-id', 'n2', '--output=json']);
     expect(before.text).toBe(after.text);
     expect(JSON.parse(before.text)['node-id']).toMatchObject({ value: 'n2', source: 'flag', from: '--node-id' });
+  });
+
+  test('takes the global --certs-dir as a setting', async () => {
+    const { text } = await norikv(['--certs-dir', 'certs/db1', 'config', 'print', '-o', 'json']);
+    expect(JSON.parse(text)['certs-dir']).toMatchObject({ value: 'certs/db1', source: 'flag' });
   });
 
   test('has switches with and without a value', async () => {

@@ -1,9 +1,11 @@
 // Collects diagnostics from every node in parallel. A failed request is recorded and does not delay the others.
 import { toJson } from '@bufbuild/protobuf';
 import { type ClusterView, NodeState, StatusResponseSchema } from 'norikv-protocol';
-import { WebSocket } from 'ws';
-import { callAdmin } from '../admin.js';
+import type { WebSocket } from 'ws';
+import { callAdmin, viewOf } from '../admin.js';
 import { wholeFrame } from '../cluster-frames.js';
+import { fetchText, isCredentialFailure, openSocket } from '../connection.js';
+import type { CommandFailure } from '../failure.js';
 import type { SessionOptions } from '../session.js';
 
 export interface NodeDiagnostics {
@@ -25,13 +27,18 @@ export interface ClusterDiagnostics {
   readonly nodes: readonly NodeDiagnostics[];
   /** The cluster report of the last hour as JSON; undefined if no node provided it. */
   readonly lastHour: string | undefined;
+  /** The first token or certificate error among the endpoints. */
+  readonly refusal: CommandFailure | undefined;
 }
 
 /** Queries the nodes at `endpoints` and all members that they know. */
-export const collectDiagnostics = async ({ endpoints, timeoutMs }: SessionOptions): Promise<ClusterDiagnostics> => {
+export const collectDiagnostics = async (session: SessionOptions): Promise<ClusterDiagnostics> => {
+  const { endpoints } = session;
+  // An unusable token file is not the fault of a node.
+  await session.credentials();
   const nodes = new Map<string, NodeAddresses>();
   const unreachable = new Map<string, NodeDiagnostics>();
-  const views = await Promise.allSettled(endpoints.map((endpoint) => viewOf(endpoint, timeoutMs)));
+  const views = await Promise.allSettled(endpoints.map((endpoint) => viewOf(session, endpoint)));
   for (const [at, view] of views.entries()) {
     const name = endpoints[at]!;
     if (view.status === 'fulfilled') for (const node of nodesOf(view.value)) nodes.set(node.name, node);
@@ -39,18 +46,13 @@ export const collectDiagnostics = async ({ endpoints, timeoutMs }: SessionOption
   }
   for (const { rpc } of nodes.values()) unreachable.delete(rpc ?? '');
   const [results, lastHour] = await Promise.all([
-    Promise.all(Array.from(nodes.values(), (node) => collectNode(node, timeoutMs))),
+    Promise.all(Array.from(nodes.values(), (node) => collectNode(session, node))),
     // Every node has the same large report, so the first one is enough.
-    Promise.any(Array.from(nodes.values(), ({ http }) => lastHourOf(http))).catch(() => undefined),
+    Promise.any(Array.from(nodes.values(), ({ http }) => lastHourOf(session, http))).catch(() => undefined),
   ]);
-  return { nodes: [...results, ...unreachable.values()], lastHour };
+  const refusal = views.map((view) => (view.status === 'rejected' ? view.reason : undefined)).find(isCredentialFailure);
+  return { nodes: [...results, ...unreachable.values()], lastHour, refusal };
 };
-
-const viewOf = (endpoint: string, timeoutMs: number): Promise<ClusterView> =>
-  callAdmin(endpoint, async (_, meta) => {
-    for await (const { view } of meta.watchCluster({}, { timeoutMs })) if (view !== undefined) return view;
-    throw new Error('it sent no cluster view');
-  });
 
 const nodesOf = ({ nodes, stores }: ClusterView): NodeAddresses[] =>
   nodes
@@ -61,17 +63,17 @@ const nodesOf = ({ nodes, stores }: ClusterView): NodeAddresses[] =>
       http: httpAddress || undefined,
     }));
 
-const collectNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number): Promise<NodeDiagnostics> => {
-  const page = (path: string) => fetchText(`http://${http}${path}`, timeoutMs);
+const collectNode = async (session: SessionOptions, { name, rpc, http }: NodeAddresses): Promise<NodeDiagnostics> => {
+  const page = (path: string) => fetchText(session, http!, path);
   const requests: Record<string, () => Promise<string>> = {
-    'status.json': () => statusOf(rpc, timeoutMs),
+    'status.json': () => statusOf(session, rpc),
     ...(http === undefined
       ? {}
       : {
           'health.json': () => page('/health'),
           'cluster.json': () => page('/meta/cluster'),
           'metrics.txt': () => page('/metrics'),
-          'events.json': () => firstFrame(`ws://${http}/ws/events?format=json`, timeoutMs),
+          'events.json': () => firstFrame(session, http),
         }),
   };
   const names = Object.keys(requests);
@@ -85,40 +87,33 @@ const collectNode = async ({ name, rpc, http }: NodeAddresses, timeoutMs: number
   return { name, files, missing };
 };
 
-const statusOf = async (endpoint: string | undefined, timeoutMs: number): Promise<string> => {
+const statusOf = async (session: SessionOptions, endpoint: string | undefined): Promise<string> => {
   if (endpoint === undefined) throw new Error('its address is unknown');
-  const status = await callAdmin(endpoint, (admin) => admin.status({}, { timeoutMs }));
+  const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs: session.timeoutMs }));
   return JSON.stringify(toJson(StatusResponseSchema, status), undefined, 2);
 };
 
-const lastHourOf = async (http: string | undefined): Promise<string> => {
-  const frame = http === undefined ? undefined : await wholeFrame(http);
+const lastHourOf = async (session: SessionOptions, http: string | undefined): Promise<string> => {
+  const frame = http === undefined ? undefined : await wholeFrame(session, http);
   if (frame?.type !== 'cluster') throw new Error('it did not respond, or runs an older version');
   return JSON.stringify(frame.report);
 };
 
-/** Accepts 503, the status of `/health` on a node that is not ready. */
-const fetchText = async (url: string, timeoutMs: number): Promise<string> => {
-  const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs), redirect: 'error' });
-  const text = await response.text();
-  if (response.status !== 200 && response.status !== 503) throw new Error(`HTTP status ${response.status}`);
-  return text;
+const firstFrame = async (session: SessionOptions, http: string): Promise<string> => {
+  let socket: Promise<WebSocket> | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    return await new Promise<string>((resolve, reject) => {
+      timer = setTimeout(() => reject(new Error('timed out')), session.timeoutMs);
+      const onClose = () => reject(new Error('the connection closed without a response'));
+      socket = openSocket(session, http, '/ws/events?format=json', { onMessage: resolve, onError: reject, onClose });
+      socket.catch(reject);
+    });
+  } finally {
+    clearTimeout(timer);
+    (await socket)?.terminate();
+  }
 };
-
-const firstFrame = (url: string, timeoutMs: number): Promise<string> =>
-  new Promise((resolve, reject) => {
-    const socket = new WebSocket(url);
-    const end = (settle: () => void): void => {
-      clearTimeout(timer);
-      settle();
-      socket.terminate();
-    };
-    const timer = setTimeout(() => end(() => reject(new Error('timed out'))), timeoutMs);
-    // `on`, not `once`: terminating a socket that is not open yet emits another error.
-    socket.on('error', (error) => end(() => reject(error)));
-    socket.once('message', (frame) => end(() => resolve(String(frame))));
-    socket.once('close', () => end(() => reject(new Error('the connection closed without a response'))));
-  });
 
 const reasonOf = (error: unknown): string => {
   const { name, message, code, cause } = error as Error & { readonly code?: unknown };

@@ -12,7 +12,8 @@ RUN npm install --global $PACKAGE \
   && rm -r /tmp/norikv \
   && install --directory --owner=node --group=node --mode=700 /data
 
-# Anyone who can reach these ports can read and write all keys. Publish them with care.
+# Anyone who can reach these ports can read and write all keys, unless NORIKV_CERTS_DIR names a mounted certificate
+# directory (docs/operations/security.md). NORIKV_INSECURE then has no effect.
 ENV NORIKV_DATA_DIR=/data \
   NORIKV_RPC_ADDR=0.0.0.0:7447 \
   NORIKV_PEER_ADDR=0.0.0.0:7448 \
@@ -24,6 +25,7 @@ EXPOSE 7447 7448 7449 7449/udp 8080
 VOLUME /data
 USER node
 
+# /readyz responds in plaintext and without a token, even on a secure node.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
 # Exec form, so that SIGTERM reaches the node.

@@ -7,6 +7,8 @@
 # Containers in this file reach the nodes at db1:7447, db2:7457 and db3:7467. Programs on the host can use the same
 # addresses after you add "127.0.0.1 db1 db2 db3" to /etc/hosts.
 #
+# This cluster has no TLS and no authentication. compose.secure.yaml adds both.
+#
 # Each node's memory budget is a quarter of the machine. To change it, set mem_limit or NORIKV_MEMORY_BUDGET.
 name: norikv
 

@@ -1,5 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
-// nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy.
+// nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy, and those for a secure cluster by
+// test/security-page.test.ts.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,14 +11,15 @@ import { type RunningNode, startNode } from './running-node.js';
 import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
+const SECURITY_PAGE = 'docs/operations/security.md';
 const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter((path) =>
-  path.endsWith('.md'),
+  path.endsWith('.md') && path !== SECURITY_PAGE,
 );
 
 /** Requests to a node, and the variable assignments that they use. */
 const TRIED = /^(curl|(npx )?norikv|node bin\/norikv\.js|until norikv|[A-Z]+=)/;
-/** Commands that start nodes or need a cluster. */
-const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-stop)\b/;
+/** Commands that start nodes or need a cluster, or TLS. */
+const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-stop)\b|--cacert/;
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {

@@ -42,8 +42,8 @@ export interface Service {
   readonly volumes: readonly string[];
 }
 
-export const readCompose = (): Readonly<Record<string, Service>> =>
-  (parse(fileOf('compose.yaml'), { merge: true }) as { services: Record<string, Service> }).services;
+export const readCompose = (name = 'compose.yaml'): Readonly<Record<string, Service>> =>
+  (parse(fileOf(name), { merge: true }) as { services: Record<string, Service> }).services;
 
 /** A process that stands in for a container. */
 export interface Container {

@@ -8,6 +8,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
+import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 import { memoryEnvironment, memoryOptions } from '../../src/cli/memory-options.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
@@ -98,20 +99,28 @@ describe.skipIf(platform() !== 'linux')('containers', () => {
     }
   });
 
-  test('of compose.yaml form a cluster, pass their health checks, and stop', {
+  test('of compose.yaml and compose.secure.yaml form a cluster, pass their health checks, and stop', {
     timeout: 2 * TIMEOUT_MS,
   }, async () => {
     await withDirectory(async (dir) => {
       // Each node gets its own loopback address, so that the ports need not change.
       const net = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}`;
       const names = Object.keys(services);
+      const secure = readCompose('compose.secure.yaml');
+      const { rootToken } = await initCaDirectory(join(dir, 'certs'));
+      for (const [i, name] of names.entries()) {
+        await writeNodeDirectory(join(dir, 'certs'), name, { hosts: [`${net}.${i + 1}`] });
+        expect(secure[name]!.volumes).toEqual([`../certs/${name}:/certs:ro`]);
+      }
       const started = names.map((name, i) => {
         const at = (text: string): string =>
           text
             .replace(/\bdb(\d)(?=:)/g, `${net}.$1`)
             .replace(/0\.0\.0\.0|127\.0\.0\.1/g, `${net}.${i + 1}`)
-            .replace(/^\/data$/, join(dir, name));
-        return runContainer(image.command, { ...image.env, ...services[name]!.environment }, at);
+            .replace(/^\/data$/, join(dir, name))
+            .replace(/^\/certs$/, join(dir, 'certs', name));
+        const env = { ...image.env, ...services[name]!.environment, ...secure[name]!.environment };
+        return runContainer(image.command, { ...env, NORIKV_TOKEN: rootToken }, at);
       });
       containers.push(...started);
       for (const { exec, log } of started) {

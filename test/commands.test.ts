@@ -1,6 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
 // nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy, and those for a secure cluster by
-// test/security-page.test.ts.
+// the test of the security page.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,8 +12,8 @@ import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
 const SECURITY_PAGE = 'docs/operations/security.md';
-const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter((path) =>
-  path.endsWith('.md') && path !== SECURITY_PAGE,
+const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter(
+  (path) => path.endsWith('.md') && path !== SECURITY_PAGE,
 );
 
 /** Requests to a node, and the variable assignments that they use. */

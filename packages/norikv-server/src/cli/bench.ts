@@ -54,7 +54,9 @@ export const benchCommand = (): Command =>
       if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
       else await writeOut(formatReport(report));
       const results = Object.values(report.operations);
-      const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) => results.some(({ errors }) => code in errors));
+      const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) =>
+        results.some(({ errors }) => code in errors),
+      );
       if (denial !== undefined) {
         const message = `Operations were refused. Use a token with a grant for --key-prefix ${shown(plan.keyPrefix)}.`;
         throw new CommandFailure(denial, message);

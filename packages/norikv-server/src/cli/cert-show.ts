@@ -29,13 +29,18 @@ interface Report {
 }
 
 /** @param dir the directory of a CA, a node or a client */
-export const showCertificates = async (dir: string, nodeId: string | undefined, output: OutputFormat): Promise<void> => {
+export const showCertificates = async (
+  dir: string,
+  nodeId: string | undefined,
+  output: OutputFormat,
+): Promise<void> => {
   const report: Report = { listed: [], problems: [], warnings: [] };
   const isNode = existsSync(join(dir, NODE_FILES.cert)) || existsSync(join(dir, NODE_FILES.key));
   if (!isNode) await readRequired(dir, NODE_FILES.ca);
   await listCas(report, join(dir, NODE_FILES.ca));
   if (isNode) await checkNode(report, dir, nodeId);
-  else for (const id of nodeId === undefined ? await nodeIdsOf(dir) : [nodeId]) await checkNode(report, join(dir, id), id);
+  else
+    for (const id of nodeId === undefined ? await nodeIdsOf(dir) : [nodeId]) await checkNode(report, join(dir, id), id);
   for (const { file, certificate } of report.listed) {
     const days = Math.floor((notAfterMs(certificate) - Date.now()) / DAY_MS);
     if (days >= 0 && days < RENEW_DAYS) report.warnings.push(`${file} expires in ${days} days`);
@@ -80,8 +85,15 @@ const checkNode = async (report: Report, dir: string, given: string | undefined)
   const nodeId = given ?? /(?:^|, )DNS:([\w.-]+)(?=,|$)/.exec(certificates[0]?.subjectAltName ?? '')?.[1] ?? 'NODE-ID';
   const logger = { ...silentLogger, warn: (_: object, message: string) => void report.warnings.push(message) };
   const problemOf = (hasPeers: boolean): Promise<string | undefined> =>
-    CredentialsDirectory.open({ dir, nodeId, hasPeers, needsRootToken: true, clock: systemClock, meter: noopMeter, logger })
-      .then((directory) => void directory.close(), messageOf);
+    CredentialsDirectory.open({
+      dir,
+      nodeId,
+      hasPeers,
+      needsRootToken: true,
+      clock: systemClock,
+      meter: noopMeter,
+      logger,
+    }).then((directory) => void directory.close(), messageOf);
   const problem = await problemOf(true);
   if (problem === undefined) return;
   const suitsSingleNode = (await problemOf(false)) === undefined;

@@ -92,7 +92,10 @@ const rotateCommand = (): Command =>
       await writeResult(output, {
         json: { secret, step, dir, nodeIds },
         table: { SECRET: secret, STEP: step, NODES: nodeIds.join(' ') },
-        plain: [`OK updated ${['', ...nodeIds].map((id) => join(dir, id)).join(', ')}`, ...nextSteps(dir, secret, step)].join('\n'),
+        plain: [
+          `OK updated ${['', ...nodeIds].map((id) => join(dir, id)).join(', ')}`,
+          ...nextSteps(dir, secret, step),
+        ].join('\n'),
       });
     });
 

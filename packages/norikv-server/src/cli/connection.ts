@@ -47,7 +47,9 @@ export const connectionTo = async (session: SessionOptions, address: string): Pr
 
 /** The error for an unexpected HTTP status. */
 const statusFailure = ({ refusal }: Connection, status: number | undefined): Error =>
-  status === 401 ? refusal('The node refused the token. Ask an admin for a new one') : new Error(`HTTP status ${status}`);
+  status === 401
+    ? refusal('The node refused the token. Ask an admin for a new one')
+    : new Error(`HTTP status ${status}`);
 
 /** Fetches a page from a node's HTTP port. Accepts 503, the status of `/health` on a node that is not ready. */
 export const fetchText = async (session: SessionOptions, address: string, path: string): Promise<string> => {

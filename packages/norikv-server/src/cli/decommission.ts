@@ -78,7 +78,9 @@ const untilRemoved = async (session: SessionOptions, nodeId: string): Promise<De
 /** Returns 0 if the number is unknown, as with older nodes. It is needed only for the progress line. */
 const readGroupCount = (session: SessionOptions): Promise<number> => {
   const { timeoutMs } = session;
-  return callAnyEndpoint(session, (endpoint) => callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }))).then(
+  return callAnyEndpoint(session, (endpoint) =>
+    callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs })),
+  ).then(
     ({ groupCount }) => groupCount,
     () => 0,
   );

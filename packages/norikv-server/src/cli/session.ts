@@ -91,7 +91,10 @@ const loadCredentials = async (command: Command): Promise<Credentials> => {
   };
   const { Credentials } = await import('norikv-client');
   try {
-    return new Credentials(options, { NORIKV_TOKEN: variable('NORIKV_TOKEN'), NORIKV_TOKEN_FILE: variable('NORIKV_TOKEN_FILE') });
+    return new Credentials(options, {
+      NORIKV_TOKEN: variable('NORIKV_TOKEN'),
+      NORIKV_TOKEN_FILE: variable('NORIKV_TOKEN_FILE'),
+    });
   } catch (error) {
     throw usageFailure((error as Error).message);
   }

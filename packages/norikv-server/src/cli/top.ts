@@ -67,17 +67,17 @@ const watch = async (nodes: string[], session: SessionOptions): Promise<void> =>
       const incidents = new MergedEvents();
       let cause = '';
       try {
-      for await (const frame of framesOf(session, nodes[at]!)) {
-        const events = incidents.take(frame.report, frame.isWhole);
-        const { nodes: known } = frame.report;
-        nodes = [
-          nodes[at]!,
-          ...known.flatMap(({ httpAddress }) => (httpAddress === nodes[at] ? [] : httpAddress || [])),
-        ];
-        at = 0;
-        draw = () => show(topScreen(frame.report, events, { columns: stdout.columns, rows: stdout.rows, hasColors }));
-        draw();
-      }
+        for await (const frame of framesOf(session, nodes[at]!)) {
+          const events = incidents.take(frame.report, frame.isWhole);
+          const { nodes: known } = frame.report;
+          nodes = [
+            nodes[at]!,
+            ...known.flatMap(({ httpAddress }) => (httpAddress === nodes[at] ? [] : httpAddress || [])),
+          ];
+          at = 0;
+          draw = () => show(topScreen(frame.report, events, { columns: stdout.columns, rows: stdout.rows, hasColors }));
+          draw();
+        }
       } catch (error) {
         // Another node may have a valid certificate, but it would refuse the token too.
         if (!isCredentialFailure(error) || error.exitCode !== EXIT.failed) throw error;

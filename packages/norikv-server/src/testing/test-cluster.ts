@@ -34,7 +34,10 @@ const removeDirectories = () => {
  * Starts a cluster of real nodes in this process. Resolves when all nodes are ready.
  * @throws TestClusterError
  */
-export const startTestCluster = async ({ nodes = 3, secure = false }: TestClusterOptions = {}): Promise<TestCluster> => {
+export const startTestCluster = async ({
+  nodes = 3,
+  secure = false,
+}: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
@@ -121,7 +124,11 @@ export class TestCluster {
    */
   get clientOptions(): NoriClientOptions {
     const { endpoints, certsDir } = this;
-    return { endpoints, tls: certsDir !== undefined && { caFile: join(certsDir, 'ca.crt') }, token: this.#rootToken ?? '' };
+    return {
+      endpoints,
+      tls: certsDir !== undefined && { caFile: join(certsDir, 'ca.crt') },
+      token: this.#rootToken ?? '',
+    };
   }
 
   /** Ends a node as SIGKILL would. Its data is kept. */

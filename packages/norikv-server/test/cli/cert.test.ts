@@ -19,7 +19,9 @@ const openssl = (cwd: string, args: string): string =>
 
 beforeAll(async () => {
   expect(await cert('init')).toMatchObject({ code: 0, stderr: '' });
-  expect((await cert('node', 'db1', 'db1.internal:7447')).text).toMatch(/db1, db1\.internal, localhost, 127\.0\.0\.1, ::1\n$/);
+  expect((await cert('node', 'db1', 'db1.internal:7447')).text).toMatch(
+    /db1, db1\.internal, localhost, 127\.0\.0\.1, ::1\n$/,
+  );
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
@@ -39,11 +41,14 @@ test('show lists certificates without secrets, and reports what a node would ref
   await writeNodeDirectory(dir, 'old', { notAfterMs: Date.now() - DAY_MS });
   await writeNodeDirectory(dir, 'soon', { notAfterMs: Date.now() + 2.5 * DAY_MS });
   const { code, text, stderr } = await cert('show');
-  expect(text).toMatch(/db1.tls\.crt +"CN=db1" +"CN=NoriKV CA \w+" +[\d-]+ +db1 db1\.internal localhost 127\.0\.0\.1 ::1\n/);
+  expect(text).toMatch(
+    /db1.tls\.crt +"CN=db1" +"CN=NoriKV CA \w+" +[\d-]+ +db1 db1\.internal localhost 127\.0\.0\.1 ::1\n/,
+  );
   expect(text).toMatch(/WARNING: \S+soon.tls\.crt expires in 2 days/);
   expect(stderr).toMatch(/^norikv: INVALID_CREDENTIALS: \S+old.tls\.crt expired at .*norikv cert node old.*\n$/);
   expect(code).toBe(1);
-  for (const secret of ['root.token', 'gossip.key']) expect(text).not.toContain(readFileSync(join(dir, secret), 'utf8').trim());
+  for (const secret of ['root.token', 'gossip.key'])
+    expect(text).not.toContain(readFileSync(join(dir, secret), 'utf8').trim());
   const misnamed = await cert('show', 'db2', '--certs-dir', join(dir, 'db1'), '-o', 'json');
   expect(JSON.parse(misnamed.text).problems).toEqual([expect.stringContaining('is not the certificate of node db2')]);
 });
@@ -53,13 +58,30 @@ test('a node ID cannot leave the directory', async () => {
 });
 
 test.each([
-  [['a,b', ' c\r'], ['a', 'b', 'c']],
+  [
+    ['a,b', ' c\r'],
+    ['a', 'b', 'c'],
+  ],
   [['https://DB1.Internal.:8080/'], ['db1.internal']],
-  [['::1', '[0:0::2]:7447', '[::3]'], ['::1', '::2', '::3']],
-  [['*.kv.internal', 'bücher.internal:1'], ['*.kv.internal', 'xn--bcher-kva.internal']],
+  [
+    ['::1', '[0:0::2]:7447', '[::3]'],
+    ['::1', '::2', '::3'],
+  ],
+  [
+    ['*.kv.internal', 'bücher.internal:1'],
+    ['*.kv.internal', 'xn--bcher-kva.internal'],
+  ],
 ])('hosts %j are %j', (given, hosts) => expect(parseHosts(given)).toEqual(hosts));
 
-test.each(['', '0.0.0.0', '[::]:7447', '10.0.0.256', '10.0.0.0/8', '*', '*.10.0.0.1', 'a..b', 'fe80::1%eth0', 'a\u001b[2J'])(
-  'host %j is refused',
-  (host) => expect(() => parseHosts([host])).toThrow(/^host: /),
-);
+test.each([
+  '',
+  '0.0.0.0',
+  '[::]:7447',
+  '10.0.0.256',
+  '10.0.0.0/8',
+  '*',
+  '*.10.0.0.1',
+  'a..b',
+  'fe80::1%eth0',
+  'a\u001b[2J',
+])('host %j is refused', (host) => expect(() => parseHosts([host])).toThrow(/^host: /));

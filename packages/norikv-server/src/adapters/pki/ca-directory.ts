@@ -31,7 +31,8 @@ import { type Files, withLock, writeFiles } from './secret-files.js';
 /** The shared files, and how to read their entries in canonical form. */
 export const SHARED_FILES = {
   [NODE_FILES.ca]: (file: CredentialFile) => parseCertificates(file).map((cert) => cert.toString().trim()),
-  [NODE_FILES.gossipKeys]: (file: CredentialFile) => parseGossipKeys(file).map((key) => Buffer.from(key).toString('base64')),
+  [NODE_FILES.gossipKeys]: (file: CredentialFile) =>
+    parseGossipKeys(file).map((key) => Buffer.from(key).toString('base64')),
   [NODE_FILES.rootTokenHashes]: parseRootTokenHashes,
 };
 /** The names by which a node is reached from its own machine. */
@@ -167,7 +168,10 @@ export const nodeFiles = async (
 const currentHosts = async (dir: string, nodeId: string): Promise<readonly string[]> => {
   const file = await readCredentialFile(join(dir, nodeId, NODE_FILES.cert));
   if (file === undefined) return LOOPBACK_HOSTS;
-  const [cert] = withAdvice(() => parseCertificates(file), `Or name its hosts: \`norikv cert node ${nodeId} HOST...\`.`);
+  const [cert] = withAdvice(
+    () => parseCertificates(file),
+    `Or name its hosts: \`norikv cert node ${nodeId} HOST...\`.`,
+  );
   const hosts = await hostsOf(cert!.toString());
   return hosts.filter((_, at) => at !== hosts.indexOf(nodeId));
 };

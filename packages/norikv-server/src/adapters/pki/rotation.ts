@@ -13,7 +13,16 @@ import { type CredentialFile, readCredentialFile } from '../credentials/credenti
 import { CA_FILES, NODE_FILES } from '../credentials/file-names.js';
 import { parseCertificates } from '../credentials/pem.js';
 import { generateToken } from '../users/tokens.js';
-import { changeCaDirectory, newGossipKey, nodeFiles, nodeIdsOf, readRequired, retiredCopy, SHARED_FILES, signerOf } from './ca-directory.js';
+import {
+  changeCaDirectory,
+  newGossipKey,
+  nodeFiles,
+  nodeIdsOf,
+  readRequired,
+  retiredCopy,
+  SHARED_FILES,
+  signerOf,
+} from './ca-directory.js';
 import { createCa } from './certificates.js';
 import { PkiError } from './pki-error.js';
 import { type Files, writeFiles } from './secret-files.js';

@@ -7,7 +7,11 @@ import { systemClock } from 'nori-io';
 import { noopMeter } from 'nori-observe';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { CredentialsDirectory } from '../../../src/adapters/credentials/credentials-directory.js';
-import { describeNodeCertificate, initCaDirectory, writeNodeDirectory } from '../../../src/adapters/pki/ca-directory.js';
+import {
+  describeNodeCertificate,
+  initCaDirectory,
+  writeNodeDirectory,
+} from '../../../src/adapters/pki/ca-directory.js';
 import { createCa, DAY_MS } from '../../../src/adapters/pki/certificates.js';
 import { rotate } from '../../../src/adapters/pki/rotation.js';
 import { hashToken } from '../../../src/adapters/users/tokens.js';
@@ -88,7 +92,9 @@ test('a replaced key is kept', async () => {
 
 test('a certificate expires no later than its CA', async () => {
   await writeNodeDirectory(dir, 'db1', { notAfterMs: Date.UTC(3000, 0) });
-  expect(new X509Certificate(await text('db1/tls.crt')).validTo).toBe(new X509Certificate(await text('ca.crt')).validTo);
+  expect(new X509Certificate(await text('db1/tls.crt')).validTo).toBe(
+    new X509Certificate(await text('ca.crt')).validTo,
+  );
 });
 
 test('files that PowerShell has saved work', async () => {
@@ -181,7 +187,11 @@ describe.each(['ca', 'gossip-key', 'root-token'] as const)('a rotation of %s', (
 });
 
 test("a new CA certifies new keys for the same hosts, and keeps the old CA's key", async () => {
-  const [before, caKey, { hosts }] = [await loaded(), await text('ca.key'), await describeNodeCertificate(join(dir, 'db1'))];
+  const [before, caKey, { hosts }] = [
+    await loaded(),
+    await text('ca.key'),
+    await describeNodeCertificate(join(dir, 'db1')),
+  ];
   await rotate(dir, 'ca', 'add');
   await rotate(dir, 'ca', 'promote');
   expect((await loaded()).tls.key).not.toBe(before.tls.key);

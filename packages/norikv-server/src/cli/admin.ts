@@ -47,7 +47,7 @@ export const callAdmin = async <T>(
   call: (admin: Client<typeof Admin>) => Promise<T>,
 ): Promise<T> => callService(session, endpoint, (await import('norikv-protocol')).Admin, call);
 
-/** Tries the endpoints in order, until one responds. If none does, a token or certificate error is the one to report. */
+/** Tries the endpoints in order, until one responds. If none does, it prefers a token or certificate error. */
 export const callAnyEndpoint = async <T>(
   { endpoints }: Pick<SessionOptions, 'endpoints'>,
   call: (endpoint: string) => Promise<T>,

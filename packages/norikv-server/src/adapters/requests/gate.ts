@@ -41,9 +41,11 @@ interface Anonymous {
 const UNKNOWN_ORIGIN: Origin = { address: '', isTls: false };
 
 /**
- * One port's way to `Access`. It knows the origin of each connection, and bounds what a connection can hold while tokens
- * are required and it has not presented a valid one: it is closed after a fixed time, however busy it is. If such
- * connections have too many requests in flight together, the one with the most is destroyed, which spares probes.
+ * One port's way to `Access`. It knows the origin of each connection.
+ *
+ * If tokens are required, it also bounds the connections that have not presented a valid one. Each is closed after a
+ * fixed time, however busy it is. If they have too many requests in flight together, the one with the most is
+ * destroyed, which spares probes.
  */
 export class Gate {
   readonly #access: Access;

@@ -49,9 +49,9 @@ const lacking = (name: string, permission: Permission): string => {
     case 'read':
       return `may not read this key. ${grant} --read PREFIX`;
     case 'write':
-      return `may not write this key, or another in its atomic batch. This attempt was not applied. ${grant} --write PREFIX`;
+      return `may not write a key of this request. This attempt wrote nothing. ${grant} --write PREFIX`;
     case 'scan':
-      return `may not scan this range, which must lie within one granted prefix. Narrow the scan. ${grant} --read PREFIX`;
+      return `may not scan this range: it must lie within one granted prefix. ${grant} --read PREFIX`;
     case 'admin':
       return "is not an admin. Use the root token or an admin's token.";
   }

@@ -66,7 +66,7 @@ const NO_ORIGIN: Origin = { address: '', isTls: false };
  * The one place that authenticates and authorizes clients. The ports hold none of the node's {@link Services}. They
  * get them from {@link Access.authenticate}, for each request or stream:
  *
- * 1. The transport passes the token and the endpoint before it reads a body. The token is hashed once.
+ * 1. The transport passes the token and the endpoint before it reads a body. The token is hashed once at most.
  * 2. `Accounts` finds the hash among root's tokens and the users of the meta state.
  * 3. A caller that does not meet the endpoint's need gets a {@link Refusal}. Any other gets a `GuardedCaller`.
  * 4. That checks each operation against the account's current grants, before it is executed or forwarded. Peers
@@ -85,6 +85,11 @@ export class Access {
   readonly #options: AccessOptions;
   readonly #policy: Policy;
   readonly #unguarded: Caller;
+  /**
+   * The last valid token of each connection and its hash, which would cost a unary call several percent. It is a map
+   * because the time that `===` takes could tell another client of a shared proxy how much of the token it has guessed.
+   */
+  readonly #lastTokens = new WeakMap<Origin, ReadonlyMap<string, string>>();
 
   constructor(options: AccessOptions) {
     const { mode, requiresTls, services, directory, sha256, clock, logger, meter } = options;
@@ -117,7 +122,7 @@ export class Access {
     const isEnforced = mode === 'require' || need === 'user-admin';
     // A user needs a guard even under `off`, because all nodes must scope its client IDs alike.
     if (mode === 'off' && !isEnforced && !token?.startsWith(USER_TOKEN_PREFIX)) return this.#unguarded;
-    const guard = new Guard(this.#policy, origin, token === undefined ? undefined : this.#hashOf(token));
+    const guard = new Guard(this.#policy, origin, token === undefined ? undefined : this.#hashOf(token, origin));
     const { account } = guard;
     if (!isEnforced) {
       // The guard counts the operations of the other endpoints.
@@ -137,12 +142,19 @@ export class Access {
     return new GuardedCaller(services, guard);
   }
 
-  #hashOf(token: string): string {
+  #hashOf(token: string, origin: Origin): string {
+    const { accounts } = this.#policy;
+    const known = this.#lastTokens.get(origin)?.get(token);
+    if (accounts.find(known) !== undefined) return known!;
     const { sha256, rootTokens } = this.#options;
-    const hash = sha256(token);
-    if (this.#policy.accounts.find(hash) !== undefined) return hash;
+    const plain = sha256(token);
     // `sha256sum root.token` includes the file's line ending.
-    return LINE_ENDINGS.map((ending) => sha256(token + ending)).find((each) => rootTokens.has(each)) ?? hash;
+    const hash = accounts.find(plain)
+      ? plain
+      : LINE_ENDINGS.map((ending) => sha256(token + ending)).find((each) => rootTokens.has(each));
+    if (hash === undefined) return plain;
+    this.#lastTokens.set(origin, new Map([[token, hash]]));
+    return hash;
   }
 
   #refuse(origin: Origin, { name }: Endpoint, reason: DenialReason, error: NodeError): Refusal {

@@ -45,7 +45,7 @@ export interface Caller extends Services {
   onRevoked(listener: (error: NodeError) => void): () => void;
 }
 
-/** The connection that a request arrived on. */
+/** The connection that a request arrived on. All its requests share one object. */
 export interface Origin {
   /** The remote IP address. */
   readonly address: string;

@@ -221,6 +221,17 @@ describe('auth=require', () => {
     expect([await verdict('other', 'admin'), await verdict(ROOT_TOKEN, 'admin')]).toEqual(['OK', 'UNAUTHENTICATED']);
   });
 
+  test('checks a token again that its connection has used before', async () => {
+    const { verdict, users, shop, setRootToken } = setUp('require');
+    expect([await verdict(shop, 'user'), await verdict(shop, 'user')]).toEqual(['OK', 'OK']);
+    users.commit({ kind: 'remove', name: 'shop' });
+    expect([await verdict(shop, 'user'), await verdict(ROOT_TOKEN, 'user')]).toEqual(['UNAUTHENTICATED', 'OK']);
+    setRootToken(`${ROOT_TOKEN}\n`);
+    expect(await verdict(ROOT_TOKEN, 'user')).toBe('OK');
+    setRootToken('another');
+    expect(await verdict(ROOT_TOKEN, 'user')).toBe('UNAUTHENTICATED');
+  });
+
   test('does not accept a stored hash as a token', async () => {
     const { verdict, shop } = setUp('require');
     for (const token of [shop, ROOT_TOKEN]) expect(await verdict(hashToken(token), 'user')).toBe('UNAUTHENTICATED');

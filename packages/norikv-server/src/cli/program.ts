@@ -15,12 +15,13 @@ import { addSessionOptions } from './session.js';
 import { startCommand } from './start.js';
 import { statusCommand } from './status.js';
 import { topCommand } from './top.js';
+import { userCommand } from './user.js';
 
 const EXIT_CODES = `Exit codes:
   0  success
   1  failure
   2  invalid usage or configuration
-  3  key not found
+  3  key or user not found
   4  operator action needed before the node is restarted
   5  not authenticated, or not permitted`;
 
@@ -39,6 +40,7 @@ export const buildProgram = (): Command => {
     statusCommand(),
     topCommand(),
     decommissionCommand(),
+    userCommand(),
     benchCommand(),
     certCommand(),
     configCommand(),

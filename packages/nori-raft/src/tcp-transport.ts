@@ -21,9 +21,9 @@ export type {
   DropReason,
   PeerEvent,
   RefusalReason,
+  TlsProblem,
   TransportCounters,
 } from './tcp/peer-events.js';
-export type { TlsProblem } from './tcp/tls-problem.js';
 
 const LANES: readonly Lane[] = ['control', 'bulk'];
 

@@ -12,10 +12,10 @@ import {
   type Verdict,
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
-import type { DisconnectReason, RefusalDetails, RefusalReason } from './peer-events.js';
+import type { DisconnectReason, RefusalDetails, RefusalReason, TlsProblem } from './peer-events.js';
 import type { PeerTls } from './peer-tls.js';
 import { addressOf, describeError, plainBytes, type Socket } from './sockets.js';
-import { codedDetail, describeRefusal, encodeTlsRefusal, TLS_FIRST_BYTE, type TlsProblem } from './tls-problem.js';
+import { codedDetail, describeRefusal, encodeTlsRefusal, TLS_FIRST_BYTE } from './tls-problem.js';
 import type { TransportContext } from './transport-context.js';
 
 type Problem = [verdict: Exclude<Verdict, 'accepted'>, detail: string, tlsProblem?: TlsProblem];

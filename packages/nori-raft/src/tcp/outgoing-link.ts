@@ -12,10 +12,10 @@ import {
 } from './handshake-codec.js';
 import { Keepalive } from './keepalive.js';
 import type { PeerAddress } from './peer-address.js';
-import type { DisconnectReason, RefusalDetails, RefusalReason } from './peer-events.js';
+import type { DisconnectReason, RefusalDetails, RefusalReason, TlsProblem } from './peer-events.js';
 import type { PeerTls } from './peer-tls.js';
 import { addressOf, describeError, dial, plainBytes, type Socket } from './sockets.js';
-import { describeRefusal, dialProblem, encodeTlsRefusal, type TlsProblem } from './tls-problem.js';
+import { describeRefusal, dialProblem, encodeTlsRefusal } from './tls-problem.js';
 import type { TransportContext } from './transport-context.js';
 
 /** Limit of one socket write, which has at least one frame. */

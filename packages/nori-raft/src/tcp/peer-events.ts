@@ -1,6 +1,5 @@
 // Events and counters of the TCP transport.
 import type { Lane, NodeId } from '../multi/ports.js';
-import type { TlsProblem } from './tls-problem.js';
 
 /** `out`: dialled by this node, for sending. `in`: accepted by it, for receiving. */
 export type ConnectionDirection = 'in' | 'out';
@@ -23,6 +22,23 @@ export type RefusalReason =
   | 'timeout'
   /** Too many connections have not completed the handshake. */
   | 'busy';
+
+export const TLS_PROBLEMS = ['plaintext', 'no-tls', 'closed', 'untrusted', 'expired', 'misnamed', 'invalid'] as const;
+
+/**
+ * Why TLS between two nodes failed.
+ *
+ * - `plaintext`: the dialler used plaintext, and the acceptor requires TLS.
+ * - `no-tls`: the dialler used TLS, and the acceptor has none.
+ * - `closed`: the acceptor closed the connection during the TLS handshake, as older releases without TLS do.
+ * - `untrusted`: the certificate is missing, or no trusted CA has signed it.
+ * - `expired`: the certificate or its CA has expired or is not valid yet.
+ * - `misnamed`: the certificate does not name the node.
+ * - `invalid`: any other fault of the certificate or the handshake.
+ *
+ * The certificate is this node's if the event is `refused` by the `peer`, and otherwise the peer's.
+ */
+export type TlsProblem = (typeof TLS_PROBLEMS)[number];
 
 export type DisconnectReason =
   /** The peer closed the connection. */

@@ -1,22 +1,6 @@
 // Classifies why TLS between two nodes failed, and carries the result in a refusal (docs/formats/peer-connection.md).
 import { encodeReply, type Reply } from './handshake-codec.js';
-
-const TLS_PROBLEMS = ['plaintext', 'no-tls', 'closed', 'untrusted', 'expired', 'misnamed', 'invalid'] as const;
-
-/**
- * Why TLS between two nodes failed.
- *
- * - `plaintext`: the dialler used plaintext, and the acceptor requires TLS.
- * - `no-tls`: the dialler used TLS, and the acceptor has none.
- * - `closed`: the acceptor closed the connection during the TLS handshake, as older releases without TLS do.
- * - `untrusted`: the certificate is missing, or no trusted CA has signed it.
- * - `expired`: the certificate or its CA has expired or is not valid yet.
- * - `misnamed`: the certificate does not name the node.
- * - `invalid`: any other fault of the certificate or the handshake.
- *
- * The certificate is this node's if the event is `refused` by the `peer`, and otherwise the peer's.
- */
-export type TlsProblem = (typeof TLS_PROBLEMS)[number];
+import { TLS_PROBLEMS, type TlsProblem } from './peer-events.js';
 
 /** A problem and its description. */
 export interface TlsFailure {

@@ -12,7 +12,8 @@ import { type Change, commitChange, findUser, laggingNodes, listUsers } from './
 import { grantNotes, revokeNotes, userDetails, userJson, usersTable } from './user/display.js';
 
 const PREFIX_HELP = `
-A prefix is compared byte by byte, and '' covers every key. It is not a pattern, and 'shop:' does not cover '{shop}:1'.`;
+A prefix is compared byte by byte, and '' covers every key.
+It is not a pattern, and 'shop:' does not cover '{shop}:1'.`;
 
 interface PermissionFlags {
   readonly read?: readonly string[];

@@ -95,7 +95,7 @@ const addFirstUser = async (one: ServerCluster, old: number): Promise<void> => {
       return systemHost.ports(deps);
     },
   };
-  const config = testConfig([{ rpc: 0, http: 0, peer: 0, gossip: 0 }], 0, 'new', join(one.dir, 'new'));
+  const config = testConfig([{ rpc: 0, http: 0, peer: 0, gossip: 0 }], 0, 'new', join(one.dir, 'new'), undefined);
   const seeds = one.argumentsOfNew('new').at(-1)!.split(',');
   const node = await startNodeOn(host, { ...config, join: seeds }, { logger: silentLogger });
   const outcome = () => admin.change({ expectedRevision: 0, changeId: 1, change: add('shop') }).then(String, String);

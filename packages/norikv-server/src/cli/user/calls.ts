@@ -88,7 +88,8 @@ export const commitChange = async (
   const inDoubt = (cause: unknown): CommandFailure =>
     new CommandFailure(
       'OUTCOME_UNKNOWN',
-      `The change may or may not have been applied. Check with \`norikv user show ${name}\`. ${(cause as Error).message}`,
+      `The change may or may not have been applied. Check with \`norikv user show ${name}\`. ` +
+        (cause as Error).message,
     );
   for (;;) {
     const listing = await listUsers(session);

@@ -159,7 +159,7 @@ const sizeProblem = (count: number, bytes: number): string | undefined => {
   const { usersMax, bytesMax } = USER_LIMITS;
   if (count > usersMax) return `The cluster already has ${usersMax} users, which is the limit. Remove some first.`;
   if (bytes <= bytesMax) return undefined;
-  return `All users together would take ${bytes} bytes; the limit is ${bytesMax}. Remove users, grants or tokens first.`;
+  return `All users would take ${bytes} bytes; the limit is ${bytesMax}. Remove users, grants or tokens first.`;
 };
 
 const sizeOf = (user: User | undefined): number => {

@@ -56,8 +56,8 @@ async function bundleCode(entries) {
     norikv: 'norikv-server/src/cli/launch.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
-  // The test cluster's worker script keeps its name too.
-  const threads = { 'test-node': 'norikv-server/src/testing/node-thread.ts' };
+  // The test cluster's worker scripts keep their names too.
+  const threads = { 'test-node': 'norikv-server/src/testing/node-thread.ts', 'test-certificates': 'norikv-server/src/testing/certificates-thread.ts' };
   const manifest = readJson(join(root, 'package.json'));
   await build({
     entryPoints: Object.fromEntries([

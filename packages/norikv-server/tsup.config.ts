@@ -4,6 +4,6 @@ export default library(
   { index: 'src/index.ts', testing: 'src/testing.ts' },
   {
     programs: { cli: 'src/cli/main.ts', launch: 'src/cli/launch.ts' },
-    threads: { 'test-node': 'src/testing/node-thread.ts' },
+    threads: { 'test-node': 'src/testing/node-thread.ts', 'test-certificates': 'src/testing/certificates-thread.ts' },
   },
 );

@@ -21,6 +21,12 @@ export interface ThreadData {
   readonly shared: SharedState;
 }
 
+/** The `workerData` of the thread that creates certificates. It responds with the root token. */
+export interface CertificatesData {
+  readonly dir: string;
+  readonly nodeIds: readonly string[];
+}
+
 /** To the thread. */
 export type ThreadCommand =
   /** Apply the shared state and acknowledge, then block if paused. */

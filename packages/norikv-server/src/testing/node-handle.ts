@@ -1,23 +1,8 @@
 // Controls the thread of one test node, from its start to its exit. The thread runs node-thread.ts.
-import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
+import { startThread } from './start-thread.js';
 import { TestClusterError } from './test-cluster-error.js';
-
-/** The thread's script is beside this module in a build, and in dist/ when this module runs from source. */
-const threadFile = (): string => {
-  const places = ['./test-node.cjs', '../../dist/test-node.cjs'].map((place) =>
-    fileURLToPath(new URL(place, import.meta.url)),
-  );
-  return places.find(existsSync) ?? places[0]!;
-};
-
-/**
- * Replaces the process's options, because the hooks and loaders of a test runner only slow a node down. The flag makes
- * Node.js choose the CommonJS build of dual packages, which loads twice as fast.
- */
-const THREAD_OPTIONS = ['--no-experimental-require-module'];
 
 /** A thread that has not exited this long after the request is terminated. */
 const STUCK_MS = 10_000;
@@ -35,7 +20,7 @@ export class NodeHandle {
   #awaited = 0;
 
   constructor(id: string, workerData: ThreadData) {
-    const worker = new Worker(threadFile(), { name: `norikv ${id}`, workerData, execArgv: THREAD_OPTIONS });
+    const worker = startThread('test-node', `norikv ${id}`, workerData);
     this.#data = workerData;
     this.#worker = worker;
     let failure: TestClusterError | undefined;

@@ -1,13 +1,15 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { freePorts, HOST } from './free-ports.js';
-import type { NodePorts } from './messages.js';
+import type { CertificatesData, NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
 import { newSharedState } from './shared-state.js';
+import { startThread } from './start-thread.js';
 import { TestClusterError } from './test-cluster-error.js';
 import { testConfig } from './test-config.js';
 
@@ -22,8 +24,6 @@ export interface TestClusterOptions {
 const NODES_MAX = 9;
 /** Another process may take a port between the check and the node's start. */
 const START_TRIES = 3;
-/** Certificates outlast any `advanceTime` that a test is likely to ask for. */
-const CERTIFICATES_END_MS = Date.UTC(9999, 0);
 /** Directories of open clusters, which are removed when the process exits. */
 const directories = new Set<string>();
 const removeDirectories = () => {
@@ -207,10 +207,8 @@ export class TestCluster {
   }
 
   async #createCertificates(dir: string): Promise<void> {
-    const { initCaDirectory, writeNodeDirectory } = await import('../adapters/pki/ca-directory.js');
-    const validity = { notAfterMs: CERTIFICATES_END_MS };
-    this.#rootToken = (await initCaDirectory(dir, validity)).rootToken;
-    for (const index of this.#ports.keys()) await writeNodeDirectory(dir, `n${index + 1}`, validity);
+    const data: CertificatesData = { dir, nodeIds: this.#ports.map((_, index) => `n${index + 1}`) };
+    [this.#rootToken] = await once(startThread('test-certificates', 'norikv certificates', data), 'message');
   }
 
   async #startNode(index: number): Promise<void> {

@@ -57,7 +57,10 @@ async function bundleCode(entries) {
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
   // The test cluster's worker scripts keep their names too.
-  const threads = { 'test-node': 'norikv-server/src/testing/node-thread.ts', 'test-certificates': 'norikv-server/src/testing/certificates-thread.ts' };
+  const threads = {
+    'test-node': 'norikv-server/src/testing/node-thread.ts',
+    'test-certificates': 'norikv-server/src/testing/certificates-thread.ts',
+  };
   const manifest = readJson(join(root, 'package.json'));
   await build({
     entryPoints: Object.fromEntries([

@@ -1,6 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
 // nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy, and those for a secure cluster by
-// the test of the security page.
+// test/security-page.test.ts.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,10 +1,14 @@
-// The dashboard in Chromium against three real nodes: every view in both color schemes and two widths, and failover.
+// The dashboard in Chromium against three real nodes: every view in both color schemes and two widths, failover,
+// and signing in.
+import { createHash, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../packages/norikv-server/dist/testing.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
+import { newToken, TestUsers } from './secured-cluster.js';
 
 const VIEWS = ['overview', 'nodes', 'groups', 'latency', 'storage', 'events', 'keys'];
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -13,6 +17,16 @@ interface Findings {
   readonly passes: readonly unknown[];
   readonly violations: readonly { readonly id: string; readonly impact: string }[];
 }
+
+/** Accessibility violations and horizontal overflow. */
+const faultsOf = async (page: Page): Promise<string[]> => {
+  // The page's content security policy blocks injected script tags, but not `evaluate`.
+  const found = (await page.evaluate(`${AXE};axe.run()`)) as Findings;
+  expect(found.passes.length).toBeGreaterThan(10);
+  const faults = found.violations.filter(({ impact }) => /serious|critical/.test(impact)).map(({ id }) => id);
+  const excess = await page.evaluate('document.documentElement.scrollWidth - innerWidth');
+  return excess === 0 ? faults : [...faults, `${excess} pixels too wide`];
+};
 
 describe.skipIf(lacksChromium())('the dashboard', () => {
   let cluster: TestCluster;
@@ -49,12 +63,7 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     for (const view of VIEWS) {
       await page.keyboard.press(String(VIEWS.indexOf(view) + 1));
       await page.locator(`nav a[href="#${view}"][aria-current="page"]`).waitFor();
-      // The page's content security policy blocks injected script tags, but not `evaluate`.
-      const found = (await page.evaluate(`${AXE};axe.run()`)) as Findings;
-      expect(found.passes.length).toBeGreaterThan(10);
-      for (const { id, impact } of found.violations) if (/serious|critical/.test(impact)) wrong.push(`${view}: ${id}`);
-      const excess = await page.evaluate('document.documentElement.scrollWidth - innerWidth');
-      if (excess !== 0) wrong.push(`${view}: ${excess} pixels too wide`);
+      for (const fault of await faultsOf(page)) wrong.push(`${view}: ${fault}`);
     }
     expect(wrong).toEqual([]);
     await page.close();
@@ -86,5 +95,107 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
       .first()
       .waitFor({ timeout: 30_000 });
     await page.close();
+  });
+});
+
+describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
+  const [token, dropped] = [newToken(), newToken()];
+  let cluster: TestCluster;
+  let users: TestUsers;
+  let browser: Browser;
+
+  beforeAll(async () => {
+    cluster = await startTestCluster({ secure: true });
+    // The browser trusts the keys of these three nodes, and no other private certificate.
+    const pins = ['n1', 'n2', 'n3'].map((id) => {
+      const { publicKey } = new X509Certificate(readFileSync(join(cluster.certsDir!, id, 'tls.crt')));
+      return createHash('sha256')
+        .update(publicKey.export({ type: 'spki', format: 'der' }))
+        .digest('base64');
+    });
+    const args = ['--no-sandbox', `--ignore-certificate-errors-spki-list=${pins.join(',')}`];
+    browser = await chromium.launch({ executablePath: chromiumPath ?? 'chromium', args });
+    users = new TestUsers(cluster);
+    await users.add('shop', { 'shop:': 'read' }, [token, dropped]);
+    await cluster.client.put('shop:1', 'a book');
+  });
+
+  afterAll(async () => {
+    await browser?.close();
+    await cluster?.close();
+  });
+
+  const open = async (): Promise<Page> => {
+    const page = await browser.newPage({ viewport: { width: 375, height: 800 } });
+    await page.goto(cluster.httpEndpoints[0]!);
+    return page;
+  };
+  const submit = async (page: Page, text: string): Promise<void> => {
+    await page.getByLabel('Token').fill(text);
+    await page.getByRole('button', { name: 'Sign in' }).click();
+  };
+  const stored = (page: Page): Promise<unknown> =>
+    page.evaluate('[Object.values(sessionStorage), localStorage.length, document.cookie]');
+
+  test('asks for a token, keeps it for the tab, explains a denial and signs out', async () => {
+    const page = await open();
+    const urls: string[] = [];
+    page.on('request', (request) => urls.push(request.url())).on('websocket', (socket) => urls.push(socket.url()));
+    await submit(page, `Bearer ${token}`);
+    await page.getByRole('alert').getByText('This is not a token').waitFor();
+    await submit(page, newToken());
+    await page.getByRole('alert').getByText('refused this token').waitFor();
+    expect(await faultsOf(page)).toEqual([]);
+    expect(await stored(page)).toEqual([[], 0, '']);
+
+    await submit(page, ` ${token} `);
+    await page.getByText('Live via n1').waitFor();
+    expect(await stored(page)).toEqual([[token], 0, '']);
+    await page.reload();
+    await page.getByRole('link', { name: 'Keys' }).click();
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByText('A search must stay within one prefix').waitFor();
+    await page.getByLabel('Key prefix').fill('shop:');
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.getByRole('button', { name: 'shop:1' }).click();
+    await page.getByText('a book').waitFor();
+    await page.getByRole('link', { name: 'Metrics' }).click();
+    await page.getByText('norikv_raft_groups').waitFor();
+    await page.goBack();
+
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await page.getByLabel('Token').waitFor();
+    expect(await stored(page)).toEqual([[], 0, '']);
+    expect(urls.filter((url) => url.includes('nkv_') || /^(http|ws):/.test(url))).toEqual([]);
+    expect(urls.some((url) => url.startsWith('wss://'))).toBe(true);
+    await page.close();
+  });
+
+  test('hides the cluster and asks again when its token is dropped', async () => {
+    const page = await open();
+    await submit(page, dropped);
+    await page.getByText('Live via n1').waitFor();
+    await users.dropToken('shop', dropped);
+    await page.getByRole('alert').getByText('no longer accepts your token').waitFor();
+    expect(await page.getByRole('navigation').count()).toBe(0);
+    expect(await stored(page)).toEqual([[], 0, '']);
+    await submit(page, token);
+    await page.getByText('Live via n1').waitFor();
+    await page.close();
+  });
+
+  test('tells a dead node from a refused token, and asks again after failover', async () => {
+    const [page, waiting] = [await open(), await open()];
+    await submit(page, token);
+    await Promise.all([page.getByText('Live via n1').waitFor(), waiting.getByLabel('Token').waitFor()]);
+    await cluster.kill('n1');
+    await submit(waiting, token);
+    await waiting.getByRole('alert').getByText('did not respond').waitFor();
+    await page.getByLabel('Token').waitFor({ timeout: 30_000 });
+    expect(cluster.httpEndpoints.slice(1)).toContain(new URL(page.url()).origin);
+    expect(await page.locator('[role=alert]').textContent()).toBe('');
+    await submit(page, token);
+    await page.getByText(/Live via n[23]/).waitFor();
+    await Promise.all([page.close(), waiting.close()]);
   });
 });

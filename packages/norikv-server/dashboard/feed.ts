@@ -1,5 +1,6 @@
 // Subscribes to cluster reports from the node that served the page, and fails over to another node when it is down.
 import type { ClusterFrame } from '../src/ports/monitoring.js';
+import { type AccessResult, checkAccess, home, subprotocols } from './session.js';
 
 /** A node sends a frame every second. A paused or partitioned node does not close the connection. */
 const SILENCE_MS = 4000;
@@ -8,14 +9,13 @@ const PROBE_MS = 2000;
 
 export interface Listener {
   frame(frame: ClusterFrame): void;
-  /** The connection was closed or timed out. */
-  lost(): void;
+  /** The connection was closed or timed out. `access` tells whether the node still responds. */
+  lost(access: Exclude<AccessResult, 'refused'>): void;
+  /** The node requires a token, or another one. The subscription has ended. */
+  refused(): void;
   /** The page is about to be reloaded from another node. */
   moving(address: string): void;
 }
-
-/** The page's base URL, with a trailing slash. A reverse proxy may serve the page under a path prefix. */
-export const home = `${location.origin}${location.pathname}`.replace(/\/?$/, '/');
 
 /** Whether a node responds. The response itself is opaque to a page of another origin. */
 const responds = async (url: string): Promise<boolean> => {
@@ -41,15 +41,18 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
     location.replace(`${found}${location.hash}`);
   };
   const connect = (): void => {
-    const socket = new WebSocket(`${home.replace(/^http/, 'ws')}ws/events?format=json&scope=cluster`);
+    const socket = new WebSocket(`${home.replace(/^http/, 'ws')}ws/events?format=json&scope=cluster`, subprotocols());
     let silence: ReturnType<typeof setTimeout>;
     let isOver = false;
-    const end = (): void => {
+    const end = async (): Promise<void> => {
       if (isOver) return;
       isOver = true;
       clearTimeout(silence);
       socket.close();
-      listener.lost();
+      // A browser hides why a WebSocket was refused, so ask again with a plain request.
+      const access = await checkAccess();
+      if (access === 'refused') return listener.refused();
+      listener.lost(access);
       failures++;
       if (failures > 1) void failOver();
       setTimeout(connect, Math.min(10, failures) * RETRY_MS);

@@ -1,11 +1,15 @@
 // The Keys view: browse keys by prefix and show their values.
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { home } from './feed.js';
 import { bytes } from './format.js';
+import { errorOf, send } from './session.js';
 
 const PAGE_KEYS = 50;
 /** Longer values are truncated. */
 const SHOWN_BYTES = 64 * 1024;
+const SCAN_DENIED =
+  'Permission denied. A search must stay within one prefix that your user may read. ' +
+  'Enter such a prefix, or ask an administrator for a grant.';
+const KEY_DENIED = 'Permission denied. Your user may not read this key. Ask an administrator for a grant.';
 
 interface Entry {
   readonly key?: string;
@@ -57,11 +61,12 @@ const readable = (data: Uint8Array): string => {
   return text;
 };
 
-const request = async (path: string): Promise<Response> => {
-  const response = await fetch(new URL(path, home), { signal: AbortSignal.timeout(30_000) });
+/** @param denied explains a `PERMISSION_DENIED` response */
+const request = async (path: string, denied: string): Promise<Response> => {
+  const response = await send(path);
   if (response.ok) return response;
-  const { message } = (await response.json().catch(() => ({}))) as { readonly message?: string };
-  throw new Error(message ?? `The request failed with HTTP status ${response.status}`);
+  const { code, message = `The request failed with HTTP status ${response.status}` } = await errorOf(response);
+  throw new Error(code === 'PERMISSION_DENIED' ? denied : message);
 };
 
 let isCalled = false;
@@ -91,20 +96,21 @@ export const Keys = () => {
     try {
       await work();
     } catch (error) {
+      setValue(undefined);
       setProblem(error instanceof Error ? error.message : String(error));
     }
     setBusy(false);
   };
   const browse = (path: string, before: readonly Entry[]): Promise<void> =>
     attempt(async () => {
-      const page = (await (await request(path)).json()) as Page;
+      const page = (await (await request(path, SCAN_DENIED)).json()) as Page;
       setEntries([...before, ...page.entries]);
       // `next` is relative to the node's root, which a reverse proxy may serve under a prefix.
       setNext(page.next?.replace(/^\//, ''));
     });
   const showValue = (entry: Entry): Promise<void> =>
     attempt(async () => {
-      const response = await request(`kv/${pathOf(entry)}`);
+      const response = await request(`kv/${pathOf(entry)}`, KEY_DENIED);
       const data = new Uint8Array(await response.arrayBuffer());
       const version = response.headers.get('norikv-version') ?? '';
       setValue({ name: nameOf(entry), size: data.length, version, text: readable(data) });
@@ -112,6 +118,8 @@ export const Keys = () => {
   const search = (event: Event): void => {
     event.preventDefault();
     setValue(undefined);
+    setEntries(undefined);
+    setNext(undefined);
     const prefix = encodeURIComponent(input.current!.value);
     void browse(`kv/?keys_only=true&limit=${PAGE_KEYS}${prefix === '' ? '' : `&prefix=${prefix}`}`, []);
   };

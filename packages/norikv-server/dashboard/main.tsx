@@ -4,13 +4,15 @@ import { useEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
 import './style.css';
 import { Events } from './events.js';
-import { follow, home } from './feed.js';
+import { follow, type Listener } from './feed.js';
 import { Groups } from './groups.js';
 import { HealthBanner } from './health.js';
 import { Keys, searchKeys } from './keys.js';
+import { Login } from './login.js';
 import { type Model, take } from './model.js';
 import { Nodes } from './nodes.js';
 import { Latency, Overview } from './overview.js';
+import { home, isSignedIn, send, setToken } from './session.js';
 import { Storage } from './storage.js';
 
 const VIEWS: Readonly<Record<string, readonly [name: string, view: ComponentType<{ readonly model: Model }>]>> = {
@@ -36,25 +38,58 @@ const onKey = (event: KeyboardEvent): void => {
   searchKeys();
 };
 
-const App = () => {
+const LOST = {
+  accepted: 'closed the connection. Reconnecting',
+  pending: 'cannot check your token yet. Retrying',
+  unreachable: 'is unreachable. Reconnecting',
+} as const;
+
+/** A link to a page of the node. A plain link cannot carry the token, so the page is then fetched and shown as text. */
+const NodeLink = ({ path, name }: { readonly path: string; readonly name: string }) => {
+  const open = async (event: Event): Promise<void> => {
+    if (!isSignedIn()) return;
+    event.preventDefault();
+    const text = await send(path).then((response) => response.text(), String);
+    location.assign(URL.createObjectURL(new Blob([text], { type: 'text/plain; charset=utf-8' })));
+  };
+  return (
+    <a href={`${home}${path}`} onClick={open}>
+      {name}
+    </a>
+  );
+};
+
+/** Reloads the page, which discards everything that it has received. */
+const signOut = (): void => {
+  setToken(undefined);
+  location.reload();
+};
+
+const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
   const [model, setModel] = useState<Model | undefined>();
   const [connection, setConnection] = useState('connecting');
   const [chosen, setChosen] = useState(viewOf());
   useEffect(() => {
     let others: readonly string[] = [];
-    const listener = {
-      frame: (frame: Parameters<typeof take>[0]) => {
+    const listener: Listener = {
+      frame: (frame) => {
         const { nodeId, nodes } = frame.report;
         others = nodes.flatMap((node) => (node.nodeId === nodeId || node.httpAddress === '' ? [] : [node.httpAddress]));
         setModel(take(frame));
         setConnection('');
       },
-      lost: () => setConnection('is unreachable. Reconnecting'),
-      moving: (address: string) => setConnection(`is unreachable. Switching to ${address}`),
+      lost: (access) => setConnection(LOST[access]),
+      refused: onRefused,
+      moving: (address) => setConnection(`is unreachable. Switching to ${address}`),
     };
     follow(listener, () => others);
-    addEventListener('hashchange', () => setChosen(viewOf()));
+    const onHashChange = () => setChosen(viewOf());
+    addEventListener('hashchange', onHashChange);
     addEventListener('keydown', onKey);
+    return () => {
+      removeEventListener('hashchange', onHashChange);
+      removeEventListener('keydown', onKey);
+    };
   }, []);
   const View = VIEWS[chosen]![1];
   const nodeId = model?.report.nodeId ?? 'The node';
@@ -67,6 +102,11 @@ const App = () => {
         <span class={connection === '' ? 'live' : 'live bad'} role="status">
           {connection === '' ? `Live via ${nodeId}` : `${nodeId} ${connection}`}
         </span>
+        {isSignedIn() && (
+          <button type="button" class="sign-out" onClick={signOut}>
+            Sign out
+          </button>
+        )}
         <nav aria-label="Views">
           {Object.entries(VIEWS).map(([id, [name]], at) => (
             <a key={id} href={`#${id}`} aria-current={id === chosen ? 'page' : undefined} title={`Shortcut: ${at + 1}`}>
@@ -84,14 +124,25 @@ const App = () => {
         )}
       </main>
       <footer>
-        <a href={`${home}metrics`}>Metrics</a> <a href={`${home}health`}>Health</a>{' '}
-        <a href={`${home}meta/cluster`}>Cluster map</a>
+        <NodeLink path="metrics" name="Metrics" />
+        <NodeLink path="health" name="Health" />
+        <NodeLink path="meta/cluster" name="Cluster map" />
         <span>
           Press <kbd>1</kbd> to <kbd>7</kbd> to switch views, <kbd>/</kbd> to search keys.
         </span>
       </footer>
     </>
   );
+};
+
+const App = () => {
+  const [login, setLogin] = useState<{ readonly wasSignedIn: boolean } | undefined>();
+  const askForToken = (): void => {
+    setLogin({ wasSignedIn: isSignedIn() });
+    setToken(undefined);
+  };
+  if (login === undefined) return <Dashboard onRefused={askForToken} />;
+  return <Login wasSignedIn={login.wasSignedIn} onSignedIn={() => setLogin(undefined)} />;
 };
 
 render(<App />, document.body);

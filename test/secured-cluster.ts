@@ -1,0 +1,62 @@
+// Manages the users of a secure test cluster through its Users service.
+import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import type { TestCluster } from '../packages/norikv-server/dist/testing.js';
+
+export const newToken = (): string => `nkv_${randomBytes(6).toString('hex')}_${randomBytes(32).toString('base64url')}`;
+
+const idOf = (token: string): string => token.split('_')[1]!;
+
+export class TestUsers {
+  readonly #cluster: TestCluster;
+  /** The revision after the changes so far. Each change waits for it, so concurrent tests do not conflict. */
+  #revision: Promise<string> = Promise.resolve('0');
+
+  constructor(cluster: TestCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** @param grants for each prefix, the access to it */
+  add(name: string, grants: Readonly<Record<string, 'read' | 'write'>>, tokens: readonly string[]): Promise<void> {
+    const permissions = {
+      grants: Object.entries(grants).map(([prefix, access]) => ({ prefix: btoa(prefix), write: access === 'write' })),
+    };
+    const hashes = tokens.map((token) => ({
+      id: idOf(token),
+      sha256: createHash('sha256').update(token).digest('base64'),
+    }));
+    return this.#change({ name, add: { permissions, tokens: hashes } });
+  }
+
+  dropToken(name: string, token: string): Promise<void> {
+    return this.#change({ name, dropToken: idOf(token) });
+  }
+
+  /** Resolves when every reachable node has applied the change. */
+  async #change(change: object): Promise<void> {
+    this.#revision = this.#revision.then(async (expectedRevision) => {
+      const changeId = Number(expectedRevision) + 1;
+      return (await this.#call('ChangeUser', { ...change, expectedRevision, changeId })).revision;
+    });
+    await this.#call('AwaitUsers', { revision: await this.#revision });
+  }
+
+  #call(method: string, message: object): Promise<{ readonly revision: string }> {
+    const { endpoints, certsDir, rootToken } = this.#cluster;
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${rootToken}` };
+    const options = { method: 'POST', headers, ca: readFileSync(join(certsDir!, 'ca.crt')), agent: false };
+    return new Promise((resolve, reject) => {
+      request(`https://${endpoints[0]}/norikv.v1.Users/${method}`, options, (response) => {
+        json(response).then((body) => {
+          if (response.statusCode === 200) resolve(body as { readonly revision: string });
+          else reject(new Error(`${method} failed: ${JSON.stringify(body)}`));
+        }, reject);
+      })
+        .on('error', reject)
+        .end(JSON.stringify(message));
+    });
+  }
+}

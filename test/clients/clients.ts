@@ -18,7 +18,7 @@ export interface TestedClient {
   readonly toolchain?: Toolchain;
   /** The command that starts the driver, from the root of the repository. */
   readonly driver: readonly string[];
-  /** Operations that the SDK does not offer. */
+  /** What the SDK does not offer: operations, `tls` options, or the `NORIKV_*` `variables`. */
   readonly without?: readonly string[];
 }
 
@@ -80,7 +80,7 @@ const node = (entry: string): string[] => [process.execPath, 'test/clients/node-
 
 export const CLIENTS: readonly TestedClient[] = [
   { name: 'norikv-client', driver: node('index') },
-  { name: 'norikv-client/web', driver: node('web'), without: ['batch'] },
+  { name: 'norikv-client/web', driver: node('web'), without: ['batch', 'tls', 'variables'] },
   { name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'] },
   { name: 'Python, asyncio', toolchain: PYTHON, driver: python(VENV, 'asyncio') },
   { name: 'Python, threads', toolchain: PYTHON, driver: python(OLDEST, 'threads') },

@@ -1,4 +1,5 @@
-// Runs every SDK through the same cases: against one node, a scripted node, and three nodes of which one is killed.
+// Runs every SDK through the same cases: against one node, a scripted node, a secured cluster, and three nodes of which
+// one is killed.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,8 +12,9 @@ import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
 import { CASES, SCRIPTED_CASES } from './cases.js';
 import { CLIENTS } from './clients.js';
-import { Driver, type DriverResponse, readable, withKeyPrefix } from './driver.js';
+import { Driver, type DriverResponse, expectedFields, readable, withKeyPrefix } from './driver.js';
 import { startScriptedNode } from './scripted-node.js';
+import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 const PREPARE_MS = 600_000;
@@ -52,13 +54,7 @@ describe.each(CLIENTS)('$name', (client) => {
         const response = await driver.send(withKeyPrefix(request, client.name), versions);
         const what = `${name}: ${JSON.stringify(request).slice(0, 200)}`;
         expect(response.error?.code, `${what}: ${response.error?.message}`).toBe(fails);
-        const expected = Object.fromEntries(
-          Object.entries(returns).map(([field, each]) => {
-            if (typeof each === 'string' && each.startsWith('$')) return [field, versions.get(each.slice(1))];
-            return [field, field === 'entries' ? (each as string[]).map((key) => `${client.name} ${key}`) : each];
-          }),
-        );
-        expect(readable(response), what).toMatchObject(expected);
+        expect(readable(response), what).toMatchObject(expectedFields(returns, client.name, versions));
         if (saveAs !== undefined) versions.set(saveAs, response.version as string);
       }
     }
@@ -84,6 +80,21 @@ describe.each(CLIENTS)('$name', (client) => {
       await scripted.stop();
     }
   });
+});
+
+describe.concurrent('TLS and tokens', () => {
+  let cluster: SecuredCluster;
+  beforeAll(async () => {
+    cluster = await SecuredCluster.start(join(scratch, 'secured'));
+  });
+  afterAll(() => cluster?.close());
+
+  for (const client of CLIENTS) {
+    test.skipIf(skipped.has(client))(client.name, { timeout: SECURED_TIMEOUT_MS }, async ({ expect }) => {
+      await client.toolchain?.prepare();
+      await cluster.runCases(client, expect);
+    });
+  }
 });
 
 // Concurrently, because each driver only waits for its connect timeout.

@@ -34,6 +34,19 @@ export const withKeyPrefix = (step: Readonly<Record<string, unknown>>, client: s
   return { ...step, ...Object.fromEntries(named.map(([name, value]) => [name, own(value, name)])) };
 };
 
+/** The fields that a response must have: `returns`, with saved versions and with the keys of {@link withKeyPrefix}. */
+export const expectedFields = (
+  returns: Readonly<Record<string, unknown>>,
+  client: string,
+  versions: ReadonlyMap<string, string> = new Map(),
+): Record<string, unknown> =>
+  Object.fromEntries(
+    Object.entries(returns).map(([field, each]) => {
+      if (typeof each === 'string' && each.startsWith('$')) return [field, versions.get(each.slice(1))];
+      return [field, field === 'entries' ? (each as string[]).map((key) => `${client} ${key}`) : each];
+    }),
+  );
+
 export class Driver {
   readonly #process: ChildProcess;
   readonly #waiting = new Map<number, (response: DriverResponse) => void>();
@@ -42,9 +55,15 @@ export class Driver {
   #code: number | null | undefined;
   #last = 0;
 
-  constructor(command: readonly string[], cwd: string, addresses: readonly string[]) {
+  constructor(
+    command: readonly string[],
+    cwd: string,
+    addresses: readonly string[],
+    variables: NodeJS.ProcessEnv = {},
+  ) {
     const [program, ...args] = command;
-    this.#process = spawn(program!, [...args, ...addresses], { cwd, stdio: ['pipe', 'pipe', 'pipe'] });
+    const env = { ...process.env, NORIKV_CERTS_DIR: '', NORIKV_TOKEN: '', NORIKV_TOKEN_FILE: '', ...variables };
+    this.#process = spawn(program!, [...args, ...addresses], { cwd, env, stdio: ['pipe', 'pipe', 'pipe'] });
     this.#process.stdin!.on('error', () => {});
     this.#process.stderr!.on('data', (chunk) => {
       this.#stderr = (this.#stderr + String(chunk)).slice(-4000);

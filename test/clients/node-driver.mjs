@@ -20,31 +20,43 @@ const withBytes = ({ op, id, key, value, ifVersion, ...rest }) => ({
   ...(ifVersion === undefined ? {} : { ifVersion: toVersion(ifVersion) }),
 });
 
-const db = await NoriClient.connect({ endpoints });
+/** By name. The client of the arguments has none. */
+const clients = new Map(endpoints.length === 0 ? [] : [[undefined, await NoriClient.connect({ endpoints })]]);
+const tokens = new Map();
 
 const operations = {
-  async get({ key, ...options }) {
+  async connect({ tls, caFile, caPem: ca, serverName, token, callback, ...options }, _, client) {
+    tokens.set(client, token);
+    options.token = callback ? async () => tokens.get(client) : token;
+    // The web client has no TLS options. Its process trusts the CA.
+    if (entry !== 'web') options.tls = (caFile ?? ca ?? serverName) === undefined ? tls : { ca, caFile, serverName };
+    clients.set(client, await NoriClient.connect(options));
+  },
+  async setToken({ token }, _, client) {
+    tokens.set(client, token);
+  },
+  async get({ key, ...options }, db) {
     const found = await db.get(bytes(key), options);
     return found === undefined ? { value: null } : { value: base64(found.value), version: toText(found.version) };
   },
-  async getMany({ keys, ...options }) {
+  async getMany({ keys, ...options }, db) {
     const found = await db.getMany(keys.map(bytes), options);
     return { values: found.map((each) => (each === undefined ? null : base64(each.value))) };
   },
-  async put(request) {
+  async put(request, db) {
     const { key, value, ...options } = withBytes(request);
     return { version: toText((await db.put(key, value, options)).version) };
   },
-  async delete(request) {
+  async delete(request, db) {
     const { key, ...options } = withBytes(request);
     const { deleted, version } = await db.delete(key, options);
     return { deleted, version: toText(version) };
   },
-  async batch({ operations: each, ...options }) {
+  async batch({ operations: each, ...options }, db) {
     const results = await db.batch(each.map(withBytes), options);
     return { results: results.map(({ version, deleted }) => ({ version: toText(version), deleted })) };
   },
-  async scan({ prefix, start, end, ...options }) {
+  async scan({ prefix, start, end, ...options }, db) {
     const entries = [];
     for await (const { key, value, version } of db.scan({
       ...options,
@@ -60,8 +72,8 @@ const operations = {
 
 const running = new Set();
 for await (const line of createInterface({ input: process.stdin })) {
-  const { id, op, ...request } = JSON.parse(line);
-  const response = operations[op](request).then(
+  const { id, op, client, ...request } = JSON.parse(line);
+  const response = operations[op](request, clients.get(client), client).then(
     (result) => ({ id, ...result }),
     ({ code, message, details }) => {
       const current = details?.current;
@@ -73,4 +85,4 @@ for await (const line of createInterface({ input: process.stdin })) {
   written.finally(() => running.delete(written));
 }
 await Promise.all(running);
-await db.close();
+for (const db of clients.values()) await db.close();

@@ -1,0 +1,88 @@
+// Runs the secured cases of one SDK against a cluster that all SDKs share.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExpectStatic } from 'vitest';
+import { startTestCluster, type TestCluster } from '../../packages/norikv-server/dist/testing.js';
+import { createCa } from '../../packages/norikv-server/src/adapters/pki/certificates.js';
+import { newToken, TestUsers } from '../secured-cluster.js';
+import { root } from '../workspace.js';
+import { securedCases } from './cases.js';
+import type { TestedClient } from './clients.js';
+import { Driver, type DriverResponse, expectedFields, readable, withKeyPrefix } from './driver.js';
+
+/** Longer than the test may take, so an error that waits for the deadline fails it. */
+export const SECURED_TIMEOUT_MS = 60_000;
+
+export class SecuredCluster {
+  readonly #cluster: TestCluster;
+  readonly #users: TestUsers;
+  readonly #dir: string;
+
+  private constructor(cluster: TestCluster, dir: string) {
+    this.#cluster = cluster;
+    this.#users = new TestUsers(cluster);
+    this.#dir = dir;
+  }
+
+  /** @param dir a new directory for the clients' files */
+  static async start(dir: string): Promise<SecuredCluster> {
+    mkdirSync(dir);
+    writeFileSync(join(dir, 'foreign.crt'), (await createCa()).cert);
+    return new SecuredCluster(await startTestCluster({ secure: true }), dir);
+  }
+
+  close(): Promise<void> {
+    return this.#cluster.close();
+  }
+
+  async runCases({ name: sdk, driver: command, without = [] }: TestedClient, expect: ExpectStatic): Promise<void> {
+    const user = sdk.replace(/\W+/g, '-');
+    const [kept, rotated, fixed, inFile] = [newToken(), newToken(), newToken(), newToken()];
+    const tokens = { kept, rotated, fixed, inFile, unknown: newToken() };
+    const grants = { [`${sdk} shop:`]: 'write', [`${sdk} shared:`]: 'read' } as const;
+    await this.#users.add(user, grants, [kept, rotated, fixed, inFile]);
+    const [address, certsDir] = [this.#cluster.endpoints[0]!, this.#cluster.certsDir!];
+    const [caFile, tokenFile] = [join(certsDir, 'ca.crt'), join(this.#dir, `${user}.token`)];
+    writeFileSync(tokenFile, `${inFile}\n`);
+    const foreignCaFile = join(this.#dir, 'foreign.crt');
+    const cases = securedCases({ address, caFile, caPem: readFileSync(caFile, 'utf8'), foreignCaFile, tokens });
+
+    const withOptions = new Driver(command, root, [], without.includes('tls') ? { NODE_EXTRA_CA_CERTS: caFile } : {});
+    const withVariables = without.includes('variables')
+      ? undefined
+      : new Driver(command, root, [address], { NORIKV_CERTS_DIR: certsDir, NORIKV_TOKEN_FILE: tokenFile });
+    const drivers = withVariables === undefined ? [withOptions] : [withOptions, withVariables];
+    try {
+      for (const { name, needs = '', connect, steps } of cases) {
+        if (without.includes(needs) || steps.some((step) => 'request' in step && without.includes(step.request.op))) {
+          continue;
+        }
+        const driver = connect === undefined ? withVariables! : withOptions;
+        const common = { ...(connect && { client: name }), timeoutMs: SECURED_TIMEOUT_MS };
+        const connected = connect && (await driver.send({ op: 'connect', ...connect, ...common }));
+        for (const step of steps) {
+          if ('dropToken' in step) await this.#users.dropToken(user, step.dropToken);
+          else if ('writeTokenFile' in step) writeFileSync(tokenFile, step.writeTokenFile);
+          else {
+            const { request, returns = {}, fails, says = /^/ } = step;
+            const response: DriverResponse = connected?.error
+              ? connected
+              : await driver.send({ ...withKeyPrefix(request, sdk), ...common });
+            const { code, message = '' } = response.error ?? {};
+            const what = `${name}: ${request.op}: ${message}`;
+            expect(code, what).toBe(fails);
+            expect(message, what).toMatch(says);
+            for (const token of Object.values(tokens)) expect(message, what).not.toContain(token.slice(-20));
+            expect(readable(response), what).toMatchObject(expectedFields(returns, sdk));
+          }
+        }
+      }
+      for (const { code, stderr } of await Promise.all(drivers.map((driver) => driver.end()))) {
+        expect(code, stderr).toBe(0);
+        expect(stderr).not.toContain('nkv_');
+      }
+    } finally {
+      await Promise.all(drivers.map((driver) => driver.end()));
+    }
+  }
+}

@@ -10,10 +10,17 @@ const FIGURES = {
   cpuMicros: 'node CPU per operation, µs',
 };
 
-const mean = (values) => values.reduce((sum, value) => sum + value, 0) / values.length;
-const standardError = (values) => {
+export const mean = (values) => values.reduce((sum, value) => sum + value, 0) / values.length;
+export const standardError = (values) => {
   const middle = mean(values);
   return Math.sqrt(mean(values.map((value) => (value - middle) ** 2)) / Math.max(1, values.length - 1));
+};
+
+/** The geometric mean of `b[i] / a[i]`, and its standard error. */
+export const pairedRatio = (a, b) => {
+  const logarithms = b.map((value, i) => Math.log(value / a[i]));
+  const ratio = Math.exp(mean(logarithms));
+  return { ratio, error: ratio * standardError(logarithms) };
 };
 
 /** CPU time per operation, given the processes' total CPU usage in `percent` of a core. */
@@ -29,9 +36,7 @@ export const compare = (a, b) =>
     .filter(([figure]) => a.every((result) => result[figure] !== undefined))
     .map(([figure, what]) => {
       const [ofA, ofB] = [a, b].map((list) => list.map((result) => result[figure]));
-      const logarithms = ofB.map((value, i) => Math.log(value / ofA[i]));
-      const ratio = Math.exp(mean(logarithms));
-      const error = ratio * standardError(logarithms);
+      const { ratio, error } = pairedRatio(ofA, ofB);
       return (
         `${what}: A ${mean(ofA).toFixed(2)}, B ${mean(ofB).toFixed(2)}; ` +
         `B / A ${ratio.toFixed(3)} ± ${error.toFixed(3)}\n`

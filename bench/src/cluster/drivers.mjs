@@ -9,8 +9,8 @@ const first = async (entries) => {
   for await (const entry of entries) return entry;
 };
 
-const connectNori = async ({ endpoints }) => {
-  const client = await NoriClient.connect({ endpoints });
+const connectNori = async ({ endpoints, tls, token }) => {
+  const client = await NoriClient.connect({ endpoints, tls, token });
   return {
     keyForm: (text) => new TextEncoder().encode(text),
     put: (key, value) => client.put(key, value),

@@ -1,6 +1,10 @@
 // A NoriKV cluster with one `norikv start` process per node.
+import { once } from 'node:events';
+import { get as getPlain } from 'node:http';
+import { get as getSecure } from 'node:https';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { text as textOf } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
@@ -41,7 +45,7 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
   const args = [
     ...['start', '--node-id', name, '--data-dir', join(dir, name), '--rpc-addr', any, '--http-addr', any],
     ...['--log-level', 'warn', ...(gossip.length > 1 ? peers.map(String) : [])],
-    ...flags,
+    ...(typeof flags === 'function' ? flags(name) : flags),
   ];
   const options = execArgv(name);
   if (options.length === 0) return startProcess(name, norikv, args, { env: { ...process.env, ...env } });
@@ -50,27 +54,42 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
   });
 };
 
-const answerOf = async (http, path) =>
-  (await fetch(`${http}${path}`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })).json();
-
 /** The number of shards that each store leads. `shardLeaders` is 1-based; 0 means no leader. */
 const ledBy = ({ shardLeaders, stores }) =>
   stores.map((_, at) => shardLeaders.filter((leader) => leader === at + 1).length);
 
 class NoriCluster {
+  #access;
+
   /** @param start starts the node at a position */
-  constructor(servers, ready, start) {
+  constructor(servers, ready, start, access) {
+    this.#access = access;
     this.servers = servers;
     this.start = start;
     this.endpoints = ready.map(({ rpc }) => rpc);
     this.https = ready.map(({ http }) => http);
   }
 
+  async #get(http, path) {
+    const { ca, token } = this.#access;
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    const options = { ca, headers, agent: false, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) };
+    const request = (ca === undefined ? getPlain : getSecure)(`${http}${path}`, options);
+    // A later failure also ends the response, which reports it.
+    request.on('error', () => {});
+    const [response] = await once(request, 'response');
+    return { status: response.statusCode, body: await textOf(response) };
+  }
+
+  async #getJson(http, path) {
+    return JSON.parse((await this.#get(http, path)).body);
+  }
+
   /** Waits until all nodes are alive and leadership is balanced, so that no rebalancing disturbs the measurement. */
   async settle() {
     if (this.servers.length === 1) return;
     await until('leadership is balanced', this.servers, async () => {
-      const views = await Promise.all(this.https.map((http) => answerOf(http, '/meta/cluster')));
+      const views = await Promise.all(this.https.map((http) => this.#getJson(http, '/meta/cluster')));
       return views.every((view) => {
         const led = ledBy(view);
         return (
@@ -93,9 +112,7 @@ class NoriCluster {
   }
 
   async isReady(at) {
-    const response = await fetch(`${this.https[at]}/readyz`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
-    await response.arrayBuffer();
-    return response.ok;
+    return (await this.#get(this.https[at], '/readyz')).status === 200;
   }
 
   /** Starts a stopped node. Returns the seconds from the start of its process until `/readyz` responds with 200. */
@@ -114,9 +131,8 @@ class NoriCluster {
 
   /** Takes `{ key: metric name }`, and returns for each key the sum of its metric over all labels and nodes. */
   async sumMetrics(names) {
-    const read = async (http) =>
-      (await fetch(`${http}/metrics`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })).text();
-    const text = (await Promise.all(this.https.map(read))).join('\n');
+    const pages = await Promise.all(this.https.map((http) => this.#get(http, '/metrics')));
+    const text = pages.map(({ body }) => body).join('\n');
     const sumOf = (name) =>
       [...text.matchAll(new RegExp(`^${name}(?:{.*})? (\\S+)`, 'gm'))].reduce((sum, [, n]) => sum + Number(n), 0);
     return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name)]));
@@ -124,12 +140,12 @@ class NoriCluster {
 
   /** How many shards each node holds a replica of. */
   activeShards() {
-    return Promise.all(this.https.map(async (http) => (await answerOf(http, '/health')).activeShards));
+    return Promise.all(this.https.map(async (http) => (await this.#getJson(http, '/health')).activeShards));
   }
 
   /** The process of the node that leads the most shards. */
   async leader() {
-    const view = await answerOf(this.https[0], '/meta/cluster');
+    const view = await this.#getJson(this.https[0], '/meta/cluster');
     const led = ledBy(view);
     const { nodeId } = view.stores[led.indexOf(Math.max(...led))];
     return this.servers.find(({ name }) => name === nodeId);
@@ -140,14 +156,24 @@ class NoriCluster {
  * @param servers receives each process as it starts
  * @param root the checkout that the nodes run from
  * @param execArgv returns the Node options for a node name
- * @param flags further flags for `norikv start`
+ * @param flags further flags for `norikv start`, or a function that returns them for a node name
  * @param env further environment variables
+ * @param access `{ ca, token }` for the HTTP ports of a secured cluster
  */
-export const openNori = async ({ nodes, dir, servers, root = ROOT, execArgv = () => [], flags = [], env = {} }) => {
+export const openNori = async ({
+  nodes,
+  dir,
+  servers,
+  root = ROOT,
+  execArgv = () => [],
+  flags = [],
+  env = {},
+  access = {},
+}) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
   const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
-  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start);
+  const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, access);
   await cluster.settle();
   return cluster;
 };

@@ -1,0 +1,63 @@
+// Throughput of two clusters that run at once and receive load alternately from this process.
+import { join } from 'node:path';
+import { DRIVERS } from '../cluster/drivers.mjs';
+import { assertClean } from '../cluster/generate.mjs';
+import { keyAt, valuesOf } from '../cluster/keys.mjs';
+import { closedLoop, writeAll } from '../cluster/loops.mjs';
+import { assertAlive, stopServers } from '../cluster/servers.mjs';
+import { cpuSecondsOf } from '../process-stats.mjs';
+import { syncDisks } from '../storage/children.mjs';
+import { inEmptyDirectory } from '../storage/directories.mjs';
+import { openCluster } from './clusters.mjs';
+
+export const VALUE_BYTES = 1024;
+/** Not measured at the start of each interval, while the other cluster finishes its work. */
+const SETTLE_MS = 100;
+
+const openSide = async (mode, { nodes, operation, callers }, plan, dir) => {
+  const { cluster, options } = await openCluster(mode, nodes, join(dir, mode));
+  const driver = await DRIVERS.nori(options);
+  const keys = Array.from({ length: plan.keys }, (_, index) => driver.keyForm(keyAt(index)));
+  const values = valuesOf(64, VALUE_BYTES);
+  await writeAll({ keys: keys.length, callers }, (index) => driver.put(keys[index], values[index % values.length]));
+  let calls = 0;
+  const call = () => {
+    const key = keys[Math.floor(Math.random() * keys.length)];
+    calls++;
+    return operation === 'put' ? driver.put(key, values[calls % values.length]) : driver.get(key);
+  };
+  const cpuSeconds = () => cluster.servers.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+  const measure = async () => {
+    const [callsBefore, cpuBefore] = [calls, cpuSeconds()];
+    const result = await closedLoop({ callers, warmupMs: SETTLE_MS, durationMs: plan.intervalMs }, call, () => {});
+    assertAlive(cluster.servers);
+    assertClean(result);
+    return { ...result, cpuMicros: ((cpuSeconds() - cpuBefore) * 1e6) / (calls - callsBefore) };
+  };
+  return { measure, close: () => driver.close() };
+};
+
+/**
+ * Measures one pair of fresh clusters. Returns the intervals of each, as `{ off, on }`.
+ * @param round odd rounds start the clusters in the opposite order
+ */
+export const measureRound = (row, plan, round) =>
+  inEmptyDirectory('security', async (dir) => {
+    const orderAt = (at) => ((at + round) % 2 === 0 ? ['off', 'on'] : ['on', 'off']);
+    const sides = {};
+    const results = { off: [], on: [] };
+    try {
+      for (const side of orderAt(0)) sides[side] = await openSide(row[side], row, plan, dir);
+      syncDisks();
+      for (let pair = -plan.warmupPairs; pair < plan.pairs; pair++) {
+        for (const side of orderAt(pair)) {
+          const result = await sides[side].measure();
+          if (pair >= 0) results[side].push(result);
+        }
+      }
+      return results;
+    } finally {
+      for (const side of Object.values(sides)) await side.close();
+      stopServers();
+    }
+  });

@@ -44,13 +44,13 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
     const socket = new WebSocket(`${home.replace(/^http/, 'ws')}ws/events?format=json&scope=cluster`, subprotocols());
     let silence: ReturnType<typeof setTimeout>;
     let isOver = false;
-    const end = async (): Promise<void> => {
+    const end = async (isSilent: boolean): Promise<void> => {
       if (isOver) return;
       isOver = true;
       clearTimeout(silence);
       socket.close();
       // A browser hides why a WebSocket was refused, so ask again with a plain request.
-      const access = await checkAccess();
+      const access = isSilent ? 'unreachable' : await checkAccess();
       if (access === 'refused') return listener.refused();
       listener.lost(access);
       failures++;
@@ -59,7 +59,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
     };
     const listen = (): void => {
       clearTimeout(silence);
-      silence = setTimeout(end, SILENCE_MS);
+      silence = setTimeout(() => end(true), SILENCE_MS);
     };
     listen();
     socket.onmessage = ({ data }) => {
@@ -68,7 +68,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
       failures = 0;
       listener.frame(JSON.parse(data as string) as ClusterFrame);
     };
-    socket.onclose = end;
+    socket.onclose = () => end(false);
   };
   connect();
 };

@@ -14,8 +14,8 @@ export interface NoriClientOptions {
   /** The default deadline of an operation in milliseconds, including queueing and retries. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * The user's token. A function is called for each attempt of an operation, and once more if a node refuses its result.
-   * Endpoints other than loopback must then use `https://`. Default: none.
+   * The user's token. A function is called for each attempt of an operation, and once more if a node refuses its
+   * result. Endpoints other than loopback must then use `https://`. Default: none.
    */
   readonly token?: Token | undefined;
   /** Replaces the global `fetch`, for example to add headers that a proxy requires. */

@@ -12,7 +12,11 @@ const GRANTS = [
 ];
 
 const norikv = (args, env = {}) =>
-  execFileSync(process.execPath, [NORIKV, ...args], { encoding: 'utf8', env: { ...process.env, ...env } });
+  execFileSync(process.execPath, [NORIKV, ...args], {
+    encoding: 'utf8',
+    stdio: 'pipe',
+    env: { ...process.env, ...env },
+  });
 
 const createCertificates = (certs, nodes) => {
   norikv(['cert', 'init', '--certs-dir', certs]);

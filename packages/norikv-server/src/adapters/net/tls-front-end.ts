@@ -10,8 +10,8 @@ import type { Connection } from './is-tls.js';
 import { peek } from './peek.js';
 import { type PortName, TlsReporter } from './tls-reporter.js';
 
-/** From accepting a connection to the end of its handshake, including the wait in the queue. */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** How long a client has for its first record, and again for its handshake. */
+const TIMEOUT_MS = 10_000;
 const HANDSHAKE_RECORD = 0x16;
 const RECORD_HEADER_BYTES = 5;
 const RECORD_BYTES_MAX = 16 * 1024;
@@ -48,8 +48,11 @@ interface Handshake {
  * 3. `HandshakeQueue`, which the ports share, admits the handshake.
  * 4. The port gets the `TLSSocket`. From then on, no code of the front end is in the data path.
  *
- * One timeout covers these steps. New credentials get a new `tls.Server`, which leaves open connections alone and
- * invalidates session tickets. `setSecureContext` is avoided because it resets every option that it is not given.
+ * Only the time in the queue has no timeout: the queue always moves, and a client that was dropped from it would come
+ * back at its end.
+ *
+ * New credentials get a new `tls.Server`, which leaves open connections alone and invalidates session tickets.
+ * `setSecureContext` is avoided because it resets every option that it is not given.
  */
 export class TlsFrontEnd {
   readonly covers: (host: string) => boolean;
@@ -97,12 +100,14 @@ export class TlsFrontEnd {
     };
     const start = (): void => {
       if (tcp.destroyed) return;
+      timer = startTimer();
       this.#handshakes.set(id, { succeed, fail });
       // The `TLSSocket` inherits this, and would otherwise outlive a client that closes during the handshake.
       tcp.allowHalfOpen = false;
       this.#serverOf(port).emit('connection', tcp);
     };
-    const timer = this.#options.clock.setTimer(HANDSHAKE_TIMEOUT_MS, () => fail('timeout'), { unref: true });
+    const startTimer = () => this.#options.clock.setTimer(TIMEOUT_MS, () => fail('timeout'), { unref: true });
+    let timer = startTimer();
     tcp.on('error', ignore);
     tcp.once('close', () => fail('closed'));
     const classify = (received: Uint8Array) => {
@@ -110,6 +115,7 @@ export class TlsFrontEnd {
       return !isHandshaking || hasWholeRecord(received) || undefined;
     };
     peek(tcp, classify, () => {
+      timer.cancel();
       if (isHandshaking) leaveQueue = this.#queue.add(start);
       else if (end()) serve(tcp);
     });

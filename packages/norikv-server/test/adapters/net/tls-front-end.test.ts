@@ -46,10 +46,11 @@ const closed = (socket: net.Socket): Promise<unknown> =>
       .resume(),
   );
 
-const start = async (name: PortName) => {
+const start = async (name: PortName, nextTurn: Clock['nextTurn'] = (fn) => systemClock.nextTurn(fn)) => {
   const timeouts = new Set<() => void>();
   const clock: Clock = {
     ...systemClock,
+    nextTurn,
     setTimer: (delayMs, fn, options) => {
       if (delayMs < 10_000) return systemClock.setTimer(delayMs, fn, options);
       timeouts.add(fn);
@@ -182,13 +183,14 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     await eventually(() => connections() === 0 && timeouts.size === 0);
   });
 
-  test('serves more clients at once than it admits handshakes', async () => {
-    const { secure } = await start(name);
-    const secureContext = tls.createSecureContext({ ca: first.ca });
-    const statuses = await Promise.all(
-      Array.from({ length: 150 }, () => statusOf(secure({ secureContext }), put(name))),
-    );
-    expect(new Set(statuses)).toEqual(new Set(['200']));
+  test('does not time out a client that waits for admission', async () => {
+    const turns: (() => void)[] = [];
+    const { secure, timeouts, handshakes } = await start(name, (fn) => turns.push(fn));
+    const status = statusOf(secure(), put(name));
+    await eventually(() => turns.length === 1);
+    expect([timeouts.size, handshakes('ok')]).toEqual([0, 0]);
+    turns[0]!();
+    expect(await status).toBe('200');
   });
 
   test('counts plaintext connections', async () => {

@@ -9,7 +9,7 @@ export interface TlsCredentials {
   readonly key: string;
 }
 
-/** The valid credentials at one time. A part that a reload did not change keeps its identity, so `!==` finds changes. */
+/** The valid credentials at one time. An unchanged part keeps its identity in a reload, so `!==` finds changes. */
 export interface CredentialSet {
   readonly tls: TlsCredentials;
   /** Distinct keys of 32 bytes. The first encrypts, and all decrypt. Empty only on a node without peers. */

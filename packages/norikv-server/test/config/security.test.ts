@@ -29,7 +29,7 @@ describe('modes', () => {
 
   test('false and true stand for off and require', async () => {
     expect(await modesOf(DIR, {}, 'tls: false')).toBe('off off');
-    expect(await modesOf(DIR, { NORIKV_TLS: 'true' }, 'auth: off')).toBe('require off');
+    expect(await modesOf(DIR, { NORIKV_TLS: 'true', NORIKV_AUTH: 'no' })).toBe('require off');
   });
 
   test.each([

@@ -65,10 +65,12 @@ export const checkCertificate = async (
     namesProblem(leaf, files.cert.path, user) ??
     usageProblem(leaf, files.cert.path, user);
   if (problem !== undefined) throw new CredentialsError(problem);
+  // All that `tls.crt` holds is sent: clients with other roots may need a cross-signed certificate from it.
+  const sent = [leaf, ...presented.filter((certificate) => certificate !== leaf)];
+  const intermediates = chain.filter((certificate) => !isSelfSigned(certificate) && !isAmong(sent, certificate));
   const tls = {
     ca: trusted.join(''),
-    // All that the file holds is sent: clients with other roots may need a cross-signed certificate from it.
-    cert: [leaf, ...presented.filter((certificate) => certificate !== leaf)].join(''),
+    cert: [...sent, ...intermediates].join(''),
     key: key.export({ type: 'pkcs8', format: 'pem' }).toString(),
   };
   const objection = await trialHandshake(tls, user.hasPeers);

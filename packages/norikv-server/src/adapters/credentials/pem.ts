@@ -51,7 +51,8 @@ const lacking = ({ path, text }: CredentialFile, blocks: readonly Block[], wante
     if (blocks.length > 0) return `holds a ${blocks[0]!.label} but no ${wanted}; check that the files are not swapped`;
     if (ENCODED_TWICE.test(text)) return 'is base64 of a PEM file; decode it with `base64 --decode`';
     if (/[\0\ufffd]/.test(text)) {
-      return `is binary, not PEM; convert DER with \`openssl ${tool} -inform der\`, or PKCS#12 with \`openssl pkcs12 -nodes\``;
+      const fromDer = `\`openssl ${tool} -inform der\``;
+      return `is binary, not PEM; convert DER with ${fromDer}, or PKCS#12 with \`openssl pkcs12 -nodes\``;
     }
     return `holds no ${wanted}; it must be in PEM format, with a -----BEGIN line`;
   };

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 
-/** A handshake costs about a millisecond of CPU with an EC key, and several with an RSA key. */
-const STARTS_PER_TURN = 8;
+/** A handshake costs several milliseconds of CPU. */
+const STARTS_PER_TURN = 4;
 const ACTIVE_MAX = 128;
 /** After this long, a handshake no longer counts as active, so that stalled clients do not block the others. */
 const ACTIVE_MS = 1_000;

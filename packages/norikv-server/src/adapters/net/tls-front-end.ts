@@ -131,8 +131,10 @@ export class TlsFrontEnd {
     const known = this.#servers.get(port);
     if (known?.credentials === credentials) return known.server;
     const server = createServer({
-      // With the CAs, OpenSSL adds the intermediates that only `ca.crt` has.
-      ...credentials,
+      cert: credentials.cert,
+      key: credentials.key,
+      // Given CAs, OpenSSL would build the chain again in every handshake, and send the root too.
+      ca: [],
       minVersion: 'TLSv1.2',
       ciphers: CIPHERS,
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,

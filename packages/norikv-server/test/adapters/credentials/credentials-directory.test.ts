@@ -95,7 +95,7 @@ describe('loading', () => {
     expect(await rejectionOf(files)).toMatch(message);
   });
 
-  test('accepts a bundle with an expired CA, a file with key and certificates, and a node ID like an address', async () => {
+  test('accepts an expired CA in a bundle, key and certificates in one file, and a node ID like an IP', async () => {
     const leaf = await leafFiles(ca, { nodeId: '10.0.0.1' });
     const all = ca.cert + leaf['tls.key'] + leaf['tls.crt'];
     const files = { ...good, 'ca.crt': expiredCa.cert + ca.cert, 'tls.crt': all, 'tls.key': all };

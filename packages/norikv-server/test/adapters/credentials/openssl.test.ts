@@ -61,6 +61,7 @@ describe.skipIf(lacking(runs('openssl', 'version'), 'install openssl'))('made by
     const leaf = issue('n1', NODE, middle);
     for (const files of [filesOf(root().cert, leaf, middle.cert), filesOf(middle.cert + root().cert, leaf)]) {
       const { certificate } = (await openDirectory(directoryWith(files))).credentials;
+      expect(certificate.tls.cert.match(/BEGIN CERTIFICATE/g)).toHaveLength(2);
       expect(Math.round((certificate.caExpiresMs! - Date.now()) / 86_400_000)).toBe(5);
     }
     expect(await rejectionOf(filesOf(root().cert, leaf))).toMatch(/issuer is "CN=middle".*append any intermediate/);

@@ -26,9 +26,9 @@ test('starts a few handshakes per event loop iteration, in order, skipping those
   ends[1]!();
   expect(started).toEqual([]);
   turn();
-  expect(started).toEqual([0, 2, 3, 4, 5, 6, 7, 8]);
+  expect(started).toEqual([0, 2, 3, 4]);
   turn();
-  expect(started).toHaveLength(16);
+  expect(started).toHaveLength(8);
 });
 
 test('keeps 128 active, and frees one place for each that ends', () => {

@@ -94,7 +94,7 @@ def options(client: str, request: Request) -> Request:
         TOKENS[client] = request["token"]
         given["token"] = lambda: TOKENS[client]
     if "timeoutMs" in request:
-        given["timeout"] = request["timeoutMs"] / 1000
+        given["timeout"] = given["connect_timeout"] = request["timeoutMs"] / 1000
     return given
 
 

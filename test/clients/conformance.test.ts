@@ -11,6 +11,7 @@ import { lacking } from '../prerequisites.js';
 import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
 import { CASES, SCRIPTED_CASES } from './cases.js';
+import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
 import { CLIENTS } from './clients.js';
 import { Driver, type DriverResponse, expectedFields, readable, withKeyPrefix } from './driver.js';
 import { startScriptedNode } from './scripted-node.js';
@@ -93,6 +94,15 @@ describe.concurrent('TLS and tokens', () => {
     test.skipIf(skipped.has(client))(client.name, { timeout: SECURED_TIMEOUT_MS }, async ({ expect }) => {
       await client.toolchain?.prepare();
       await cluster.runCases(client, expect);
+    });
+  }
+});
+
+describe.concurrent('faulty and rotated certificates', () => {
+  for (const client of CLIENTS.filter(({ toolchain }) => toolchain !== undefined)) {
+    test.skipIf(skipped.has(client))(client.name, { timeout: FAULTS_TIMEOUT_MS }, async ({ expect }) => {
+      await client.toolchain?.prepare();
+      await runCertificateFaults(client, node.address, join(scratch, client.name), expect);
     });
   }
 });

@@ -88,7 +88,10 @@ final class ConformanceDriver {
     if (request.has("caFile")) builder.caFile(Path.of(request.get("caFile").getAsString()));
     if (request.has("caPem")) builder.ca(request.get("caPem").getAsString());
     if (request.has("serverName")) builder.serverName(request.get("serverName").getAsString());
-    if (request.has("timeoutMs")) builder.timeout(Duration.ofMillis(request.get("timeoutMs").getAsLong()));
+    if (request.has("timeoutMs")) {
+      Duration timeout = Duration.ofMillis(request.get("timeoutMs").getAsLong());
+      builder.timeout(timeout).connectTimeout(timeout);
+    }
     if (request.has("callback") && request.get("callback").getAsBoolean()) {
       TOKENS.put(name, request.get("token").getAsString());
       builder.token(() -> TOKENS.get(name));

@@ -1,7 +1,9 @@
 // Tests token and CA files, and the precedence of options and variables. Opens no connection.
 package io.github.norikv;
 
+import io.grpc.Status;
 import java.io.IOException;
+import java.nio.channels.ClosedChannelException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -95,6 +97,12 @@ final class SecurityTest {
     check(resolve("https://db1", variables).trust != null, "https:// selects TLS");
   }
 
+  private static void aCallOnAClosingConnectionIsRetryable() {
+    var status = Status.UNKNOWN.withDescription("channel closed").withCause(new ClosedChannelException());
+    var error = NoriException.ofTransport(status.asException());
+    check(error.code() == NoriException.Code.UNAVAILABLE, "UNAVAILABLE, not " + error);
+  }
+
   public static void main(String[] args) throws Exception {
     Path directory = Files.createTempDirectory("norikv-java-");
     Path file = directory.resolve("ca.crt");
@@ -103,6 +111,7 @@ final class SecurityTest {
       tokenFilesMayHaveABomCrlfOrUtf16(file);
       bundlesMayHaveABomCrlfOrUtf16(file);
       aTokenNeedsTlsBeyondLoopback();
+      aCallOnAClosingConnectionIsRetryable();
     } finally {
       Files.deleteIfExists(file);
       Files.delete(directory);

@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.v1.ErrorDetail;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import java.nio.channels.ClosedChannelException;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
@@ -132,11 +133,13 @@ public final class NoriException extends RuntimeException {
       case UNIMPLEMENTED -> Code.UNIMPLEMENTED;
       case UNAUTHENTICATED -> Code.UNAUTHENTICATED;
       case PERMISSION_DENIED -> Code.PERMISSION_DENIED;
+      // gRPC reports a call that races with the end of its connection as UNKNOWN.
+      case UNKNOWN -> status.getCause() instanceof ClosedChannelException ? Code.UNAVAILABLE : Code.INTERNAL;
       default -> Code.INTERNAL;
     };
     Throwable cause = status.getCause();
     // A status with a cause is only described as "io exception".
-    String text = cause == null ? status.getDescription() : cause.getMessage();
+    String text = cause == null || cause.getMessage() == null ? status.getDescription() : cause.getMessage();
     return new NoriException(code, text == null ? status.getCode().name() : text, failure);
   }
 

@@ -14,6 +14,8 @@ export interface FaultProxyOptions {
   readonly senderOf?: (head: Buffer) => string | undefined;
   /** Source of randomness in [0, 1), for losses. Default: `Math.random`. */
   readonly random?: () => number;
+  /** Sees each chunk that arrives, in either direction. */
+  readonly onBytes?: ((bytes: Buffer) => void) | undefined;
 }
 
 /** Bytes buffered in one direction before the proxy stops reading. */
@@ -148,7 +150,12 @@ export class FaultProxy {
       return;
     }
     const colon = this.target.lastIndexOf(':');
-    link.carry(from, connect(Number(this.target.slice(colon + 1)), this.target.slice(0, colon)), head);
+    const to = connect(Number(this.target.slice(colon + 1)), this.target.slice(0, colon));
+    link.carry(from, to, head);
+    const { onBytes } = this.#options;
+    if (onBytes === undefined) return;
+    onBytes(head);
+    for (const socket of [from, to]) socket.on('data', onBytes);
   }
 }
 

@@ -18,7 +18,9 @@ export interface ServerClusterOptions {
   /** Clients reach nodes through proxies, too: see {@link ServerCluster.clientLink}. */
   readonly clientProxies?: boolean;
   /** The command that nodes run; default: this build's. See {@link ServerCluster.upgrade}. */
-  readonly binary?: string;
+  readonly binary?: string | undefined;
+  /** Sees the bytes that pass the proxies. */
+  readonly onBytes?: (link: 'peer' | 'client', bytes: Buffer) => void;
 }
 
 /** The response of `/meta/cluster`. */
@@ -62,8 +64,8 @@ export class ServerCluster {
   readonly #nodes = new Map<number, ServerProcess>();
   readonly #expectedExits = new Set<ServerProcess>();
   readonly #clients: NoriClient[] = [];
-  /** The nodes that run this build instead of `options.binary`. */
-  readonly #upgraded = new Set<number>();
+  /** The nodes that run this build instead of `options.binary`, and their extra arguments. */
+  readonly #upgraded = new Map<number, readonly string[]>();
   readonly #blocked = new Map<number, Set<number>>();
   #closed = false;
   #rejectBroken!: (error: Error) => void;
@@ -80,6 +82,7 @@ export class ServerCluster {
 
   static async start(options: ServerClusterOptions): Promise<ServerCluster> {
     const cluster = new ServerCluster(options, await mkdtemp(join(tmpdir(), 'norikv-cluster-')));
+    const tap = (link: 'peer' | 'client') => options.onBytes?.bind(undefined, link);
     try {
       for (const number of cluster.numbers) {
         cluster.#ports[number] = {
@@ -88,10 +91,10 @@ export class ServerCluster {
           gossip: await freePort(),
           http: await freePort(),
         };
-        cluster.#proxies[number] = await FaultProxy.open({ senderOf: dialledBy });
+        cluster.#proxies[number] = await FaultProxy.open({ senderOf: dialledBy, onBytes: tap('peer') });
         cluster.#proxies[number].target = `${HOST}:${cluster.#ports[number].peer}`;
         if (options.clientProxies !== true) continue;
-        cluster.#clientProxies[number] = await FaultProxy.open();
+        cluster.#clientProxies[number] = await FaultProxy.open({ onBytes: tap('client') });
         cluster.#clientProxies[number].target = `${HOST}:${cluster.#ports[number].rpc}`;
       }
       await cluster.#startAll();
@@ -124,6 +127,7 @@ export class ServerCluster {
       ...['--rpc-advertise', this.rpc(number)],
       ...['--join', all.join(','), '--expect', String(all.length)],
       ...(this.#options.args ?? []),
+      ...(this.#upgraded.get(number) ?? []),
     ];
   }
 
@@ -166,9 +170,9 @@ export class ServerCluster {
     await Promise.race([node.ready, this.broken, node.exited]);
   }
 
-  /** Stops a node with SIGTERM and restarts it with this build. */
-  async upgrade(number: number): Promise<void> {
-    this.#upgraded.add(number);
+  /** Stops a node with SIGTERM and restarts it with this build, and with extra arguments. */
+  async upgrade(number: number, args: readonly string[] = []): Promise<void> {
+    this.#upgraded.set(number, args);
     await this.#stopAndStart(number);
   }
 

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-const BINARY = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
+export const BINARY = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
 const FAULTS = fileURLToPath(new URL('child/faults.cjs', import.meta.url));
 const BUG_LOADER = new URL('child/bug-register.mjs', import.meta.url).href;
 const LOG_KEPT = 60_000;

@@ -8,6 +8,7 @@ import { takeText } from './arguments.js';
 import { describeFailure, usageFailure } from './failure.js';
 import { writeJson, writeOut, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
+import { refuseToken } from './token-text.js';
 import { type Change, commitChange, findUser, laggingNodes, listUsers } from './user/calls.js';
 import { grantNotes, revokeNotes, userDetails, userJson, usersTable } from './user/display.js';
 
@@ -41,7 +42,7 @@ const commandOnUser = (name: string, description: string): Command =>
 const addPermissionOptions = (command: Command): Command => {
   const collect =
     (option: string) =>
-    (text: string, earlier: readonly string[] = []) => [...earlier, takeText(option)(text)];
+    (text: string, earlier: readonly string[] = []) => [...earlier, takeText(option)(refuseToken(option, text))];
   return command
     .option('--read <PREFIX>', 'access to read the keys with this prefix; repeatable', collect('--read'))
     .option('--write <PREFIX>', 'access to write and read the keys with this prefix; repeatable', collect('--write'))

@@ -143,3 +143,12 @@ test('resends the same change after a lost response, and prints the token althou
   });
   expect(requests[0]!.change.case === 'add' && sha256.equals(requests[0]!.change.value.tokens[0]!.sha256)).toBe(true);
 });
+
+test.each([
+  ['add', '--read', ''],
+  ['grant', '--write', 'Bearer '],
+])('%s %s refuses a token as a prefix, which would store it', async (command, option, before) => {
+  const { code, stderr } = await user(command, 'pasted', option, before + cluster.rootToken);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(`${option}: the value contains a token`)]);
+  expect(stderr).not.toContain(cluster.rootToken);
+});

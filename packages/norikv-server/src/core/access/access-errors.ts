@@ -20,7 +20,8 @@ export const NO_TOKEN = new NodeError(
 
 export const INVALID_TOKEN = new NodeError(
   'UNAUTHENTICATED',
-  'The token is not valid: it is mistyped, was dropped, or belongs to another cluster. Ask an admin for a new one.',
+  'The token is not valid: it is mistyped or incomplete, was dropped, or belongs to another cluster. ' +
+    'Ask an admin for a new one.',
 );
 
 export const DROPPED_TOKEN = new NodeError('UNAUTHENTICATED', 'The token was dropped. Connect again with a new one.');

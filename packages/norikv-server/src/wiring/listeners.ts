@@ -65,6 +65,7 @@ export const createAccess = (deps: ListenerDependencies): Access => {
 
 /** The node's two client-facing listeners: the RPC port and the HTTP port. */
 export class Listeners {
+  readonly #access: Access;
   readonly #readiness: Readiness;
   readonly #clientPort: ClientPort;
   readonly #httpPort: HttpPort;
@@ -77,14 +78,15 @@ export class Listeners {
     const advertised = [config.rpcAdvertise, config.httpAdvertise].flatMap(
       (text) => parseAddress(text)?.host.toLowerCase() ?? [],
     );
+    this.#access = createAccess(deps);
     const common = {
-      access: createAccess(deps),
+      access: this.#access,
       clock,
       meter,
       logger,
       tracing,
       metrics: new RequestMetrics(meter, slow),
-      readiness: new Readiness(node, clock),
+      readiness: new Readiness(node, clock, this.#access),
       tls: deps.tls,
       allowedHosts: [...config.allowedHosts, ...advertised],
       allowedOrigins: config.allowedOrigins ?? [],
@@ -109,6 +111,7 @@ export class Listeners {
   }
 
   async close(): Promise<void> {
+    this.#access.close();
     await Promise.all([this.#clientPort.close(), this.#httpPort.close()]);
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import type { Access } from '../../core/access/access.js';
 import type { KvNode } from '../../ports/kv.js';
 
 const POLL_INTERVAL_MS = 250;
@@ -10,20 +11,22 @@ export interface Verdict {
 }
 
 /**
- * Readiness for health checks: the node's own status, and false once a drain has begun. It is shared by the transports,
- * and polls the node only while there are watchers.
+ * Readiness for health checks: that of the node and of access control, and false once a drain has begun. It is shared by
+ * the transports, and polls the node only while there are watchers.
  */
 export class Readiness {
   readonly #node: Pick<KvNode, 'status'>;
   readonly #clock: Clock;
+  readonly #access: Pick<Access, 'unreadyReason'> | undefined;
   readonly #watchers = new Set<(ready: boolean) => void>();
   #timer: TimerHandle | undefined;
   #lastReady = false;
   #draining = false;
 
-  constructor(node: Pick<KvNode, 'status'>, clock: Clock) {
+  constructor(node: Pick<KvNode, 'status'>, clock: Clock, access?: Pick<Access, 'unreadyReason'>) {
     this.#node = node;
     this.#clock = clock;
+    this.#access = access;
   }
 
   /** True from {@link drain} on. */
@@ -34,7 +37,9 @@ export class Readiness {
   verdict(): Verdict {
     if (this.#draining) return { ready: false, reasons: ['The node is shutting down'] };
     const { ready, reasons } = this.#node.status();
-    return { ready, reasons: ready ? [] : reasons };
+    if (!ready) return { ready, reasons };
+    const reason = this.#access?.unreadyReason;
+    return { ready: reason === undefined, reasons: reason === undefined ? [] : [reason] };
   }
 
   /** Marks the node as not ready, permanently. */

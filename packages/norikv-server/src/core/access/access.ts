@@ -1,4 +1,4 @@
-import type { Clock } from 'nori-io';
+import type { Clock, TimerHandle } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
@@ -59,6 +59,7 @@ export interface AccessOptions {
 
 /** Only root's token can have another form. */
 const USER_TOKEN_PREFIX = 'nkv_';
+const CONFIRM_RETRY_MS = 100;
 const LINE_ENDINGS = ['\n', '\r\n'];
 const NO_ORIGIN: Origin = { address: '', isTls: false };
 
@@ -79,7 +80,8 @@ const NO_ORIGIN: Origin = { address: '', isTls: false };
  * - Admission is synchronous. Only a refusal can wait, so no request is buffered for a caller that is not known yet.
  * - A user's token is `UNAUTHENTICATED` only after the node has confirmed that its users are up to date. Otherwise the
  *   error is `UNAVAILABLE`, which clients retry.
- * - After a restart, the users on disk give no access to keys or admin calls until they are confirmed.
+ * - After a restart, the users on disk give no access to keys or admin calls until they are confirmed. Under
+ *   `require`, the node is not ready before that.
  */
 export class Access {
   readonly #options: AccessOptions;
@@ -90,19 +92,30 @@ export class Access {
    * because the time that `===` takes could tell another client of a shared proxy how much of the token it has guessed.
    */
   readonly #lastTokens = new WeakMap<Origin, ReadonlyMap<string, string>>();
+  #confirmTimer: TimerHandle | undefined;
+  #isClosed = false;
 
   constructor(options: AccessOptions) {
     const { mode, requiresTls, services, directory, sha256, clock, logger, meter } = options;
     this.#options = options;
     const audit = new AuditLog(clock, logger, mode === 'off' && !requiresTls ? noopMeter : meter);
     this.#policy = { mode, accounts: new Accounts(options.rootTokens, directory), directory, audit, sha256 };
-    const nobody = new GuardedCaller(services, new Guard(this.#policy, NO_ORIGIN, undefined));
+    const nobody = new GuardedCaller(services, new Guard(this.#policy, NO_ORIGIN, undefined, false));
     this.#unguarded = { ...services, users: nobody.users, onRevoked: (listener) => nobody.onRevoked(listener) };
     if (mode !== 'require') return;
     // Confirm the users as soon as there is a leader to ask, so that the first request need not be retried.
-    services.node.onClusterChange(() => {
-      if (!directory.isCaughtUp) void directory.refresh();
-    });
+    services.node.onClusterChange(() => void this.#confirmUsers());
+  }
+
+  /** Why a load balancer should not send users' requests to this node yet. */
+  get unreadyReason(): string | undefined {
+    const isWaiting = this.isRequired && !this.#options.directory.isCaughtUp;
+    return isWaiting ? 'The node is confirming the users with a majority of the cluster' : undefined;
+  }
+
+  /** Stops trying to confirm the users. */
+  close(): void {
+    this.#isClosed = true;
   }
 
   /** Whether callers need a token. */
@@ -120,9 +133,15 @@ export class Access {
     }
     if (need === undefined) return this.#refuse(origin, endpoint, 'permission_denied', UNCLASSIFIED);
     const isEnforced = mode === 'require' || need === 'user-admin';
+    const isOfUser = token?.startsWith(USER_TOKEN_PREFIX) === true;
     // A user needs a guard even under `off`, because all nodes must scope its client IDs alike.
-    if (mode === 'off' && !isEnforced && !token?.startsWith(USER_TOKEN_PREFIX)) return this.#unguarded;
-    const guard = new Guard(this.#policy, origin, token === undefined ? undefined : this.#hashOf(token, origin));
+    if (mode === 'off' && !isEnforced && !isOfUser) return this.#unguarded;
+    const guard = new Guard(
+      this.#policy,
+      origin,
+      token === undefined ? undefined : this.#hashOf(token, origin),
+      isOfUser,
+    );
     const { account } = guard;
     if (!isEnforced) {
       // The guard counts the operations of the other endpoints.
@@ -130,7 +149,7 @@ export class Access {
     } else if (need === 'probe' || need === 'public') {
       if (account === undefined || !origin.isTls) return undefined;
     } else if (account === undefined) {
-      if (token?.startsWith(USER_TOKEN_PREFIX)) return new Refusal(this.#explain(guard, origin, endpoint));
+      if (isOfUser) return new Refusal(this.#explain(guard, origin, endpoint));
       return this.#refuse(origin, endpoint, 'unauthenticated', token === undefined ? NO_TOKEN : INVALID_TOKEN);
     } else if (need !== 'user') {
       // The guard confirms an admin before each call that manages users.
@@ -140,6 +159,14 @@ export class Access {
       if (error !== undefined) return new Refusal(Promise.resolve(error));
     }
     return new GuardedCaller(services, guard);
+  }
+
+  /** Retries by itself, because a node that is not ready gets no request that would. */
+  async #confirmUsers(): Promise<void> {
+    const { directory, clock } = this.#options;
+    if (this.#isClosed || directory.isCaughtUp || (await directory.refresh())) return;
+    this.#confirmTimer?.cancel();
+    this.#confirmTimer = clock.setTimer(CONFIRM_RETRY_MS, () => void this.#confirmUsers(), { unref: true });
   }
 
   #hashOf(token: string, origin: Origin): string {

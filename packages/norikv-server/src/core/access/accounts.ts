@@ -28,6 +28,8 @@ const ROOT: Account = {
   grants: new Grants({ isAdmin: true, grants: [] }),
 };
 
+const UNKNOWN_TOKENS_MAX = 1_024;
+
 interface Watcher {
   readonly hash: string;
   readonly onDropped: () => void;
@@ -43,6 +45,8 @@ export class Accounts {
   readonly #found = new Map<string, Account>();
   readonly #grants = new WeakMap<User, Grants>();
   readonly #watchers = new Set<Watcher>();
+  /** By hash: true if a refresh did not find the token, and false while one runs. */
+  readonly #unknown = new Map<string, boolean>();
 
   constructor(root: RootTokens, directory: UserDirectory) {
     this.#root = root;
@@ -54,6 +58,19 @@ export class Accounts {
   find(hash: string | undefined): Account | undefined {
     if (hash === undefined) return undefined;
     return this.#found.get(hash) ?? (this.#root.has(hash) ? ROOT : this.#findUser(hash));
+  }
+
+  /** Whether a token without an account is wrong, and not just newer than this node's users. If unsure, finds out. */
+  isConfirmedWrong(hash: string): boolean {
+    const isConfirmed = this.#unknown.get(hash);
+    if (isConfirmed !== undefined) return isConfirmed;
+    if (this.#unknown.size >= UNKNOWN_TOKENS_MAX) this.#unknown.clear();
+    this.#unknown.set(hash, false);
+    void this.#directory.refresh().then((isCurrent) => {
+      if (isCurrent && this.find(hash) === undefined) this.#unknown.set(hash, true);
+      else this.#unknown.delete(hash);
+    });
+    return false;
   }
 
   /** Calls `onDropped` once, when the token is no longer valid. Returns the function that unsubscribes. */

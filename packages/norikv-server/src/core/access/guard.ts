@@ -30,6 +30,7 @@ export class Guard {
   readonly #policy: Policy;
   readonly #origin: Origin;
   readonly #hash: string | undefined;
+  readonly #isOfUser: boolean;
   #account: Account | undefined;
   #generation = -1;
   /** The last denial, because a stream may repeat it for every operation and a stack trace is expensive. */
@@ -38,11 +39,15 @@ export class Guard {
   #clientId = '';
   #scopedId = '';
 
-  /** @param hash of the token; undefined if the request has none */
-  constructor(policy: Policy, origin: Origin, hash: string | undefined) {
+  /**
+   * @param hash of the token; undefined if the request has none
+   * @param isOfUser whether the token has the form of a user's
+   */
+  constructor(policy: Policy, origin: Origin, hash: string | undefined, isOfUser: boolean) {
     this.#policy = policy;
     this.#origin = origin;
     this.#hash = hash;
+    this.#isOfUser = isOfUser;
   }
 
   /** Undefined if the token is missing, unknown or dropped. Costs one comparison unless the users have changed. */
@@ -75,10 +80,18 @@ export class Guard {
    * Maps a client ID into the user's own space of IDs. A user who presents another's ID thus can neither read its
    * outcomes nor suppress its writes. The result depends only on the user's name, so a retry is still deduplicated
    * with another token of that user, and on a node with another mode. Root keeps its IDs, as older nodes would.
+   *
+   * @returns undefined if other nodes may know a user that this one does not. They would map the ID differently, and a
+   * retry would be applied a second time.
    */
-  scopeClientId(clientId: string): string {
+  scopeClientId(clientId: string): string | undefined {
     const { account } = this;
-    if (account === undefined || account.isRoot) return clientId;
+    if (account === undefined) {
+      const { mode, accounts } = this.#policy;
+      const isInDoubt = mode === 'permissive' && this.#isOfUser && !accounts.isConfirmedWrong(this.#hash!);
+      return isInDoubt ? undefined : clientId;
+    }
+    if (account.isRoot) return clientId;
     if (clientId !== this.#clientId) {
       this.#scopedId = this.#policy.sha256(`${account.name} ${clientId}`).slice(0, 2 * LIMITS.clientIdBytes);
     }

@@ -19,6 +19,7 @@ import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../store/respond.js';
+import { USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';
 
@@ -50,14 +51,18 @@ class GuardedNode implements KvNode {
   }
 
   write(request: WriteRequest): void {
-    const error = this.#writeError(request);
-    if (error !== undefined) {
-      failRequest(request, error);
-      return;
-    }
-    const identity: { clientId: string } | undefined = request.identity;
-    if (identity !== undefined) identity.clientId = this.#guard.scopeClientId(identity.clientId);
-    this.#operations.write(request);
+    const error = this.#writeError(request) ?? this.#scope(request.identity);
+    if (error === undefined) this.#operations.write(request);
+    else failRequest(request, error);
+  }
+
+  /** Replaces the client ID with the user's own, or returns why it cannot. */
+  #scope(identity: { clientId: string } | undefined): NodeError | undefined {
+    if (identity === undefined) return undefined;
+    const scoped = this.#guard.scopeClientId(identity.clientId);
+    if (scoped === undefined) return USERS_UNCONFIRMED;
+    identity.clientId = scoped;
+    return undefined;
   }
 
   #writeError({ operations }: WriteRequest): NodeError | undefined {

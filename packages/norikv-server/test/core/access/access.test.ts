@@ -1,6 +1,7 @@
 import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
+import { Readiness } from '../../../src/adapters/requests/readiness.js';
 import { generateToken, hashToken } from '../../../src/adapters/users/tokens.js';
 import { type Need, Refusal } from '../../../src/core/access/access.js';
 import type { Caller, Origin } from '../../../src/core/access/caller.js';
@@ -201,6 +202,22 @@ describe('auth=require', () => {
     expect([await verdict(shop, 'keys'), users.refreshes]).toEqual(['OK', 1]);
   });
 
+  test('keeps trying to confirm the users until it is closed, and is not ready before', async () => {
+    const [open, closed] = [setUp('require'), setUp('require')];
+    for (const { users, node, clock, access } of [open, closed]) {
+      Object.assign(users, { isCaughtUp: false, hasQuorum: false });
+      node.changeCluster();
+      await clock.advanceAsync(1_000);
+      const verdict = new Readiness(node, clock, access).verdict();
+      expect(verdict).toEqual({ ready: false, reasons: [expect.stringContaining('confirming the users')] });
+      if (access === closed.access) access.close();
+      users.hasQuorum = true;
+      await clock.advanceAsync(1_000);
+    }
+    expect([open.access.unreadyReason, await open.verdict(open.shop, 'keys')]).toEqual([undefined, 'OK']);
+    expect(closed.users.isCaughtUp).toBe(false);
+  });
+
   test('does not let a removed admin change the cluster through a lagging follower', async () => {
     const { callerOf, users, node } = setUp('require');
     const admin = users.add('ops', permissions([], [], true));
@@ -256,6 +273,24 @@ test('a client ID differs between users, but not between the tokens of a user or
   expect(new Set(first).size).toBe(4);
   expect(shop).toMatch(/^[0-9a-f]{32}$/);
   expect(others).toEqual([first, first]);
+});
+
+test('permissive writes under the unscoped client ID only once it has confirmed that a token is wrong', async () => {
+  const CLIENT_ID = '00'.repeat(16);
+  const { callerOf, users, node, clock } = setUp('permissive');
+  users.isLagging = true;
+  const [known, wrong] = [users.add('new', permissions([], [''])), generateToken().text];
+  const puts = () => [known, wrong].flatMap((token) => put(callerOf(token), ['a'], CLIENT_ID));
+  users.hasQuorum = false;
+  expect(puts()).toEqual(['UNAVAILABLE', 'UNAVAILABLE']);
+  await clock.advanceAsync(1);
+  users.hasQuorum = true;
+  expect(puts()).toEqual(['UNAVAILABLE', 'UNAVAILABLE']);
+  await clock.advanceAsync(1);
+  expect([...puts(), ...put(callerOf('of a proxy'), ['a'], CLIENT_ID)]).toEqual([]);
+  expect(node.writes.map(({ identity }) => identity!.clientId === CLIENT_ID)).toEqual([false, true, true]);
+  // Nothing else depends on the user.
+  expect([put(callerOf(generateToken().text), ['a']), get(callerOf(generateToken().text), 'a')]).toEqual([[], []]);
 });
 
 describe('the audit log', () => {

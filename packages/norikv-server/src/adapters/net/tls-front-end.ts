@@ -18,6 +18,11 @@ const RECORD_BYTES_MAX = 16 * 1024;
 /** Forward secrecy and authenticated encryption only. The names with `TLS_` are those of TLS 1.3. */
 const CIPHERS =
   'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM:ECDHE+CHACHA20';
+/**
+ * With OpenSSL 3.0, a key exchange on P-384 triples the cost of a handshake, and Node.js clients get it if it is
+ * allowed. Later versions keep their defaults, which include post-quantum groups.
+ */
+const GROUPS = process.versions.openssl.startsWith('3.0.') ? 'X25519:P-256' : 'auto';
 const PROTOCOLS: Readonly<Record<PortName, string[]>> = {
   rpc: ['h2', 'http/1.1', 'http/1.0'],
   http: ['http/1.1', 'http/1.0'],
@@ -137,6 +142,7 @@ export class TlsFrontEnd {
       ca: [],
       minVersion: 'TLSv1.2',
       ciphers: CIPHERS,
+      ecdhCurve: GROUPS,
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
       ALPNProtocols: PROTOCOLS[port],
     });

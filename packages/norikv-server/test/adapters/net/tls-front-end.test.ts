@@ -1,5 +1,5 @@
 // TLS on the client port and the HTTP port. What plaintext callers may do is up to access control.
-import { X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
@@ -225,6 +225,21 @@ test.each(['https', 'http'])('the client port serves HTTP/2 for %s, and drains i
   expect(meter.value('norikv_plaintext_connections_total')).toBe(scheme === 'http' ? 1 : 0);
   await Promise.all([once(session, 'goaway'), transport.drain(600_000)]);
 });
+
+test.each(['TLSv1.2', 'TLSv1.3'] as const)(
+  'a P-384 key works with %s and a cheaper key exchange',
+  async (maxVersion) => {
+    const { secure, state } = await start('rpc');
+    const ca = await createCa();
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' });
+    const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
+    state.credentials = { ca: ca.cert, ...(await issueCertificate(ca, { nodeId: 'n1', hosts: [host], key })) };
+    const socket = secure({ ca: ca.cert, maxVersion });
+    await once(socket, 'secureConnect');
+    expect(socket.getEphemeralKeyInfo()).not.toMatchObject({ name: 'secp384r1' });
+    expect(await statusOf(socket, put('rpc'))).toBe('200');
+  },
+);
 
 test('the HTTP port serves WebSockets and ignores other upgrades over TLS', async () => {
   const { port, secure } = await start('http');

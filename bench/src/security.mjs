@@ -7,7 +7,7 @@ import { mean, pairedRatio, runComparison, standardError } from './compare.mjs';
 import { factor, microseconds, milliseconds, perSecond, seconds } from './figures.mjs';
 import { describeMachine } from './machine.mjs';
 import { busyLine, grid, machineLine, verdictOf } from './report.mjs';
-import { measureReconnects, WRITES_PER_S } from './security/reconnect.mjs';
+import { measureReconnects } from './security/reconnect.mjs';
 import { measureRound } from './security/throughput.mjs';
 
 const TLS = { off: 'off', on: 'tls' };
@@ -39,13 +39,15 @@ Measures TLS and authorization, on against off, alternately in one run. It takes
   --pairs N               on/off pairs of intervals per round (default ${DEFAULTS.pairs})
   --interval-ms N         length of each interval (default ${DEFAULTS.intervalMs})
   --clients N             clients that reconnect (default ${DEFAULTS.clients})
+  --writes-per-s N        puts per second while they reconnect (default 1000)
   --nodes-per-client N    nodes that each of them is connected to, 1 to 3 (default 1)
 `;
 
-const NUMBERS = { rounds: 'rounds', pairs: 'pairs', 'interval-ms': 'intervalMs', clients: 'clients' };
+const NUMBERS = { rounds: 'rounds', pairs: 'pairs', 'interval-ms': 'intervalMs', clients: 'clients', 'nodes-per-client': 'nodesPerClient', 'writes-per-s': 'writesPerS' };
 const options = {
-  ...Object.fromEntries([...Object.keys(NUMBERS), 'only'].map((name) => [name, { type: 'string' }])),
+  ...Object.fromEntries(['rounds', 'pairs', 'interval-ms', 'clients', 'only'].map((name) => [name, { type: 'string' }])),
   'nodes-per-client': { type: 'string', default: '1' },
+  'writes-per-s': { type: 'string', default: '1000' },
   quick: { type: 'boolean', default: false },
   help: { type: 'boolean', short: 'h' },
 };
@@ -54,7 +56,7 @@ const say = (line) => process.stderr.write(`${line}\n`);
 
 const planOf = (values) => {
   const plan = { ...(values.quick ? QUICK : DEFAULTS), only: values.only?.split(',') ?? IDS };
-  for (const [flag, name] of Object.entries({ ...NUMBERS, 'nodes-per-client': 'nodesPerClient' })) {
+  for (const [flag, name] of Object.entries(NUMBERS)) {
     plan[name] = Number(values[flag] ?? plan[name]);
     if (!Number.isInteger(plan[name]) || plan[name] < 1) throw new Error(`--${flag} must be a positive integer`);
   }
@@ -110,7 +112,7 @@ const reconnectRow = async (plan) => {
     id: 'reconnect',
     results,
     cells: [
-      `${plan.clients} clients reconnect at once, beside ${WRITES_PER_S} puts/s`,
+      `${plan.clients} clients reconnect at once, beside ${plan.writesPerS} puts/s`,
       ...[cell(off), cell(on), withError(ratioOf(results, 'seconds'))],
       ...['no election', `and within ${RECONNECT_GOAL_S} s`, verdict],
     ],

@@ -14,14 +14,13 @@ import { openCluster } from './clusters.mjs';
 import { VALUE_BYTES } from './throughput.mjs';
 
 const CLIENTS = fileURLToPath(new URL('./reconnecting-clients.mjs', import.meta.url));
-export const WRITES_PER_S = 1000;
 const TICK_MS = 10;
 /** An election that the reconnects cause may start only after an election timeout. */
 const AFTERMATH_MS = 2500;
 const ELECTIONS = { started: 'norikv_raft_elections_total\\{result="started"\\}' };
 
 /** Writes at a fixed rate. The returned function stops, and resolves to the failures and the highest latency. */
-const startWriting = (client, keys) => {
+const startWriting = (client, { keys, writesPerS }) => {
   const [value] = valuesOf(1, VALUE_BYTES);
   const outcome = { failedWrites: 0, slowestWriteMs: 0 };
   const writes = [];
@@ -31,7 +30,7 @@ const startWriting = (client, keys) => {
     outcome.slowestWriteMs = Math.max(outcome.slowestWriteMs, performance.now() - plannedMs);
   };
   const timer = setInterval(() => {
-    const plannedMs = () => startMs + (writes.length * 1000) / WRITES_PER_S;
+    const plannedMs = () => startMs + (writes.length * 1000) / writesPerS;
     while (plannedMs() <= performance.now()) writes.push(write(plannedMs()));
   }, TICK_MS);
   return async () => {
@@ -41,12 +40,13 @@ const startWriting = (client, keys) => {
   };
 };
 
-const openSide = async (mode, plan, dir) => {
+const openSide = async (mode, plan, dir, say) => {
   const { cluster, options } = await openCluster(mode, 3, join(dir, mode));
   const writer = await NoriClient.connect(options);
   // This starts every Raft group, so that their first elections are not counted.
   await writeAll({ keys: plan.keys, callers: 256 }, (index) => writer.put(keyAt(index), 'value'));
   await cluster.settle();
+  say(`reconnect: connecting ${plan.clients} clients (${mode})`);
   const job = JSON.stringify({ clients: plan.clients, nodesPerClient: plan.nodesPerClient, options });
   const clients = startProcess('the clients', process.execPath, [CLIENTS, job], { stdio: 'pipe' });
   const lines = createInterface({ input: clients.child.stdout });
@@ -58,7 +58,7 @@ const openSide = async (mode, plan, dir) => {
   await report();
   const cpuOf = (processes) => processes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
   const measure = async () => {
-    const stopWriting = startWriting(writer, plan.keys);
+    const stopWriting = startWriting(writer, plan);
     let result;
     try {
       await sleep(1000);
@@ -85,12 +85,13 @@ export const measureReconnects = (plan, say) =>
     const sides = {};
     const results = { off: [], on: [] };
     try {
-      sides.off = await openSide('off', plan, dir);
-      sides.on = await openSide('auth', plan, dir);
+      sides.off = await openSide('off', plan, dir, say);
+      sides.on = await openSide('auth', plan, dir, say);
       for (let round = 0; round < plan.rounds; round++) {
         say(`reconnect: ${round + 1} of ${plan.rounds}`);
         for (const side of round % 2 === 0 ? ['on', 'off'] : ['off', 'on']) {
           results[side].push(await sides[side].measure());
+          say(`reconnect: ${side}: ${JSON.stringify(results[side].at(-1))}`);
         }
       }
       return results;

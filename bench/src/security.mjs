@@ -43,9 +43,18 @@ Measures TLS and authorization, on against off, alternately in one run. It takes
   --nodes-per-client N    nodes that each of them is connected to, 1 to 3 (default 1)
 `;
 
-const NUMBERS = { rounds: 'rounds', pairs: 'pairs', 'interval-ms': 'intervalMs', clients: 'clients', 'nodes-per-client': 'nodesPerClient', 'writes-per-s': 'writesPerS' };
+const NUMBERS = {
+  rounds: 'rounds',
+  pairs: 'pairs',
+  'interval-ms': 'intervalMs',
+  clients: 'clients',
+  'nodes-per-client': 'nodesPerClient',
+  'writes-per-s': 'writesPerS',
+};
 const options = {
-  ...Object.fromEntries(['rounds', 'pairs', 'interval-ms', 'clients', 'only'].map((name) => [name, { type: 'string' }])),
+  ...Object.fromEntries(
+    ['rounds', 'pairs', 'interval-ms', 'clients', 'only'].map((name) => [name, { type: 'string' }]),
+  ),
   'nodes-per-client': { type: 'string', default: '1' },
   'writes-per-s': { type: 'string', default: '1000' },
   quick: { type: 'boolean', default: false },

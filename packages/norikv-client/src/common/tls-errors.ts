@@ -17,7 +17,7 @@ export const handshakeProblem = (error: unknown, trusted: string): string | unde
   };
   // A socket that has already been written to reports this as `EPROTO`, with OpenSSL's reason only in the message.
   if (/wrong.version.number|packet.length.too.long/i.test(String(code === 'EPROTO' ? message : code))) {
-    return 'The node does not use TLS. Start it with --certs-dir, or connect without TLS by an http:// endpoint';
+    return 'The node does not use TLS. Start it with --certs-dir, or unset NORIKV_CERTS_DIR and use http://';
   }
   switch (code) {
     case 'ERR_TLS_CERT_ALTNAME_INVALID':

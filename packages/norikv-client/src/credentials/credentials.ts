@@ -126,8 +126,12 @@ export class Credentials {
   refusalError(message: string): NoriError {
     const sentences = [
       message.replace(/\.$/, ''),
-      ...(this.tls === false ? [`This client does not use TLS. ${USE_TLS}`] : []),
-      ...(this.token === undefined ? ['This client has no token. Set NORIKV_TOKEN or NORIKV_TOKEN_FILE'] : []),
+      ...(this.tls === false && !message.includes('NORIKV_CERTS_DIR')
+        ? [`This client does not use TLS. ${USE_TLS}`]
+        : []),
+      ...(this.token === undefined && !message.includes('NORIKV_TOKEN')
+        ? ['This client has no token. Set NORIKV_TOKEN or NORIKV_TOKEN_FILE']
+        : []),
     ];
     return new NoriError('UNAUTHENTICATED', sentences.join('. '));
   }

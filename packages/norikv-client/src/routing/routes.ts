@@ -107,16 +107,19 @@ export class Routes {
 
   /**
    * The error to report instead of waiting, if a token or certificate keeps the client from every node. It is undefined
-   * while another node may still accept the client: one that is connected or has failed at most once, or, if only
-   * certificates are at fault, one that has been connected before.
+   * while another node may still accept the client. All nodes judge a token alike, so a refusal waits only briefly for
+   * the others. A certificate belongs to one node, so the client waits for any that has worked or has not failed twice.
    */
   get credentialError(): NoriError | undefined {
     const all = this.all();
     const refused = all.find(({ credentialError }) => credentialError?.code === 'UNAUTHENTICATED');
     const failed = refused ?? all.find(({ credentialError }) => credentialError !== undefined);
     if (failed === undefined) return undefined;
-    const mayAccept = ({ state, credentialError, failures, hasConnected }: Channel): boolean =>
-      state === 'ready' || (credentialError === undefined && (failures <= 1 || (hasConnected && !refused)));
+    const mayAccept = ({ state, credentialError, failures, hasConnected, isInGracePeriod }: Channel): boolean => {
+      if (state === 'ready') return true;
+      if (credentialError !== undefined) return false;
+      return refused === undefined ? hasConnected || failures <= 1 : isInGracePeriod || (hasConnected && failures <= 1);
+    };
     return all.some(mayAccept) ? undefined : credentialErrorOf(failed);
   }
 

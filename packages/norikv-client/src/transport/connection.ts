@@ -11,6 +11,11 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const SESSION_MEMORY_MB = 64;
 const WATCH_RETRY_MS = 200;
+/**
+ * A TLS connection whose TCP connection is established gets this many times `connectTimeoutMs`. When many clients
+ * reconnect at once, handshakes queue at the node. Abandoning and repeating them would keep that queue from draining.
+ */
+const TLS_TIMEOUTS = 10;
 
 /** Callbacks of a {@link Connection}. */
 export interface ConnectionEvents {
@@ -45,6 +50,8 @@ export class Connection {
   readonly #address: string;
   #headers: Readonly<Record<string, string>> = {};
   #awaitsToken = false;
+  /** The limit on the time until the first view, in multiples of `connectTimeoutMs`. */
+  #timeoutsMax = 1;
   #ready = false;
   /** True while the view callbacks run. If they throw, the connection ends instead of only the watch. */
   #refused = false;
@@ -68,7 +75,7 @@ export class Connection {
           ? options.dial({ ...target, noDelay: true, keepAlive: true })
           : this.#dialTls({ ...target, ...tls }),
     });
-    this.#timer = setTimeout(() => this.#timeOut(), options.connectTimeoutMs);
+    this.#timer = setTimeout(() => this.#timeOut(1), options.connectTimeoutMs);
     this.#session.on('connect', () => {
       // The event is emitted a tick late, so the session may already be destroyed.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
@@ -125,11 +132,18 @@ export class Connection {
     const socket = connectTls({ ...options, ALPNProtocols: ['h2'] });
     // The session would report this error later, wrapped in that of a cancelled stream.
     socket.on('error', (error) => this.#end(this.#options.credentials.handshakeError(error) ?? error));
+    socket.once('connect', () => (this.#timeoutsMax = TLS_TIMEOUTS));
     return socket.setNoDelay(true).setKeepAlive(true);
   }
 
-  #timeOut(): void {
-    const within = `within ${this.#options.connectTimeoutMs} ms`;
+  /** @param timeouts how often `connectTimeoutMs` has passed */
+  #timeOut(timeouts: number): void {
+    const { connectTimeoutMs } = this.#options;
+    if (timeouts < this.#timeoutsMax && !this.#awaitsToken) {
+      this.#timer = setTimeout(() => this.#timeOut(timeouts + 1), connectTimeoutMs);
+      return;
+    }
+    const within = `within ${timeouts * connectTimeoutMs} ms`;
     this.#end(
       this.#awaitsToken
         ? new NoriError('UNAUTHENTICATED', `The token function did not return ${within} (connectTimeoutMs)`)
@@ -276,4 +290,7 @@ export class Connection {
 
 /** The usual cause of an HTTP/2 or ALPN error on connect is the wrong port. */
 const wrongPortError = (cause: Error): Error =>
-  new Error(`Not a gRPC endpoint; it may be a node's HTTP port (${PORTS.http} by default)`, { cause });
+  new Error(`Not a gRPC endpoint; it may be a node's HTTP port (${PORTS.http} by default)`, {
+    // OpenSSL's message is long and adds nothing.
+    cause: 'library' in cause ? undefined : cause,
+  });

@@ -89,6 +89,13 @@ describe('TLS', () => {
     expect(error.message).toMatch(/not valid for n2/);
   });
 
+  test('a connection that a busy node has accepted is not abandoned after connectTimeoutMs', async () => {
+    const node = await startNode({ tls: valid, silent: true });
+    const client = connect(node, secured({ connectTimeoutMs: 300, timeoutMs: 700 }));
+    expect((await failure(client)).code).toBe('UNAVAILABLE');
+    expect(node.connections).toBeLessThanOrEqual(1);
+  });
+
   test('a dead endpoint does not hide the certificate error of another', async () => {
     const [dead, node] = [await startNode(), await startNode({ tls: foreign })];
     await dead.stop();
@@ -130,6 +137,12 @@ describe('tokens', () => {
     const error = await failure(connect(await startNode({ tokens: new Set() }), { timeoutMs }));
     expect(error.code).toBe('UNAUTHENTICATED');
     expect(error.message).toMatch(/The token is not valid.*NORIKV_CERTS_DIR.*NORIKV_TOKEN/);
+  });
+
+  test('a silent endpoint does not delay the refusal of another', async () => {
+    const nodes = [await startNode({ tls: valid, silent: true }), await start()];
+    const error = await failure(connect(nodes, secured({ token: 'a', connectTimeoutMs: timeoutMs })));
+    expect(error.code).toBe('UNAUTHENTICATED');
   });
 
   test('a function is asked once more after a refusal', async () => {

@@ -3,7 +3,7 @@ import { parseVersion as parseVersionText } from '../adapters/http/version-text.
 import { parseAddress } from '../config/address.js';
 import { asWord, pathProblem, shown, trimmed } from '../config/text.js';
 import type { Version } from '../domain/kv/version.js';
-import { usageFailure } from './failure.js';
+import { TOKEN, usageFailure } from './failure.js';
 
 const UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
@@ -56,8 +56,14 @@ export const parseNumber = (option: string, text: string, min: number, max: numb
   throw usageFailure(`${option}: ${shown(text)} is not allowed; allowed: a number from ${min} to ${max}`);
 };
 
+/** For arguments that become public, such as names in a certificate. */
+export const refuseToken = (option: string, text: string): string => {
+  if (text.search(TOKEN) < 0) return text;
+  throw usageFailure(`${option}: a token is not allowed here; give a token with --token-file FILE or NORIKV_TOKEN`);
+};
+
 export const parsePath = (option: string, text: string): string => {
-  const path = trimmed(text);
+  const path = trimmed(refuseToken(option, text));
   const problem = path === '' ? 'the path is empty' : pathProblem(path);
   if (problem === undefined) return path;
   throw usageFailure(`${option}: ${shown(text)} is not allowed: ${problem}`);

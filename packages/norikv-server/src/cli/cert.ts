@@ -7,9 +7,9 @@ import type { Secret, Step } from '../adapters/pki/rotation.js';
 import { parseAddress } from '../config/address.js';
 import { SETTINGS } from '../config/settings.js';
 import { shown, trimmed } from '../config/text.js';
-import { parseChoice, parseInteger } from './arguments.js';
+import { parseChoice, parseInteger, refuseToken } from './arguments.js';
 import { usageFailure } from './failure.js';
-import { type OutputFormat, writeResult } from './output.js';
+import { type OutputFormat, quoted, writeResult } from './output.js';
 import { certsDirOf, outputFormatOf } from './session.js';
 
 const DIR_DEFAULT = 'certs';
@@ -32,6 +32,12 @@ const optionsOf = (command: Command): { readonly dir: string; readonly output: O
   output: outputFormatOf(command),
 });
 
+/** The command to run next, for the same directory. */
+const followUp = (command: Command, args: string): string => {
+  const option = command.optsWithGlobals().certsDir === undefined ? '' : ` --certs-dir ${quoted(certsDirOf(command)!)}`;
+  return `norikv cert ${args}${option}`;
+};
+
 const endAfter = (days: string): number => Date.now() + parseInteger('--days', days, 1, DAYS_MAX) * DAY_MS;
 
 const initCommand = (): Command =>
@@ -48,7 +54,7 @@ const initCommand = (): Command =>
         table: { DIRECTORY: dir, 'CA KEY': caKey, 'ROOT TOKEN': rootToken },
         plain:
           `OK ${dir}\nKeep ${caKey} and ${rootToken} secret; nodes do not need them.\n` +
-          'Next, for each node: norikv cert node NODE-ID HOST...',
+          `Next, for each node: ${followUp(command, 'node NODE-ID HOST...')}`,
       });
     });
 
@@ -71,6 +77,9 @@ const nodeCommand = (): Command =>
         ...(named.length === 0 ? {} : { hosts: [...named, ...LOOPBACK_HOSTS] }),
       });
       const { hosts, expiresMs } = await describeNodeCertificate(nodeDir);
+      if (named.length === 0 && isIP(nodeId) !== 0) {
+        process.stderr.write(`norikv: ${nodeId} was taken as the node ID. Hosts follow it: NODE-ID HOST...\n`);
+      }
       const expires = new Date(expiresMs).toISOString();
       await writeResult(output, {
         json: { nodeId, dir: nodeDir, hosts, expires },
@@ -94,18 +103,18 @@ const rotateCommand = (): Command =>
         table: { SECRET: secret, STEP: step, NODES: nodeIds.join(' ') },
         plain: [
           `OK updated ${['', ...nodeIds].map((id) => join(dir, id)).join(', ')}`,
-          ...nextSteps(dir, secret, step),
+          ...nextSteps(command, dir, secret, step),
         ].join('\n'),
       });
     });
 
-const nextSteps = (dir: string, secret: Secret, step: Step): string[] => {
+const nextSteps = (command: Command, dir: string, secret: Secret, step: Step): string[] => {
   const next = STEPS[STEPS.indexOf(step) + 1];
   return [
     "Copy each node's directory to its machine, and wait until every node has logged the reload.",
     ...(secret === 'ca' && step === 'add' ? [`Give ${join(dir, 'ca.crt')} to all clients, and restart them.`] : []),
     ...(secret === 'root-token' && step === 'promote' ? [`The new root token is in ${join(dir, 'root.token')}.`] : []),
-    ...(next === undefined ? [] : [`Then run: norikv cert rotate ${secret} ${next}`]),
+    ...(next === undefined ? [] : [`Then run: ${followUp(command, `rotate ${secret} ${next}`)}`]),
   ];
 };
 
@@ -122,13 +131,15 @@ const showCommand = (): Command =>
 const parseNodeId = (text: string): string => {
   const { kind } = SETTINGS.find(({ key }) => key === 'node-id')!;
   const { pattern, allowed } = kind as Extract<typeof kind, { readonly pattern: RegExp }>;
-  if (pattern.test(trimmed(text))) return trimmed(text);
+  if (pattern.test(trimmed(refuseToken('node-id', text)))) return trimmed(text);
   throw usageFailure(`node-id: ${shown(text)} is not allowed; allowed: ${allowed}`);
 };
 
 /** Accepts hosts as they appear in endpoints too: in lists with commas, and with a scheme or a port. */
 export const parseHosts = (given: readonly string[]): string[] => {
-  const hosts = given.flatMap((list) => trimmed(list).split(/[\s,]+/)).filter((text) => text !== '');
+  const hosts = given
+    .flatMap((list) => trimmed(refuseToken('host', list)).split(/[\s,]+/))
+    .filter((text) => text !== '');
   if (hosts.length > HOSTS_MAX) throw usageFailure(`host: ${hosts.length} are too many; allowed: at most ${HOSTS_MAX}`);
   if (hosts.length === 0 && given.length > 0) throw usageFailure('host: the argument is empty');
   return hosts.map(parseHost);

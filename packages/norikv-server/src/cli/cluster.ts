@@ -6,6 +6,7 @@
 //                              ├── a node exits: reported, the others keep running
 //                              └── the last node exits ──▶ exit 1
 import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { machineMemory } from '../config/machine-memory.js';
@@ -81,6 +82,9 @@ export const clusterCommand = (): Command =>
       const budgetBytes = budgetBytesOf(parseBudget(flags.memoryBudget), machineMemory(), nodes);
       surviveBrokenPipe();
       const certsDir = flags.secure ? resolve(dataDir, 'certs') : undefined;
+      if (certsDir === undefined && existsSync(join(dataDir, 'certs'))) {
+        process.stderr.write(`norikv: ${dataDir} has run with --secure. Without it, anyone can use its data.\n`);
+      }
       await runCluster({ nodes, basePort, dataDir, budgetBytes, certsDir });
     });
 

@@ -55,10 +55,14 @@ export class CommandFailure extends Error {
 /** A usage error, with exit code 2. */
 export const usageFailure = (message: string): CommandFailure => new CommandFailure('USAGE', message, EXIT.usage);
 
+/** A token that NoriKV has generated. The group is the part that is not secret. */
+export const TOKEN = /(nkv_[0-9a-f]{12}_)[\w-]+/g;
+
 /** The exit code and line of any error. Errors with a `code` of their own keep it. */
 export const describeFailure = (error: unknown): { exitCode: ExitCode; line: string } => {
   const code = codeOf(error);
-  const message = error instanceof Error ? error.message : String(error);
+  // Messages quote arguments, and a token is easily pasted in the wrong place.
+  const message = (error instanceof Error ? error.message : String(error)).replace(TOKEN, '$1...');
   return { exitCode: exitCodeOf(error), line: `norikv: ${code}: ${message.trim().replace(/\s*[\r\n]+\s*/g, ' ')}` };
 };
 

@@ -80,9 +80,6 @@ const loadCredentials = async (command: Command): Promise<Credentials> => {
   if (scheme === 'http' && given.certsDir !== undefined) {
     throw usageFailure('--certs-dir selects TLS, but the endpoints begin with http://; remove one of the two');
   }
-  if (/^nkv_[0-9a-f]{12}_/.test(trimmed(given.tokenFile ?? ''))) {
-    throw usageFailure('--token-file takes the path of a file; to give the token itself, set NORIKV_TOKEN');
-  }
   const certsDir = scheme === 'http' ? undefined : certsDirOf(command);
   const options = {
     endpoints: parseEndpoints(given.endpoints),

@@ -53,6 +53,11 @@ test('show lists certificates without secrets, and reports what a node would ref
   expect(JSON.parse(misnamed.text).problems).toEqual([expect.stringContaining('is not the certificate of node db2')]);
 });
 
+test('the next step that a command prints names the same directory', async () => {
+  const { text } = await norikv(['cert', 'rotate', 'gossip-key', 'add', '--certs-dir', dir]);
+  expect(text).toContain(`Then run: norikv cert rotate gossip-key promote --certs-dir ${dir}\n`);
+});
+
 test('a node ID cannot leave the directory', async () => {
   expect(await cert('node', '../db1')).toMatchObject({ code: 2, stderr: expect.stringContaining('node-id: "../db1"') });
 });
@@ -82,6 +87,7 @@ test.each([
   '*',
   '*.10.0.0.1',
   'a..b',
+  'nkv_0123456789ab_secret',
   'fe80::1%eth0',
   'a\u001b[2J',
 ])('host %j is refused', (host) => expect(() => parseHosts([host])).toThrow(/^host: /));

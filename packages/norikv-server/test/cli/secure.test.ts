@@ -89,7 +89,7 @@ test('options override the variables, and a token file may come from PowerShell'
   writeFileSync(file, `\ufeff${certsFile('root.token').trim()}\r\n`, 'utf16le');
   const env = { NORIKV_CERTS_DIR: scratch, NORIKV_TOKEN: 'wrong' };
   const args = ['--endpoints', `https://${root.NORIKV_ENDPOINTS}`, '--certs-dir', certsDir, '--token-file', file];
-  expect(await norikv(['get', 'a', ...args], { env })).toMatchObject({ code: 0, text: 'b\n' });
+  expect(await norikv(['put', 'a', 'b', ...args], { env })).toMatchObject({ code: 0, stderr: '' });
 });
 
 test('a user without the grant, or who is no admin, gets exit code 5', async () => {
@@ -103,7 +103,8 @@ test('a user without the grant, or who is no admin, gets exit code 5', async () 
 
 test.each([
   [['--token=nkv_0123456789ab_secret'], {}, /use --token-file or NORIKV_TOKEN/],
-  [['--token-file', 'nkv_0123456789ab_secret'], {}, /--token-file takes the path of a file/],
+  [['--token-file', 'nkv_0123456789ab_secret'], {}, /--token-file: a token is not allowed here/],
+  [['--endpoints', 'nkv_0123456789ab_secret'], {}, /--endpoints: "nkv_0123456789ab_\.\.\."/],
   [[], { NORIKV_TOKEN: 'nkv_0123456789ab_secret' }, /NORIKV_TOKEN and NORIKV_TOKEN_FILE are both set/],
   [['--certs-dir', scratch], {}, /ca\.crt does not exist/],
 ])('unusable credentials %j %j are a usage error that shows no token', async (args, env, message) => {
@@ -122,7 +123,7 @@ const expectFailure = async (env: Record<string, string>, exitCode: number, mess
 test.each([
   ['no token', { NORIKV_TOKEN_FILE: '' }, /Set NORIKV_TOKEN or NORIKV_TOKEN_FILE/],
   ['a wrong token', { NORIKV_TOKEN_FILE: '', NORIKV_TOKEN: generateToken().text }, /UNAUTHENTICATED: .*token/],
-  ['plaintext', { NORIKV_CERTS_DIR: '' }, /Set NORIKV_CERTS_DIR/],
+  ['plaintext', { NORIKV_CERTS_DIR: '' }, /[Ss]et NORIKV_CERTS_DIR/],
 ])('%s gets exit code 5 and the fix', (_, env, message) => expectFailure(env, 5, message));
 
 describe('exit code 1 and the fix, for a server with', () => {
@@ -158,5 +159,6 @@ test('the next secure run reuses the certificates, and a plain run ignores the v
   expect(names.map(certsFile)).toEqual(before);
   await cluster.stop();
   cluster = await startCluster([], root);
-  expect((await norikv(['get', 'a', '--endpoints', root.NORIKV_ENDPOINTS!])).text).toBe('b\n');
+  expect(cluster.text).toContain('has run with --secure');
+  expect((await norikv(['put', 'a', 'c', '--endpoints', root.NORIKV_ENDPOINTS!])).code).toBe(0);
 });

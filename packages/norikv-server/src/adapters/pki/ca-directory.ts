@@ -114,7 +114,7 @@ export const readRequired = async (dir: string, name: string): Promise<Credentia
   if (file !== undefined) return file;
   const advice = existsSync(join(dir, NODE_FILES.ca))
     ? `Set ${CA_OPTION}, or restore the file from a backup.`
-    : 'Run `norikv cert init` first, or correct --certs-dir.';
+    : `If the cluster has a CA, set ${CA_OPTION} (\`--certs-dir .\` from inside it). Otherwise run that command first.`;
   throw new PkiError('FAILED_PRECONDITION', `${join(dir, name)} does not exist. ${advice}`);
 };
 

@@ -11,8 +11,8 @@ export interface Verdict {
 }
 
 /**
- * Readiness for health checks: that of the node and of access control, and false once a drain has begun. It is shared by
- * the transports, and polls the node only while there are watchers.
+ * Readiness for health checks: that of the node and of access control, and false once a drain has begun.
+ * It is shared by the transports, and polls the node only while there are watchers.
  */
 export class Readiness {
   readonly #node: Pick<KvNode, 'status'>;

@@ -4,11 +4,10 @@ import { generateToken } from '../adapters/users/tokens.js';
 import { asWord, trimmed } from '../config/text.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import { nameProblem, tokenIdProblem } from '../domain/users/user-names.js';
-import { takeText } from './arguments.js';
+import { refuseToken, takeText } from './arguments.js';
 import { describeFailure, usageFailure } from './failure.js';
 import { writeJson, writeOut, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
-import { refuseToken } from './token-text.js';
 import { type Change, commitChange, findUser, laggingNodes, listUsers } from './user/calls.js';
 import { grantNotes, revokeNotes, userDetails, userJson, usersTable } from './user/display.js';
 

@@ -149,6 +149,6 @@ test.each([
   ['grant', '--write', 'Bearer '],
 ])('%s %s refuses a token as a prefix, which would store it', async (command, option, before) => {
   const { code, stderr } = await user(command, 'pasted', option, before + cluster.rootToken);
-  expect([code, stderr]).toEqual([2, expect.stringContaining(`${option}: the value contains a token`)]);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(`${option}: a token is not allowed here`)]);
   expect(stderr).not.toContain(cluster.rootToken);
 });

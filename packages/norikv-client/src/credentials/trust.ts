@@ -17,7 +17,12 @@ export interface TlsOptions {
 }
 
 const NAMES = ['ca', 'caFile', 'serverName'];
-const MIN_VERSION = 'TLSv1.2';
+const CONTEXT_OPTIONS = {
+  minVersion: 'TLSv1.2',
+  // With OpenSSL 3.0, Node.js offers P-384 first, which triples the CPU time of a handshake. Later versions keep their
+  // default, which may include post-quantum groups.
+  ...(process.versions.openssl?.startsWith('3.0.') ? { ecdhCurve: 'X25519:P-256:P-384:P-521' } : {}),
+} as const;
 const BEGIN = '-----BEGIN CERTIFICATE-----';
 const END = '-----END CERTIFICATE-----';
 
@@ -37,7 +42,7 @@ const contextOf = (source: string, pem: string): SecureContext => {
       throw invalidArgument(`Certificate ${at + 1} in ${source} is ${fault}; copy the cluster's ca.crt again`);
     }
   });
-  return createSecureContext({ ca, minVersion: MIN_VERSION });
+  return createSecureContext({ ca, ...CONTEXT_OPTIONS });
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
@@ -82,7 +87,7 @@ export class Trust {
       this.#context = () => context;
       this.#trusted = 'a CA in tls.ca. Use the ca.crt of this cluster';
     } else {
-      const context = createSecureContext({ minVersion: MIN_VERSION });
+      const context = createSecureContext({ ...CONTEXT_OPTIONS });
       this.#context = () => context;
       this.#trusted = "a public CA. Set NORIKV_CERTS_DIR to the directory with the cluster's ca.crt";
     }

@@ -22,6 +22,9 @@ import { PortClient, RPC_TRANSPORTS } from './transports.js';
 const { Kv, Users } = protocol;
 const GRPC = RPC_TRANSPORTS[0]!;
 const WAIT = { timeout: 30_000, interval: 50 };
+/** All nodes share this event loop, so a larger burst of requests would delay their heartbeats. */
+const BURST_MAX = 100;
+const ATTEMPTS_MAX = 5;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 
 const METHODS = (Object.values(protocol) as DescService[])
@@ -82,7 +85,7 @@ beforeAll(async () => {
   const logger = { debug: write, info: write, warn: write, error: write };
   await Promise.all(
     certsDirs.map(async (certsDir, index) => {
-      const config = { ...testConfig(ports, index, `n${index + 1}`, '/data'), certsDir, replicationGroups: 1 };
+      const config = { ...testConfig(ports, index, `n${index + 1}`, '/data', certsDir), replicationGroups: 1 };
       const fs = new MemoryFileSystem();
       nodes.push(await startNode(config, { logger, fs, executor: inlineExecutor(fs, { clock: systemClock }) }));
     }),
@@ -166,11 +169,18 @@ describe.each(['leader', 'forwarding node'] as const)('on the %s', (place) => {
       CREDENTIALS.map((credential) => ({ ...row, credential, key: `shop:{${++lastKey}}` })),
     );
     await batchAsRoot(cells.map(({ key }) => ({ op: 'put', key, value: 'old' })));
-    const results = await Promise.all(
-      cells.map(({ send, credential, key }) =>
-        send(places[place][credential === 'plaintext' ? 'plaintext' : 'tls'], key, tokens[credential]),
-      ),
-    );
+    // A node that cannot confirm its users in time asks for a retry.
+    const resultOf = async ({ send, credential, key }: (typeof cells)[number]) => {
+      const ports = places[place][credential === 'plaintext' ? 'plaintext' : 'tls'];
+      for (let attempt = 1; ; attempt++) {
+        const result = await send(ports, key, tokens[credential]);
+        if (attempt === ATTEMPTS_MAX || !['UNAVAILABLE', 'HTTP 503'].includes(result)) return result;
+      }
+    };
+    const results: string[] = [];
+    for (let at = 0; at < cells.length; at += BURST_MAX) {
+      results.push(...(await Promise.all(cells.slice(at, at + BURST_MAX).map(resultOf))));
+    }
     const after = await batchAsRoot(cells.map(({ key }) => ({ op: 'get', key })));
     const line = ({ name, credential }: (typeof cells)[number], result: string, isChanged: boolean) =>
       `${name} as ${credential}: ${result}${isChanged ? ', changed' : ''}`;

@@ -1,7 +1,16 @@
 // The `Meta` service: streams the cluster view that clients route by.
-import { create } from '@bufbuild/protobuf';
+import { create, toBinary } from '@bufbuild/protobuf';
+import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { ServiceImpl } from '@connectrpc/connect';
-import { type ClusterView, ClusterViewSchema, KEY_HASH_NAME, type Meta, NodeState } from 'norikv-protocol';
+import {
+  type ClusterView,
+  ClusterViewSchema,
+  KEY_HASH_NAME,
+  type Meta,
+  NodeState,
+  type WatchClusterResponse,
+  WatchClusterResponseSchema,
+} from 'norikv-protocol';
 import type { ClusterSnapshot, KvNode } from '../../ports/kv.js';
 import { LatestValue } from './latest-value.js';
 import { toInteger } from './request-fields.js';
@@ -29,6 +38,26 @@ const clusterView = (cluster: ClusterSnapshot): ClusterView =>
     shardReplicas: [...cluster.replicas],
   });
 
+const encodedResponses = new WeakMap<ClusterSnapshot, WatchClusterResponse>();
+
+/**
+ * A response for the binary format, whose view is encoded once for all watchers. Encoding takes milliseconds, so doing
+ * it for each of a thousand clients would delay heartbeats, and the resulting elections would change the view again.
+ * Connect accepts only messages, so the bytes are attached as an unknown field, which protobuf copies unchanged.
+ */
+const encodedResponse = (cluster: ClusterSnapshot): WatchClusterResponse => {
+  let response = encodedResponses.get(cluster);
+  if (response === undefined) {
+    const data = new BinaryWriter().bytes(toBinary(ClusterViewSchema, clusterView(cluster))).finish();
+    response = create(WatchClusterResponseSchema);
+    response.$unknown = [
+      { no: WatchClusterResponseSchema.field.view.number, wireType: WireType.LengthDelimited, data },
+    ];
+    encodedResponses.set(cluster, response);
+  }
+  return response;
+};
+
 /**
  * Builds the implementation of `norikv.v1.Meta`.
  *
@@ -37,6 +66,7 @@ const clusterView = (cluster: ClusterSnapshot): ClusterView =>
 export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl<typeof Meta> => ({
   async *watchCluster(request, context) {
     const knownEpoch = toInteger('known_epoch', request.knownEpoch);
+    const isJson = /json/i.test(context.requestHeader.get('content-type') ?? '');
     let revision = 0;
     let isFirst = true;
     const latest = new LatestValue<ClusterSnapshot>();
@@ -48,7 +78,7 @@ export const metaService = (node: KvNode, drainSignal: AbortSignal): ServiceImpl
         isFirst = false;
         if (isKnown || cluster.revision <= revision) continue;
         revision = cluster.revision;
-        yield { view: clusterView(cluster) };
+        yield isJson ? { view: clusterView(cluster) } : encodedResponse(cluster);
       }
     } finally {
       stop();

@@ -498,6 +498,20 @@ describe('a Connect client', () => {
     expect(server.node.clusterListeners).toBe(0);
   });
 
+  test('receives the same view in the binary format and in JSON', async () => {
+    const firstResponse = async (useBinaryFormat: boolean) => {
+      const transport = createConnectTransport({ baseUrl: server.url, httpVersion: '1.1', useBinaryFormat });
+      const controller = new AbortController();
+      const responses = createClient(Meta, transport).watchCluster({}, { signal: controller.signal });
+      const { value } = await responses[Symbol.asyncIterator]().next();
+      controller.abort();
+      return value;
+    };
+    const json = await firstResponse(false);
+    expect(json.view.shardCount).toBe(4);
+    expect([await firstResponse(true), await firstResponse(true)]).toEqual([json, json]);
+  });
+
   test('is unsubscribed when it disconnects', async () => {
     const meta = createClient(Meta, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' }));
     const controller = new AbortController();

@@ -181,6 +181,13 @@ export class ClusterMap {
     let replica = 0;
     for (let shard = 0; shard < message.shardCount; shard++) {
       const replicaCount = message.shardReplicaCounts[shard] ?? 0;
+      // The shards of a Raft group are adjacent. Sharing their entries saves most of the time and memory.
+      if (shard > 0 && this.#leaders[shard] === this.#leaders[shard - 1] && repeatsPrevious(message, shard, replica)) {
+        leaders.push(leaders[shard - 1]);
+        replicas.push(replicas[shard - 1]!);
+        replica += replicaCount;
+        continue;
+      }
       const term = Number(message.shardTerms[shard] ?? 0);
       let address = addressAt(message.shardLeaders[shard] ?? 0);
       const live: string[] = [];
@@ -236,6 +243,20 @@ export class ClusterMap {
     }
   }
 }
+
+/**
+ * Whether a view gives `shard` the same leader, term and replicas as the shard before it.
+ *
+ * @param first the index of the shard's first replica in `shardReplicas`
+ */
+const repeatsPrevious = (message: ViewMessage, shard: number, first: number): boolean => {
+  const { shardLeaders, shardTerms, shardReplicaCounts, shardReplicas } = message;
+  if (shardLeaders[shard] !== shardLeaders[shard - 1] || shardTerms[shard] !== shardTerms[shard - 1]) return false;
+  if (shardReplicaCounts[shard] !== shardReplicaCounts[shard - 1]) return false;
+  const count = shardReplicaCounts[shard] ?? 0;
+  for (let i = first; i < first + count; i++) if (shardReplicas[i] !== shardReplicas[i - count]) return false;
+  return true;
+};
 
 /**
  * Chooses between the known leader and the one that a view reports.

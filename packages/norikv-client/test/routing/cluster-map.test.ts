@@ -41,6 +41,34 @@ const mapOf = (...views: readonly ViewInit[]): ClusterMap => {
   return map;
 };
 
+test('each shard is routed as if it were the only one', () => {
+  const shard = fc.record({
+    leader: fc.tuple(fc.constantFrom(0, 1, 2), fc.constantFrom(0, 1)),
+    replicas: fc.constantFrom([1, 2, 3], [2, 3, 1], [1, 2]),
+  });
+  const views = fc.array(fc.record({ shards: fc.tuple(shard, shard, shard, shard), dead: fc.subarray([1, 2]) }), {
+    minLength: 1,
+    maxLength: 3,
+  });
+  const property = fc.property(views, (given) => {
+    const mapOfShards = (...picked: number[]) =>
+      mapOf(
+        ...given.map(({ shards, dead }) => ({
+          leaders: picked.map((at) => shards[at]!.leader),
+          replicas: picked.map((at) => shards[at]!.replicas),
+          dead,
+        })),
+      );
+    const order = [0, 1, 1, 1, 2, 3];
+    const together = mapOfShards(...order);
+    for (const [at, picked] of order.entries()) {
+      const alone = mapOfShards(picked);
+      expect([together.leaderOf(at), together.replicasOf(at)]).toEqual([alone.leaderOf(0), alone.replicasOf(0)]);
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 500 });
+});
+
 describe('among views of one epoch', () => {
   test('the higher term wins for each shard, in either order', () => {
     const first: ViewInit = {

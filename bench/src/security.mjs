@@ -31,7 +31,7 @@ const QUICK = { rounds: 1, pairs: 2, warmupPairs: 1, intervalMs: 500, keys: 2000
 
 const USAGE = `npm run bench -- security [options]
 
-Measures TLS and authorization, on against off, alternately in one run. It takes about 6 minutes.
+Measures TLS and authorization, on against off, alternately in one run. It takes about 10 minutes.
 
   --only ROW,...          run only these rows: ${IDS.join(', ')}
   --quick                 smoke test: one short round, ${QUICK.clients} clients

@@ -4,9 +4,9 @@ import type { KeyMismatch } from 'nori-swim';
 import { parseAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { EpisodeFilter } from '../peer/episode-filter.js';
+import { MIGRATE } from '../peer/peer-security.js';
 
 const SAME_KEYS = "Each node's gossip.key must contain the first key of all others. Copy the file from a member";
-const MIGRATE = 'Move all nodes through --tls allow, prefer and require, one mode at a time';
 
 const MESSAGES: Readonly<Record<KeyMismatch['problem'], string>> = {
   'unknown-key': `Another node encrypts its gossip with a key that is not in this node's gossip.key. ${SAME_KEYS}`,

@@ -6,3 +6,6 @@ export interface PeerSecurity {
   readonly mode: Exclude<TlsMode, 'off'>;
   readonly credentials: Credentials;
 }
+
+/** The advice in log lines about nodes whose modes are too far apart. */
+export const MIGRATE = 'Move all nodes through --tls allow, prefer and require, one mode at a time';

@@ -4,8 +4,8 @@ import type { Meter } from 'nori-observe';
 import type { PeerEvent, TlsProblem } from 'nori-raft/tcp-transport';
 import type { Logger } from '../../ports/logger.js';
 import { EpisodeFilter } from './episode-filter.js';
+import { MIGRATE } from './peer-security.js';
 
-const MIGRATE = 'Move all nodes through --tls allow, prefer and require, one mode at a time';
 const SAME_CA = 'On each node, ca.crt must contain the CA of every tls.crt. Compare them with `norikv cert show`';
 const RENEW = 'Renew it with `norikv cert node`, or correct the clocks';
 const RENAME =

@@ -253,7 +253,7 @@ describe.each(['leader', 'forwarding node'] as const)('on the %s', (place) => {
   });
 });
 
-test('no node refuses a new token for good', async () => {
+test('every node accepts a new token after at most one retry', async () => {
   const token = await addUser('new', {});
   for (const { tls } of Object.values(places)) {
     const status = async () => (await tls.http.fetch('GET', '/health', {}, token)).status;

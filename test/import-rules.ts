@@ -64,8 +64,10 @@ const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
   // The public test cluster.
   testing: { layers: ['ports', 'adapters', 'config', 'node.ts'], packages: 'any', external: true },
   'testing.ts': { layers: ['testing'], packages: [], external: false },
+  // What the backup commands do outside a node: the repository, taking backups, restoring, import and export.
+  backup: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },
   cli: {
-    layers: ['domain', 'ports', 'core', 'config', 'adapters', 'node.ts', 'index.ts'],
+    layers: ['domain', 'ports', 'core', 'config', 'adapters', 'backup', 'node.ts', 'index.ts'],
     packages: 'any',
     external: true,
   },

@@ -20,6 +20,10 @@ export const PEER_METHOD = {
   readIndexes: 8,
   /** Body: a revision of the users to wait for (varint). Response: the revision that the callee has stored (varint). */
   awaitUsers: 9,
+  /** A call of `BackupNode`, relayed for a backup command. Body and response: adapters/backup/peer-relay.ts. */
+  backupRelay: 10,
+  /** A step of a consistent cut. Body and response: domain/peer-calls/cut-step.ts. */
+  backupCut: 11,
 } as const;
 
 export type PeerMethod = (typeof PEER_METHOD)[keyof typeof PEER_METHOD];

@@ -1,0 +1,39 @@
+/**
+ * - `REPOSITORY_NOT_FOUND`: the destination holds no repository.
+ * - `REPOSITORY_FOREIGN`: it holds other files, or the backups of another cluster.
+ * - `REPOSITORY_LOCKED`: another command writes to it, or has taken over this command's lock.
+ * - `REPOSITORY_NEWER_FORMAT`: a newer version wrote the repository or the backup.
+ * - `BACKUP_NOT_FOUND`: no backup matches.
+ * - `BACKUP_CORRUPT`: an object or manifest is missing or damaged.
+ * - `BACKUP_FAILED`: the cluster could not provide a backup.
+ * - `DESTINATION_FULL`, `DESTINATION_DENIED`, `DESTINATION_UNAVAILABLE`: the object store has failed.
+ * - `RESTORE_REFUSED`, `RESTORE_FAILED`: the data directory is in use or not empty; it could not be written.
+ * - `RECOVERY_REFUSED`: a recovery would be unsafe or is not needed.
+ */
+export type BackupErrorCode =
+  | 'REPOSITORY_NOT_FOUND'
+  | 'REPOSITORY_FOREIGN'
+  | 'REPOSITORY_LOCKED'
+  | 'REPOSITORY_NEWER_FORMAT'
+  | 'BACKUP_NOT_FOUND'
+  | 'BACKUP_CORRUPT'
+  | 'BACKUP_FAILED'
+  | 'DESTINATION_FULL'
+  | 'DESTINATION_DENIED'
+  | 'DESTINATION_UNAVAILABLE'
+  | 'RESTORE_REFUSED'
+  | 'RESTORE_FAILED'
+  | 'RECOVERY_REFUSED';
+
+/** A failure of a backup, restore or recovery. The message is one line for the operator. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError';
+
+  constructor(
+    readonly code: BackupErrorCode,
+    message: string,
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+  }
+}

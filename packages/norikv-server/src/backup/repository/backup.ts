@@ -1,0 +1,100 @@
+// Backups, as the commands read and write them. The stored format is in docs/formats/backup-repository.md.
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { LogEntry, LogPosition } from '../../ports/backup.js';
+
+/** What a listing shows of a backup. */
+export interface BackupSummary {
+  /** `b` and a sequence number, such as `b17`. Never reused in a repository. */
+  readonly id: string;
+  /** The time of the cut. It never decreases from one backup to the next. */
+  readonly timeMs: number;
+  /**
+   * - `full`: every group has a new snapshot.
+   * - `incremental`: at least one group continues the previous backup.
+   * - `recovery`: read from the survivors of a quorum loss. It is not a consistent cut.
+   */
+  readonly kind: 'full' | 'incremental' | 'recovery';
+  /** The bytes that this backup added to the repository. */
+  readonly addedBytes: number;
+}
+
+/** A group in a backup: a snapshot, and the log from there to `position`. */
+export interface ArchivedGroup {
+  readonly position: LogPosition;
+  /** The CRC-32C of the data of the entry at `position`, if the backup has that entry. */
+  readonly checksum: number | undefined;
+  readonly snapshotPosition: LogPosition;
+  readonly snapshotBytes: number;
+  readonly logBytes: number;
+  /** The number of separately stored runs of entries. A restore needs up to one read for each. */
+  readonly logPieces: number;
+}
+
+/** What a backup records besides its groups. */
+export interface BackupHeader {
+  readonly timeMs: number;
+  readonly featureLevel: number;
+  /** The group of each shard. The groups are numbered from 1 to `groupCount`. */
+  readonly groupOfShard: Readonly<Uint16Array>;
+  readonly groupCount: number;
+  /** `UserTable.encode()`. */
+  readonly users: Uint8Array;
+}
+
+export interface Backup extends BackupSummary, BackupHeader {
+  /** As hex. */
+  readonly clusterId: string;
+  /** Only a recovery lacks groups. They are restored empty. */
+  readonly groups: ReadonlyMap<GroupId, ArchivedGroup>;
+}
+
+/** Consecutive entries of one group. */
+export interface EntryRun {
+  readonly group: GroupId;
+  readonly entries: readonly LogEntry[];
+}
+
+/** The contents of one backup. Yields only verified bytes, and otherwise throws `BACKUP_CORRUPT`. */
+export interface BackupReader {
+  readonly backup: Backup;
+  /** The bytes of a group's snapshot (docs/formats/group-snapshot.md). Each chunk stays valid. */
+  snapshot(group: GroupId): AsyncIterable<Uint8Array>;
+  /** The entries from each group's snapshot to its position, in order within a group. Groups are interleaved. */
+  entries(groups: readonly GroupId[]): AsyncIterable<EntryRun>;
+}
+
+/** The next backup. It starts as a copy of the latest one, and is invisible until it is committed. */
+export interface BackupDraft {
+  /** Where the group's log ends so far. Undefined: the draft does not have the group. */
+  position(group: GroupId): LogPosition | undefined;
+  /** Forgets what the draft has of a group, and starts it at a snapshot whose bytes `addSnapshot` must then supply. */
+  restart(group: GroupId, snapshotPosition: LogPosition): void;
+  /** Leaves a group out. Only for a recovery. */
+  omit(group: GroupId): void;
+  /**
+   * Stores the snapshot that `restart` announced, before or after the entries that follow it. Calls for different
+   * groups may overlap. If `chunks` throws, the error is passed on, and the group can be restarted.
+   */
+  addSnapshot(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<void>;
+  /** Appends entries, which must continue at `position(group)`. Calls for different groups may overlap. */
+  addEntries(group: GroupId, entries: readonly LogEntry[]): Promise<void>;
+  /** Stores what is buffered and then the manifest. Checks that every group is complete. */
+  commit(header: BackupHeader, options?: { readonly isRecovery: boolean }): Promise<Backup>;
+}
+
+/** Holds the repository's lock, and renews it until `close`. */
+export interface BackupWriter {
+  /** Undefined if there is none. A commit updates it. */
+  readonly latest: Backup | undefined;
+  /** One draft at a time. The objects of a draft that is never committed are deleted by the next prune. */
+  begin(): BackupDraft;
+  /** Deletes the backups before `beforeMs`, except the latest backup, and all objects that no other backup needs. */
+  prune(beforeMs: number, options?: { readonly isDryRun: boolean }): Promise<PruneReport>;
+  close(): Promise<void>;
+}
+
+export interface PruneReport {
+  readonly removedBackups: number;
+  readonly keptBackups: number;
+  readonly freedBytes: number;
+}

@@ -1,0 +1,29 @@
+// Read access to the entries that the local replicas' Raft logs retain, whether or not they are applied.
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { LogEntry, LogPosition } from './backup.js';
+
+/** Keeps a log from being truncated. The limits on retained log and a full disk override it. */
+export interface LogPin {
+  /** Retains only the entries from `index` on. */
+  advance(index: number): void;
+  release(): void;
+}
+
+export interface LogHistory {
+  /** The last entry of the local replica's log, stored or not. Undefined: no replica is running. */
+  lastPosition(group: GroupId): LogPosition | undefined;
+  /**
+   * Resolves when every proposal that the log has been given for these groups is covered by `lastPosition`, or will
+   * never be appended. It does not wait for the disk.
+   */
+  whenAppended(groups: readonly GroupId[]): Promise<void>;
+  /** The term of an entry. Also known for the entry before the first retained one. Undefined for any other index. */
+  termAt(group: GroupId, index: number): number | undefined;
+  /** Retains the entries from `index` on. Undefined: no replica is running. */
+  pin(group: GroupId, index: number): LogPin | undefined;
+  /**
+   * The entries from `fromIndex` to `toIndex`, both included: about `bytesMax` of data, but at least one entry.
+   * Undefined: the log does not have the entry at `fromIndex`.
+   */
+  read(group: GroupId, fromIndex: number, toIndex: number, bytesMax: number): Promise<readonly LogEntry[] | undefined>;
+}

@@ -415,8 +415,10 @@ type ScanRequest struct {
 	Token []byte `protobuf:"bytes,9,opt,name=token,proto3" json:"token,omitempty"`
 	// See GetRequest.
 	MaxStalenessMs uint32 `protobuf:"varint,10,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Requests `expires_at_ms` in each entry. The call fails with UNIMPLEMENTED if it needs keys from an older node.
+	WithExpiry    bool `protobuf:"varint,11,opt,name=with_expiry,json=withExpiry,proto3" json:"with_expiry,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScanRequest) Reset() {
@@ -519,11 +521,21 @@ func (x *ScanRequest) GetMaxStalenessMs() uint32 {
 	return 0
 }
 
+func (x *ScanRequest) GetWithExpiry() bool {
+	if x != nil {
+		return x.WithExpiry
+	}
+	return false
+}
+
 type ScanEntry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value   []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Version *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// When the key expires, in Unix milliseconds of cluster time. 0 means never. Present only with `with_expiry`. An
+	// older node ignores that field, so a caller must treat an absent expiry as unknown.
+	ExpiresAtMs   *uint64 `protobuf:"varint,4,opt,name=expires_at_ms,json=expiresAtMs,proto3,oneof" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,6 +589,13 @@ func (x *ScanEntry) GetVersion() *Version {
 		return x.Version
 	}
 	return nil
+}
+
+func (x *ScanEntry) GetExpiresAtMs() uint64 {
+	if x != nil && x.ExpiresAtMs != nil {
+		return *x.ExpiresAtMs
+	}
+	return 0
 }
 
 type ScanResponse struct {
@@ -1006,7 +1025,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xe1\x02\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\x82\x03\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -1018,13 +1037,17 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vconsistency\x18\b \x01(\x0e2\x16.norikv.v1.ConsistencyR\vconsistency\x12\x14\n" +
 	"\x05token\x18\t \x01(\fR\x05token\x12(\n" +
 	"\x10max_staleness_ms\x18\n" +
-	" \x01(\rR\x0emaxStalenessMsB\b\n" +
+	" \x01(\rR\x0emaxStalenessMs\x12\x1f\n" +
+	"\vwith_expiry\x18\v \x01(\bR\n" +
+	"withExpiryB\b\n" +
 	"\x06_startB\x06\n" +
-	"\x04_end\"a\n" +
+	"\x04_end\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
-	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\"]\n" +
+	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12'\n" +
+	"\rexpires_at_ms\x18\x04 \x01(\x04H\x00R\vexpiresAtMs\x88\x01\x01B\x10\n" +
+	"\x0e_expires_at_ms\"]\n" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
@@ -1142,6 +1165,7 @@ func file_norikv_v1_kv_proto_init() {
 	}
 	file_norikv_v1_types_proto_init()
 	file_norikv_v1_kv_proto_msgTypes[6].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

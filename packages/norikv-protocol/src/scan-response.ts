@@ -6,6 +6,8 @@ export interface ScanResponseEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: { readonly term: number; readonly index: number };
+  /** 0: never. Absent unless the request has `with_expiry` and the node supports it. */
+  readonly expiresAtMs?: number;
 }
 
 /** A `ScanResponse` whose versions are numbers. */
@@ -16,7 +18,16 @@ export interface ScanResponsePage {
 }
 
 /** Protobuf tags: field number << 3 | wire type. */
-const TAG = { entry: 0x0a, nextToken: 0x12, key: 0x0a, value: 0x12, version: 0x1a, term: 0x08, index: 0x10 } as const;
+const TAG = {
+  entry: 0x0a,
+  nextToken: 0x12,
+  key: 0x0a,
+  value: 0x12,
+  version: 0x1a,
+  expiry: 0x20,
+  term: 0x08,
+  index: 0x10,
+} as const;
 const NO_BYTES = new Uint8Array(0);
 
 const varintSize = (value: number): number => {
@@ -25,12 +36,14 @@ const varintSize = (value: number): number => {
   return size;
 };
 
-// Fields with default values are omitted.
+// Fields with default values are omitted, except for the optional expiry.
 const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
 const bytesSize = ({ length }: Uint8Array): number => numberSize(length) + length;
 const versionSize = ({ version }: ScanResponseEntry): number => numberSize(version.term) + numberSize(version.index);
+const expirySize = ({ expiresAtMs }: ScanResponseEntry): number =>
+  expiresAtMs === undefined ? 0 : 1 + varintSize(expiresAtMs);
 const entrySize = (entry: ScanResponseEntry): number =>
-  bytesSize(entry.key) + bytesSize(entry.value) + 2 + versionSize(entry);
+  bytesSize(entry.key) + bytesSize(entry.value) + 2 + versionSize(entry) + expirySize(entry);
 
 const writeField = (target: Uint8Array, offset: number, tag: number, value: number): number => {
   let at = offset;
@@ -71,6 +84,7 @@ export const encodeScanResponse = (
     at = writeField(target, at, TAG.version, versionSize(entry));
     if (term !== 0) at = writeField(target, at, TAG.term, term);
     if (index !== 0) at = writeField(target, at, TAG.index, index);
+    if (entry.expiresAtMs !== undefined) at = writeField(target, at, TAG.expiry, entry.expiresAtMs);
   }
   writeBytes(target, at, TAG.nextToken, nextToken);
   return target;
@@ -105,15 +119,19 @@ export class ScanResponseDecoder extends FieldReader {
     let key: Uint8Array = NO_BYTES;
     let value: Uint8Array = NO_BYTES;
     const version = { term: 0, index: 0 };
+    let expiresAtMs: number | undefined;
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) key = this.bytes(tag & 7);
       else if (tag >>> 3 === 2) value = this.bytes(tag & 7);
       else if (tag >>> 3 === 3) this.#readVersion(tag & 7, version);
+      else if (tag >>> 3 === 4) expiresAtMs = this.integer(tag & 7);
       else this.skip(tag & 7);
     }
     this.leave(outerEnd);
-    return { key: new Uint8Array(key), value: new Uint8Array(value), version };
+    key = new Uint8Array(key);
+    value = new Uint8Array(value);
+    return expiresAtMs === undefined ? { key, value, version } : { key, value, version, expiresAtMs };
   }
 
   #readVersion(wire: number, version: { term: number; index: number }): void {

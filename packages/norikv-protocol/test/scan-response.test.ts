@@ -5,14 +5,18 @@ import { encodeScanResponse, ProtocolError, ScanResponseDecoder, ScanResponseSch
 
 const bytes = fc.uint8Array({ maxLength: 200, size: 'max' });
 const number = fc.oneof(fc.nat(200), fc.maxSafeNat());
-const entry = fc.record({ key: bytes, value: bytes, version: fc.record({ term: number, index: number }) });
+const entry = fc.record(
+  { key: bytes, value: bytes, version: fc.record({ term: number, index: number }), expiresAtMs: number },
+  { requiredKeys: ['key', 'value', 'version'] },
+);
 const pages = fc.record({ entries: fc.array(entry, { maxLength: 4 }), nextToken: bytes });
 
 test('a page encodes to the bytes of protobuf-es, and decodes to buffers of its own', () => {
   fc.assert(
     fc.property(pages, (page) => {
-      const entries = page.entries.map(({ key, value, version: { term, index } }) => {
-        return { key, value, version: { term: BigInt(term), index: BigInt(index) } };
+      const entries = page.entries.map(({ key, value, version: { term, index }, expiresAtMs }) => {
+        const expiry = expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(expiresAtMs) };
+        return { key, value, version: { term: BigInt(term), index: BigInt(index) }, ...expiry };
       });
       const encoded = encodeScanResponse(page);
       expect(encoded).toEqual(toBinary(ScanResponseSchema, create(ScanResponseSchema, { ...page, entries })));

@@ -19,6 +19,7 @@ export interface ScanRange {
   readonly end?: Uint8Array;
   readonly endInclusive: boolean;
   readonly reverse: boolean;
+  readonly withExpiry: boolean;
   /** The protocol's `Consistency` value. */
   readonly consistency: number;
   readonly maxStalenessMs: number;
@@ -26,7 +27,10 @@ export interface ScanRange {
 
 /** One decoded page. */
 export interface ScanPage {
-  /** Each key and value has its own buffer: a view would retain the page for as long as the caller keeps one entry. */
+  /**
+   * Each key and value has its own buffer: a view would retain the page for as long as the caller keeps one entry.
+   * `expiresAtMs` is as in the protocol: 0 means never, and absent means not reported.
+   */
   readonly entries: readonly ScanEntry[];
   /** Empty on the last page. */
   readonly nextToken: Uint8Array;
@@ -51,10 +55,13 @@ const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
 
 /** @throws NoriError `INVALID_ARGUMENT` */
 export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => {
-  const { prefix, gte, gt, lte, lt, reverse } = options;
+  const { prefix, gte, gt, lte, lt, reverse, withExpiry } = options;
   if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt are mutually exclusive');
   if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt are mutually exclusive');
   if (reverse !== undefined && typeof reverse !== 'boolean') throw invalidArgument('reverse must be true or false');
+  if (withExpiry !== undefined && typeof withExpiry !== 'boolean') {
+    throw invalidArgument('withExpiry must be true or false');
+  }
   const start = gte === undefined ? gt : gte;
   const end = lte === undefined ? lt : lte;
   return {
@@ -64,6 +71,7 @@ export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => 
     startExclusive: gt !== undefined,
     endInclusive: lte !== undefined,
     reverse: reverse ?? false,
+    withExpiry: withExpiry ?? false,
     consistency: toConsistency(options.consistency),
     maxStalenessMs: toMaxStaleness(options),
   };
@@ -73,12 +81,20 @@ export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => 
 export const runScan = (source: ScanSource, options: ScanOptions): AsyncGenerator<ScanEntry, void, undefined> => {
   const { limit } = options;
   const total = limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax);
-  return run(source, total, checkSignal(options.signal));
+  return run(source, total, options.withExpiry === true, checkSignal(options.signal));
+};
+
+/** An older node ignores the request for expiry, and its entries must not pass for keys that never expire. */
+const checkExpiry = (entry: ScanEntry): ScanEntry => {
+  const { key, value, version, expiresAtMs } = entry;
+  if (expiresAtMs !== undefined) return expiresAtMs === 0 ? { key, value, version } : entry;
+  throw new NoriError('UNIMPLEMENTED', 'A node is too old to report when keys expire. Upgrade all nodes');
 };
 
 async function* run(
   source: ScanSource,
   total: number,
+  withExpiry: boolean,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ScanEntry, void, undefined> {
   const unsubscribe = signal === undefined ? undefined : source.stopWith(signal);
@@ -97,7 +113,7 @@ async function* run(
       }
       for (const entry of page.entries) {
         if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
-        yield entry;
+        yield withExpiry ? checkExpiry(entry) : entry;
       }
     }
   } catch (error) {

@@ -92,6 +92,8 @@ export interface ScanOptions extends FreshnessOptions {
   readonly limit?: number | undefined;
   /** Descending order. */
   readonly reverse?: boolean | undefined;
+  /** Adds `expiresAtMs` to the entries that expire. Fails with `UNIMPLEMENTED` if a node is too old to report it. */
+  readonly withExpiry?: boolean | undefined;
   /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
   /** Aborts the scan. */
@@ -128,6 +130,8 @@ export interface ScanEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: Version;
+  /** With `withExpiry`: when the key expires, in Unix milliseconds. Absent if it does not expire. */
+  readonly expiresAtMs?: number;
 }
 
 /** A node of the cluster. */

@@ -83,6 +83,7 @@ export const scanRequest = (range: ScanRange, token: Uint8Array, limit: number) 
     ...scalar(8, range.consistency),
     ...bytes(9, token),
     ...scalar(10, range.maxStalenessMs),
+    ...scalar(11, range.withExpiry),
   ]);
 
 /** The fields of an `ErrorDetail` that callers see. */

@@ -62,10 +62,21 @@ test('scan requests decode to their inputs, with empty or absent bounds', () => 
       end: bytes,
       endInclusive: fc.boolean(),
       reverse: fc.boolean(),
+      withExpiry: fc.boolean(),
       consistency: fc.constantFrom(0, 2, 3),
       maxStalenessMs: fc.nat(),
     },
-    { requiredKeys: ['prefix', 'startExclusive', 'endInclusive', 'reverse', 'consistency', 'maxStalenessMs'] },
+    {
+      requiredKeys: [
+        'prefix',
+        'startExclusive',
+        'endInclusive',
+        'reverse',
+        'withExpiry',
+        'consistency',
+        'maxStalenessMs',
+      ],
+    },
   );
   fc.assert(
     fc.property(range, bytes, fc.nat(), (each, token, limit) => {

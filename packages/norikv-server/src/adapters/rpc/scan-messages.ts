@@ -22,6 +22,7 @@ export const toScanQuery = (request: ScanRequest, deadlineMs: number, signal: Ab
   limit: request.limit,
   ...toFreshness(request),
   token: request.token,
+  withExpiry: request.withExpiry,
   deadlineMs,
   signal,
 });
@@ -37,7 +38,11 @@ export const decodeScanRequest = (bytes: Uint8Array): ScanRequest => {
 
 export const fromScanPage = ({ entries, nextToken }: ScanPage): ScanResponse =>
   create(ScanResponseSchema, {
-    entries: entries.map(({ key, value, version }) => ({ key, value, version: fromVersion(version) })),
+    entries: entries.map(({ key, value, version, expiresAtMs }) =>
+      expiresAtMs === undefined
+        ? { key, value, version: fromVersion(version) }
+        : { key, value, version: fromVersion(version), expiresAtMs: BigInt(expiresAtMs) },
+    ),
     nextToken,
   });
 

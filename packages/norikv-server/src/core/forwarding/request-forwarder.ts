@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -260,8 +261,9 @@ export class RequestForwarder implements KvOperations {
       },
       encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation: { ...query, kind: 'scan' } }),
       settle: ([result]) => {
-        if (result?.kind === 'page') resolve(result.page);
-        else fail(result?.kind === 'failed' ? result.error : missingResult());
+        if (result?.kind !== 'page') fail(result?.kind === 'failed' ? result.error : missingResult());
+        else if (!query.withExpiry || haveExpiry(result.page.entries)) resolve(result.page);
+        else fail(expiryUnsupported(`The leader of Raft group ${group}`));
       },
       fail,
     };

@@ -1,4 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
   decodePartResponse,
@@ -49,6 +50,8 @@ export class ScanGathering {
   readonly #timeoutsMs = new Map<string, number>();
   readonly #untilMs: number;
   #lastError: NodeError | undefined;
+  /** A node whose accepted part lacks the requested expiry. */
+  #olderNodeId: string | undefined;
   #round = 0;
   #done = false;
   #wake: () => void = () => {};
@@ -145,12 +148,13 @@ export class ScanGathering {
       } else isWhole = false;
     }
     if (count === 0) return;
+    if (this.#template.withExpiry && !haveExpiry(entries)) this.#olderNodeId = nodeId;
     const { router } = this.#context;
     const items: RunItem[] = [];
-    for (const { key, value, version } of entries) {
+    for (const { key, value, version, expiresAtMs = 0 } of entries) {
       // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
       if (!isWhole && !taken.has(router.groupOf(key))) continue;
-      items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs: 0 } });
+      items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs } });
     }
     if (resume !== undefined && entries.length === this.#template.limit) this.#fullAt.add(resume);
     this.#parts.push({ items, resume });
@@ -172,7 +176,7 @@ export class ScanGathering {
 
   /**
    * Resolves with the remote parts once every group is covered.
-   * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`
+   * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `UNIMPLEMENTED`
    */
   async finish(): Promise<readonly ScanRun[]> {
     for (let waitMs = ROUND_MIN_MS; this.#coverage.openCount > 0; waitMs = Math.min(2 * waitMs, ROUND_MAX_MS)) {
@@ -183,6 +187,7 @@ export class ScanGathering {
       this.request();
       this.#readLocally();
     }
+    if (this.#olderNodeId !== undefined) throw expiryUnsupported(`Node ${this.#olderNodeId}`);
     return this.#parts.map(({ items, resume }) => new PartRun(items, resume));
   }
 

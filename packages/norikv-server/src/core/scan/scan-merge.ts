@@ -43,6 +43,7 @@ export interface MergeLimits {
 
 /**
  * @param localCompleteTo like {@link ScanRun.completeTo}, for all local runs together
+ * @param withExpiry whether the entries get `expiresAtMs`
  * @throws NodeError if a value cannot be read, or the scan is cancelled or past its deadline
  */
 export const mergeRuns = async (
@@ -51,6 +52,7 @@ export const mergeRuns = async (
   limits: MergeLimits,
   slicer: ScanSlicer,
   localCompleteTo?: Uint8Array,
+  withExpiry = false,
 ): Promise<Merged> => {
   const sign = reverse ? -1 : 1;
   let completeTo = localCompleteTo;
@@ -78,7 +80,10 @@ export const mergeRuns = async (
       const entryBytes = item.key.length + stored.value.length;
       const isFull = entries.length === limits.entries || (entries.length > 0 && bytes + entryBytes > limits.bytes);
       if (isFull) return { entries, resume: last };
-      entries.push({ key: item.key, value: stored.value, version: { term: stored.term, index: stored.index } });
+      const { key } = item;
+      const { value, expiresAtMs } = stored;
+      const version = { term: stored.term, index: stored.index };
+      entries.push(withExpiry ? { key, value, version, expiresAtMs } : { key, value, version });
       bytes += entryBytes;
     }
     last = item.key;

@@ -81,6 +81,7 @@ export const readPart = async (request: PartRequest, context: PartContext): Prom
     store,
     range: request,
     consistency,
+    withExpiry: request.withExpiry,
     limits: { entries: limit, bytes: bytesMax },
     skipBudget: SHARED_SKIP_BUDGET,
     deadlineMs,

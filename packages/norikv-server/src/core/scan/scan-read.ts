@@ -31,6 +31,7 @@ export interface PageRead {
   readonly store: Store;
   readonly range: ScanRange;
   readonly consistency: ReadConsistency;
+  readonly withExpiry: boolean;
   readonly limits: MergeLimits;
   readonly skipBudget: SkipBudget;
   /** On the node's monotonic clock; Infinity: none. */
@@ -63,7 +64,7 @@ export const readMerged = async (
       const runs = await reader.runs();
       runs.push(...(await remoteRuns()));
       slicer.allowSkipping(Math.min(skipBudget.maxMs, skipBudget.share * (deadlineMs - clock.monotonic())));
-      merged = await mergeRuns(runs, range.reverse, limits, slicer, reader.completeTo);
+      merged = await mergeRuns(runs, range.reverse, limits, slicer, reader.completeTo, read.withExpiry);
     } finally {
       reader.close();
     }

@@ -72,7 +72,8 @@ interface PageContext {
  *  - A page may end before its limit. It ends where a remote part does, because continuing would read that part's
  *    groups twice. It also ends, possibly empty, when it has spent its time on deleted and expired keys.
  * @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE`, `RESOURCE_EXHAUSTED`, `DEADLINE_EXCEEDED`, `CANCELLED`;
- * `NOT_LEADER` if the keys are in one shard whose group another node leads
+ * `NOT_LEADER` if the keys are in one shard whose group another node leads; `UNIMPLEMENTED` if it needs the expiry of
+ * keys that an older node has read
  */
 export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage> => {
   const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
@@ -117,7 +118,8 @@ const readGroups = async (
   const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
   const usable = indexes.filter((each) => !store.mayLead(each.group) && hasApplied(store, each));
   const limits = partLimits.of(limit, peers.reachable().length + 1, asksWhole);
-  const template: PartTemplate = { consistency, maxStalenessMs, ...range, ...limits };
+  const withExpiry = query.withExpiry === true;
+  const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, ...range, ...limits };
   const gathering = new ScanGathering(context, query, template, coverage);
   let merged: Merged | undefined;
   try {
@@ -151,6 +153,7 @@ const readOf = (
   store,
   range,
   consistency: query.consistency,
+  withExpiry: query.withExpiry === true,
   limits: { entries: limit, bytes: LIMITS.scanPageBytesMax },
   skipBudget,
   deadlineMs: query.deadlineMs,

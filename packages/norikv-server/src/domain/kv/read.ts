@@ -1,4 +1,5 @@
 // The types of gets and scans that the ports and the peer call encodings share.
+import { NodeError } from '../node-error.js';
 import type { Version } from './version.js';
 
 /** The positions are sent between nodes (docs/formats/peer-call.md), so only append. */
@@ -25,6 +26,8 @@ export interface ScanSelection extends ReadFreshness {
   /** From 1 to 10,000. 0 selects the default of 1,000. */
   readonly limit: number;
   readonly token: Uint8Array;
+  /** Whether the entries must have `expiresAtMs`. Default: false. */
+  readonly withExpiry?: boolean | undefined;
 }
 
 /** A key range and a direction. An undefined bound is open. */
@@ -40,7 +43,17 @@ export interface ScanEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly version: Version;
+  /** Unix time; 0: never. Either all entries of a page have it or none does. */
+  readonly expiresAtMs?: number;
 }
+
+/** False for entries that were not requested `withExpiry`, or that an older node has read. True for no entries. */
+export const haveExpiry = (entries: readonly ScanEntry[]): boolean =>
+  entries.length === 0 || entries[0]!.expiresAtMs !== undefined;
+
+/** The error of a scan `withExpiry` that needs entries from an older node. */
+export const expiryUnsupported = (node: string): NodeError =>
+  new NodeError('UNIMPLEMENTED', `${node} is too old to report when keys expire. Upgrade all nodes.`);
 
 export interface ScanPage {
   readonly entries: readonly ScanEntry[];

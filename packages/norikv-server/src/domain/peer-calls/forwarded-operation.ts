@@ -5,14 +5,15 @@ import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
-import { CONSISTENCIES, type ReadFreshness, type ScanEntry, type ScanPage, type ScanSelection } from '../kv/read.js';
+import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
+import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
 
 const KIND = { get: 0, write: 1, scan: 2 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
-const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4 } as const;
-const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16 } as const;
+const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5 } as const;
+const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16, withExpiry: 32 } as const;
 /** An upper estimate of an operation's size without its key and value. */
 const OPERATION_BYTES = 48;
 
@@ -83,13 +84,14 @@ const readOperation = (from: ByteReader, tag: number): WriteOperation => {
 };
 
 const writeScan = (scan: ForwardedScan, to: ByteWriter): void => {
-  const { start, startExclusive, end, endInclusive, reverse } = scan;
+  const { start, startExclusive, end, endInclusive, reverse, withExpiry } = scan;
   to.u8(
     (start === undefined ? 0 : SCAN_FLAG.start) |
       (startExclusive ? SCAN_FLAG.startExclusive : 0) |
       (end === undefined ? 0 : SCAN_FLAG.end) |
       (endInclusive ? SCAN_FLAG.endInclusive : 0) |
-      (reverse ? SCAN_FLAG.reverse : 0),
+      (reverse ? SCAN_FLAG.reverse : 0) |
+      (withExpiry ? SCAN_FLAG.withExpiry : 0),
   );
   to.varint(scan.limit);
   for (const bytes of [scan.prefix, start, end, scan.token]) if (bytes !== undefined) to.blob(bytes);
@@ -102,6 +104,7 @@ const readScan = (from: ByteReader): Omit<ForwardedScan, 'kind' | 'consistency' 
     startExclusive: has(SCAN_FLAG.startExclusive),
     endInclusive: has(SCAN_FLAG.endInclusive),
     reverse: has(SCAN_FLAG.reverse),
+    ...(has(SCAN_FLAG.withExpiry) ? { withExpiry: true } : {}),
     limit: from.varint(),
     prefix: from.blob(),
     start: has(SCAN_FLAG.start) ? from.blob() : undefined,
@@ -198,21 +201,14 @@ const readError = (from: ByteReader): NodeError => {
 
 const writePage = ({ entries, nextToken }: ScanPage, to: ByteWriter): void => {
   to.blob(nextToken);
-  to.varint(entries.length);
-  for (const { key, value, version } of entries) {
-    to.blob(key);
-    to.blob(value);
-    writeVersion(version, to);
-  }
+  writeEntries(entries, to);
+  writeExpiries(entries, to);
 };
 
-const readPage = (from: ByteReader): ScanPage => {
+const readPage = (from: ByteReader, withExpiry: boolean): ScanPage => {
   const nextToken = from.blob();
-  const entries: ScanEntry[] = [];
-  for (let left = from.varint(); left > 0; left--) {
-    entries.push({ key: from.blob(), value: from.blob(), version: readVersion(from) });
-  }
-  return { entries, nextToken };
+  const entries = readEntries(from);
+  return { entries: withExpiry ? readExpiries(entries, from) : entries, nextToken };
 };
 
 export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array => {
@@ -221,7 +217,8 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
   const to = new ByteWriter(bytes);
   to.varint(results.length);
   for (const result of results) {
-    to.u8(RESULT[result.kind]);
+    const hasExpiry = result.kind === 'page' && result.page.entries[0]?.expiresAtMs !== undefined;
+    to.u8(hasExpiry ? RESULT.pageWithExpiry : RESULT[result.kind]);
     if (result.kind === 'failed') writeError(result.error, to);
     else if (result.kind === 'page') writePage(result.page, to);
     else if (result.kind !== 'absent') {
@@ -241,8 +238,9 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     const kind = from.u8();
     if (kind === RESULT.value) results.push({ kind: 'value', version: readVersion(from), value: from.blob() });
     else if (kind === RESULT.absent) results.push({ kind: 'absent' });
-    else if (kind === RESULT.page) results.push({ kind: 'page', page: readPage(from) });
-    else if (kind === RESULT.written) {
+    else if (kind === RESULT.page || kind === RESULT.pageWithExpiry) {
+      results.push({ kind: 'page', page: readPage(from, kind === RESULT.pageWithExpiry) });
+    } else if (kind === RESULT.written) {
       results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
     } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });
     else throw new RangeError(`unknown result kind ${kind}`);

@@ -4,6 +4,7 @@ import { type GroupId, groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanEntry, type ScanRange } from '../kv/read.js';
+import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
 
 /** A bitmap of data groups: group `n + 1` is bit `n % 8` of byte `n / 8`. */
 export class GroupSet {
@@ -47,6 +48,8 @@ export interface PartRequest extends ReadFreshness, ScanRange {
   /** Counts keys and values. */
   readonly bytesMax: number;
   readonly timeoutMs: number;
+  /** Older nodes ignore it. */
+  readonly withExpiry: boolean;
 }
 
 export interface PartResponse {
@@ -82,6 +85,7 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
   writeBound(request.lower, request.lowerExclusive, to);
   writeBound(request.upper, request.upperExclusive, to);
   to.blob(request.groups.bits);
+  if (request.withExpiry) to.u8(1);
   return to.view();
 };
 
@@ -109,6 +113,7 @@ export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
     upper: upper.key,
     upperExclusive: upper.exclusive,
     groups: new GroupSet(from.blob()),
+    withExpiry: from.remaining > 0 && from.u8() === 1,
   };
 };
 
@@ -119,13 +124,8 @@ export const encodePartResponse = ({ served, blank, resume, entries }: PartRespo
   to.blob(served.bits);
   to.blob(blank.bits);
   writeBound(resume, false, to);
-  to.varint(entries.length);
-  for (const { key, value, version } of entries) {
-    to.blob(key);
-    to.blob(value);
-    to.varint(version.term);
-    to.varint(version.index);
-  }
+  writeEntries(entries, to);
+  writeExpiries(entries, to);
   return to.view();
 };
 
@@ -135,9 +135,6 @@ export const decodePartResponse = (bytes: Uint8Array): PartResponse => {
   const served = new GroupSet(from.blob());
   const blank = new GroupSet(from.blob());
   const resume = readBound(from).key;
-  const entries: ScanEntry[] = [];
-  for (let left = from.varint(); left > 0; left--) {
-    entries.push({ key: from.blob(), value: from.blob(), version: { term: from.varint(), index: from.varint() } });
-  }
-  return { served, blank, resume, entries };
+  const entries = readEntries(from);
+  return { served, blank, resume, entries: from.remaining > 0 ? readExpiries(entries, from) : entries };
 };

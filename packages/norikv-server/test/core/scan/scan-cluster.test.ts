@@ -7,7 +7,7 @@ import { KvService } from '../../../src/core/service/kv-service.js';
 import { Router } from '../../../src/core/service/router.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
-import { decodePartResponse } from '../../../src/domain/peer-calls/scan-part.js';
+import { decodePartRequest, decodePartResponse, encodePartRequest } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { ScanQuery } from '../../../src/ports/kv.js';
 import { type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
@@ -31,6 +31,8 @@ const start = async (nodeCount: number) => {
   const calls = { indexes: 0, parts: 0, shippedEntries: 0 };
   /** Runs after a node has read its indexes, and before the caller gets them. */
   const hooks = { onIndexes: async (_nodeId: string): Promise<void> => {} };
+  /** Nodes that ignore the request for expiry, as older versions do. */
+  const olderNodes = new Set<string>();
   const peersOf = (self: string): GroupPeers => ({
     nodeId: self,
     reachable: () => nodeIds.filter((nodeId) => nodeId !== self),
@@ -45,7 +47,10 @@ const start = async (nodeCount: number) => {
     },
     scanPart: async (nodeId, request) => {
       calls.parts++;
-      const response = await new ScanPartServer(contextOf(nodeId)).handle(request);
+      const understood = olderNodes.has(nodeId)
+        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false })
+        : request;
+      const response = await new ScanPartServer(contextOf(nodeId)).handle(understood);
       calls.shippedEntries += decodePartResponse(response).entries.length;
       return response;
     },
@@ -68,8 +73,9 @@ const start = async (nodeCount: number) => {
   const leaderOf = (key: string): string => hostsOf(router.groupOf(utf8(key)))[0]!;
   const write = (keys: readonly string[], value: string, options?: PutOptions) =>
     complete(Promise.all(keys.map((key) => put(services.get(leaderOf(key))!, key, value, options))));
+  const page = (query: Partial<ScanQuery>) => services.get('n1')!.scan(scanQuery(query));
   const scan = async (query: Partial<ScanQuery>): Promise<string[]> => {
-    const { entries } = await services.get('n1')!.scan(scanQuery(query));
+    const { entries } = await page(query);
     return entries.map(({ key, value }) => `${text(key)}=${text(value)}`);
   };
   await write(KEYS, 'old');
@@ -77,10 +83,36 @@ const start = async (nodeCount: number) => {
   const remoteKey = KEYS.find((key) => leaderOf(key) === 'n2')!;
   /** Reads {@link remoteKey} or its successor, with a scan of all groups. */
   const scanRemote = (query: Partial<ScanQuery> = {}) => scan({ start: utf8(remoteKey), limit: 1, ...query });
-  return { cluster, calls, hooks, complete, leaderOf, write, scan, remoteKey, scanRemote };
+  return { cluster, calls, hooks, olderNodes, complete, leaderOf, write, page, scan, remoteKey, scanRemote };
 };
 
 const rowsOf = (keys: readonly string[]): string[] => keys.map((key) => `${key}=old`);
+
+describe('a scan with expiry', () => {
+  test('reports the expiry of local and remote keys, and a plain scan does not', async () => {
+    const { cluster, calls, complete, write, page } = await start(5);
+    const beforeMs = cluster.clock.now();
+    await write(KEYS.slice(0, 40), 'new', { ttlMs: 60_000 });
+    const { entries } = await complete(page({ limit: 80, withExpiry: true }));
+    expect(calls.shippedEntries).toBeGreaterThan(0);
+    for (const { expiresAtMs } of entries.slice(0, 40)) {
+      expect(expiresAtMs).toBeGreaterThanOrEqual(beforeMs + 60_000);
+      expect(expiresAtMs).toBeLessThanOrEqual(cluster.clock.now() + 60_000);
+    }
+    expect(entries.slice(40).map(({ expiresAtMs }) => expiresAtMs)).toEqual(new Array(40).fill(0));
+    expect((await complete(page({ limit: 80 }))).entries.filter((entry) => 'expiresAtMs' in entry)).toEqual([]);
+  });
+
+  test('fails if an older node reads a part, while a plain scan works', async () => {
+    const { olderNodes, complete, scan } = await start(5);
+    olderNodes.add('n2');
+    await expect(complete(scan({ limit: 50, withExpiry: true }))).rejects.toMatchObject({
+      code: 'UNIMPLEMENTED',
+      message: expect.stringContaining('Node n2 is too old'),
+    });
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+  });
+});
 
 describe('a node with a replica of every group', () => {
   test.each(['lease', 'linearizable'] as const)('serves a %s scan without parts', async (consistency) => {

@@ -84,7 +84,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   const coverage = new ScanCoverage(all, SHARDS, context.peers);
   const range = { lower: undefined, lowerExclusive: false, upper: undefined, upperExclusive: false, reverse: false };
   const question = { ...range, consistency: 'lease', maxStalenessMs: 0, limit: 100, bytesMax: 1_000_000 } as const;
-  const gathering = new ScanGathering(context, query, question, coverage);
+  const gathering = new ScanGathering(context, query, { ...question, withExpiry: false }, coverage);
   try {
     gathering.request();
     const runs = await gathering.finish();
@@ -114,6 +114,7 @@ test('part requests and responses round-trip', () => {
     lowerExclusive: fc.boolean(),
     upper: fc.constant(undefined),
     upperExclusive: fc.constant(false),
+    withExpiry: fc.boolean(),
   });
   const version = fc.record({ term: fc.maxSafeNat(), index: fc.maxSafeNat() });
   const entries = fc.array(fc.record({ key: bytes, value: fc.uint8Array({ maxLength: 50 }), version }));

@@ -31,6 +31,7 @@ describe(`the encoding of forwarded requests (seed ${seed})`, () => {
       consistency: 'lease',
       maxStalenessMs: 0,
       reverse: true,
+      withExpiry: true,
       limit: 5,
       token: bytes('t'),
       ...range,
@@ -84,6 +85,13 @@ describe(`the encoding of forwarded requests (seed ${seed})`, () => {
     expect(
       decoded.slice(4).map((each) => each.kind === 'failed' && { ...each.error, message: each.error.message }),
     ).toEqual(results.slice(4).map((each) => each.kind === 'failed' && { ...each.error, message: each.error.message }));
+  });
+
+  test('preserves the expiry of scan entries', () => {
+    const entry = { key: bytes('k'), value: bytes('v'), version: { term: 1, index: 9 } };
+    const entries = [0, 1_800_000_000_000].map((expiresAtMs) => ({ ...entry, expiresAtMs }));
+    const results: ForwardedResult[] = [{ kind: 'page', page: { entries, nextToken: bytes('') } }];
+    expect(decodeResults(encodeResults(results))).toEqual(results);
   });
 
   test('decodes damaged bytes or throws a RangeError', () => {

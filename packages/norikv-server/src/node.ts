@@ -268,6 +268,10 @@ class NodeLifecycle {
     const opened = await this.#openStore(cluster);
     this.#opened = opened;
     this.#undo.push(() => opened.store.close({ flush: false }));
+    cluster.fence.attach({
+      refuseWrites: (error) => opened.store.refuseWrites(error),
+      whenAppended: () => opened.history.whenAppended(Array.from(opened.log.localReplicas(), ({ group }) => group)),
+    });
     void opened.log.failed.then((error) => this.#fail(error));
     void cluster.failed.then((error) => this.#fail(error));
     const onViewChange = (): void => {
@@ -470,7 +474,7 @@ class NodeLifecycle {
     const atMs = this.#nowMs();
     const measures = readHealthCounters(this.#registry, this.#service.writes, process.lateMs);
     // Starting and catching up end on their own, so they are not reported as problems.
-    const refusal = this.#opened?.store.refusal ?? this.#cluster?.refusal;
+    const refusal = this.#cluster?.fence.refusal ?? this.#opened?.store.refusal ?? this.#cluster?.refusal;
     const refusals = refusal === undefined ? [] : [refusal];
     const storage = this.#opened?.store.storage;
     if (storage !== undefined) {
@@ -489,6 +493,7 @@ class NodeLifecycle {
       clock: this.#time.status,
       refusals,
       isDiskFull: this.#opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
+      isFenced: this.#cluster?.fence.isActive ?? false,
       measures,
       security: this.#security?.sample(view, this.#cluster?.calls),
     };
@@ -531,7 +536,7 @@ class NodeLifecycle {
       return 'The node is starting and does not belong to a cluster yet';
     }
     const { store, log } = this.#opened;
-    const refusal = store.refusal ?? this.#cluster.refusal;
+    const refusal = this.#cluster.fence.refusal ?? store.refusal ?? this.#cluster.refusal;
     if (refusal !== undefined) return refusal;
     if (!this.#service.isOpen) return 'The node is starting';
     return log.catchingUp === 0 ? undefined : 'The node is catching up with the leaders of its Raft groups';

@@ -1,11 +1,13 @@
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { checkReachable } from '../adapters/membership/own-addresses.js';
+import { excludingPeers } from '../adapters/peer/excluding-transport.js';
 import type { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { StartQuarantine } from '../adapters/peer/start-quarantine.js';
 import { noPeers } from '../adapters/raft/no-peers.js';
 import type { RaftLog } from '../adapters/raft/raft-log.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import type { DataDir } from '../adapters/storage/data-dir.js';
+import { WriteFence } from '../core/backup/write-fence.js';
 import { type BootstrapResult, ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
@@ -67,6 +69,7 @@ type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
  */
 export class ClusterRuntime {
   readonly failed: Promise<Error>;
+  readonly fence: WriteFence;
   readonly #options: ClusterOptions;
   readonly #meta: MetaGroup;
   readonly #membership: Membership | undefined;
@@ -97,7 +100,9 @@ export class ClusterRuntime {
     membership: Membership | undefined,
     result: BootstrapResult,
     guard: IdentityGuard,
+    fence: WriteFence,
   ) {
+    this.fence = fence;
     this.#guard = guard;
     this.#options = options;
     this.#meta = meta;
@@ -130,6 +135,7 @@ export class ClusterRuntime {
       meta,
       control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
+      fenceError: () => fence.error,
       get calls() {
         return runtime.#transport;
       },
@@ -203,7 +209,8 @@ export class ClusterRuntime {
       const known = meta.state.nodes.get(config.nodeId)?.incarnation;
       await dataDir.recordStart(nextStart(dataDir.identity!.start, known, options.newStartId));
       if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
-      return new ClusterRuntime(options, meta, directory, membership, result, guard);
+      const fence = await WriteFence.open(new AtomicFile(options.fs, (await dataDir.store()).fence), logger);
+      return new ClusterRuntime(options, meta, directory, membership, result, guard, fence);
     } catch (error) {
       directory.close();
       await membership?.leave();
@@ -301,7 +308,8 @@ export class ClusterRuntime {
         });
         this.#directory.useMetaState(() => this.#meta.state);
         this.#transport.setPeers(validAddresses(this.#directory));
-        return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
+        const transport = excludingPeers(this.#transport, (nodeId) => this.fence.excludes(nodeId));
+        return this.#quarantine?.wrap(transport) ?? transport;
       },
       placement: this.#placement,
       meta: this.#meta,
@@ -373,6 +381,7 @@ export class ClusterRuntime {
       client: this.#client,
       state: () => this.#meta.state,
       replaceAfterMs: config.replaceAfterMs,
+      isFenced: () => this.fence.isActive,
     };
     this.#metaReconciler = new MetaReconciler({
       ...common,

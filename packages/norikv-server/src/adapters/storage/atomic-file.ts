@@ -1,8 +1,9 @@
 // A small file that is replaced atomically: written to a temporary file, synced and renamed. It ends with a
 // little-endian CRC-32C.
-import { crc32c, type FileSystem, IoError, readU32LE, writeU32LE } from 'nori-io';
+import { crc32c, type FileSystem, IoError, parentOf, readU32LE, writeU32LE } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import { StartupError } from '../../domain/startup-error.js';
+import type { FenceFile } from '../../ports/fence-file.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 
 const CHECKSUM_BYTES = 4;
@@ -23,7 +24,7 @@ export const replaceFile = async (fs: FileSystem, path: string, content: readonl
 };
 
 /** The file's directory must exist. */
-export class AtomicFile implements MetaFile {
+export class AtomicFile implements MetaFile, FenceFile {
   readonly #fs: FileSystem;
   readonly #path: string;
 
@@ -57,5 +58,10 @@ export class AtomicFile implements MetaFile {
       if (!(cause instanceof IoError && cause.code === 'IO_NO_SPACE')) throw cause;
       throw new NodeError('RESOURCE_EXHAUSTED', cause.message, { cause });
     }
+  }
+
+  async remove(): Promise<void> {
+    if ((await this.#fs.stat(this.#path)) !== undefined) await this.#fs.unlink(this.#path);
+    await this.#fs.syncDir(parentOf(this.#path));
   }
 }

@@ -71,6 +71,8 @@ export interface StoreDirs {
   readonly snapshots: string;
   /** The file that reserves space for a full disk. */
   readonly ballast: string;
+  /** The file that exists while the node is fenced for a recovery. */
+  readonly fence: string;
 }
 
 export interface DataDirOptions {
@@ -252,6 +254,7 @@ const storeDirs = async (fs: FileSystem, dir: string) => {
     meta: `${store}/meta`,
     snapshots: `${store}/snapshots`,
     ballast: `${store}/ballast`,
+    fence: `${store}/fence`,
   };
   const oldLog = `${store}/log`;
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {

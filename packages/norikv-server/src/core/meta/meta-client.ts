@@ -22,6 +22,8 @@ export interface MetaClientDependencies {
   readonly log: () => ReplicatedLog | undefined;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
+  /** The error of the node's `WriteFence`, while that is active. */
+  readonly fenceError?: () => NodeError | undefined;
 }
 
 /** The result of a command, and the meta state after it. A state from another node has no users. */
@@ -40,9 +42,12 @@ export class MetaClient {
 
   /**
    * Proposes a command, and retries until it is applied or the timeout expires. Commands are idempotent.
-   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command
+   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command,
+   *   `QUORUM_UNAVAILABLE` while the node is fenced
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
+    const fenced = this.#fenceErrorFor(command);
+    if (fenced !== undefined) throw fenced;
     const { clock } = this.#deps;
     const deadlineMs = clock.monotonic() + timeoutMs;
     for (let attempt = 0; ; attempt++) {
@@ -87,11 +92,16 @@ export class MetaClient {
   #proposeLocally(command: MetaCommand): Promise<MetaResult> {
     const log = this.#deps.log();
     if (log === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));
-    const refusal = checkFeatureLevel(command, this.#deps.meta.state);
+    const refusal = this.#fenceErrorFor(command) ?? checkFeatureLevel(command, this.#deps.meta.state);
     if (refusal !== undefined) return Promise.reject(refusal);
     return new Promise((resolve, reject) => {
       log.propose([MetaGroup.proposal(command, new MetaProposal(resolve, reject))]);
     });
+  }
+
+  /** A fenced node still registers its starts, because peers refuse a node that has had unregistered ones. */
+  #fenceErrorFor({ type }: MetaCommand): NodeError | undefined {
+    return type === 'register' ? undefined : this.#deps.fenceError?.();
   }
 
   /** Fetches another node's meta state, without the users. @throws NodeError */

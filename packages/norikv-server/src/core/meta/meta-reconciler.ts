@@ -23,6 +23,8 @@ export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, Do
   readonly incarnation: string;
   /** How long a voter may be down before another node replaces it. */
   readonly replaceAfterMs: number;
+  /** Whether the node is fenced for a recovery, and must leave the voters as they are. */
+  readonly isFenced?: () => boolean;
   /** Whether this start may be registered yet. */
   readonly mayRegister: () => boolean;
   /** The meta group has registered this start. */
@@ -58,7 +60,7 @@ export class MetaReconciler extends PeriodicTask {
     this.#downtime.update(state().nodes.keys());
     const lost = new Set([...state().nodes.keys()].filter(this.#isLost));
     await this.#register();
-    if (group?.leads === true) await this.#reconcile(group, lost);
+    if (group?.leads === true && !this.#deps.isFenced?.()) await this.#reconcile(group, lost);
   }
 
   async #bootstrap(): Promise<void> {

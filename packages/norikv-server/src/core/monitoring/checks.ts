@@ -75,7 +75,7 @@ const noLeader: Check = ({ replication: { unavailable } }) => {
       message:
         `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of live replicas. ` +
         `The keys of ${count(shards, 'shard')} cannot be read or written.`,
-      advice: 'Start the nodes that are down.',
+      advice: 'Start the nodes that are down. If they are permanently lost, see norikv recover --help.',
     },
   ];
 };
@@ -132,13 +132,15 @@ const votersMissing: Check = (now) =>
       advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));
 
-const writesRefused: Check = ({ refusals }) =>
+const writesRefused: Check = ({ refusals, isFenced }) =>
   refusals.map((reason) => ({
     code: 'WRITES_REFUSED',
     subject: '',
     isCritical: true,
     message: `This node is not ready: ${reason}${/[.!]$/.test(reason) ? '' : '.'}`,
-    advice: 'Other nodes continue to serve the groups that they lead.',
+    advice: isFenced
+      ? 'Finish the recovery: when norikv recover has stored its backup, stop this cluster and run norikv restore.'
+      : 'Other nodes continue to serve the groups that they lead.',
   }));
 
 const lowDiskSpace: Check = ({ isDiskFull, measures: { diskBytes, diskFreeBytes } }) => {

@@ -58,6 +58,8 @@ export interface HealthInput {
   readonly refusals: readonly string[];
   /** Writes are being rejected for lack of disk space. */
   readonly isDiskFull: boolean;
+  /** Writes are being rejected for a recovery from quorum loss. */
+  readonly isFenced?: boolean;
   readonly measures: HealthCounters;
   /** Undefined with `tls=off`. */
   readonly security?: SecurityHealth | undefined;

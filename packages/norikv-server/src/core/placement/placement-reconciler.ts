@@ -40,6 +40,8 @@ export interface PlacementReconcilerDependencies
   readonly log: ControllableLog;
   /** How long a node may be down before its groups are re-replicated. */
   readonly replaceAfterMs: number;
+  /** Whether the node is fenced for a recovery, and must neither move nor delete replicas. */
+  readonly isFenced?: () => boolean;
 }
 
 /**
@@ -90,6 +92,7 @@ export class PlacementReconciler extends PeriodicTask {
     const fingerprint = this.#fingerprint(state);
     if (fingerprint === this.#idleFingerprint) return;
     this.#configureGroups(state);
+    if (this.#deps.isFenced?.()) return;
     await this.#retire(state);
     const isSettled = this.#startMoves(state);
     const isPlanned = await this.#planMoves(state);
@@ -207,7 +210,7 @@ export class PlacementReconciler extends PeriodicTask {
     ) {
       await log.awaitLeader(group);
     }
-    for (let steps = 0; steps < STEPS_MAX && !this.isClosed; steps++) {
+    for (let steps = 0; steps < STEPS_MAX && !this.isClosed && !this.#deps.isFenced?.(); steps++) {
       const surplus = this.#surplus(group);
       const control = log.control(group);
       if (control?.leads !== true || (surplus === undefined && !this.#isIncomplete(group))) return;

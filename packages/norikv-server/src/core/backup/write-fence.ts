@@ -1,0 +1,115 @@
+import { NodeError } from '../../domain/node-error.js';
+import { StartupError } from '../../domain/startup-error.js';
+import type { FenceFile } from '../../ports/fence-file.js';
+import type { Logger } from '../../ports/logger.js';
+
+const FORMAT = 1;
+const HOW_TO_LIFT = 'To resume writes instead, run: norikv recover --cancel';
+
+/** The write path that a fence closes. */
+export interface FencedStore {
+  /** Fails the queued writes and all later ones with `error`. Undefined accepts writes again. */
+  refuseWrites(error: NodeError | undefined): void;
+  /** Resolves when the writes that were already proposed are in the logs, or never will be. */
+  whenAppended(): Promise<void>;
+}
+
+/**
+ * Keeps a survivor of a quorum loss from changing while `norikv recover` copies its data, and from acknowledging writes
+ * that the restored cluster would lack. While the fence is active:
+ *
+ * - The store refuses all writes, and `MetaClient` refuses changes of users, members and placement.
+ * - The node exchanges no Raft messages with the lost members, so one that returns gives it no quorum.
+ * - The reconcilers neither move nor delete replicas.
+ *
+ * Survivors still replicate among themselves, so the groups that have a quorum keep serving reads.
+ *
+ * The fence is stored before it takes effect, and loaded before the node opens its log. Only `set(undefined)` lifts it.
+ */
+export class WriteFence {
+  readonly #file: FenceFile;
+  readonly #logger: Logger;
+  /** Undefined: the fence is not active. */
+  #lost: readonly string[] | undefined;
+  #error: NodeError | undefined;
+  #store: FencedStore | undefined;
+  #lastChange: Promise<unknown> = Promise.resolve();
+
+  private constructor(file: FenceFile, logger: Logger) {
+    this.#file = file;
+    this.#logger = logger;
+  }
+
+  /** @throws StartupError if the file is damaged or has a newer format */
+  static async open(file: FenceFile, logger: Logger): Promise<WriteFence> {
+    const fence = new WriteFence(file, logger);
+    const bytes = await file.load();
+    if (bytes !== undefined) fence.#apply(decode(bytes));
+    return fence;
+  }
+
+  get isActive(): boolean {
+    return this.#lost !== undefined;
+  }
+
+  /** Why the node is not ready. Undefined if the fence is not active. */
+  get refusal(): string | undefined {
+    if (this.#lost === undefined) return undefined;
+    return `Writes are fenced for a recovery from the loss of ${this.#lost.join(', ')}. ${HOW_TO_LIFT}`;
+  }
+
+  /** What a refused write or change fails with. Undefined if the fence is not active. */
+  get error(): NodeError | undefined {
+    return this.#error;
+  }
+
+  /** Whether the node must not exchange Raft messages with this member. */
+  excludes(nodeId: string): boolean {
+    return this.#lost?.includes(nodeId) ?? false;
+  }
+
+  /** Call it before the store serves requests. */
+  attach(store: FencedStore): void {
+    this.#store = store;
+    if (this.#error !== undefined) store.refuseWrites(this.#error);
+  }
+
+  /** See `BackupNode.setFence`. Calls take effect in order. One that cannot be stored changes nothing. */
+  set(fence: { readonly lost: readonly string[] } | undefined): Promise<void> {
+    const change = this.#lastChange.then(async () => {
+      if (fence === undefined) await this.#file.remove();
+      else await this.#file.save(new TextEncoder().encode(JSON.stringify({ format: FORMAT, lost: fence.lost })));
+      this.#apply(fence?.lost);
+      await this.#store?.whenAppended();
+    });
+    this.#lastChange = change.catch(() => {});
+    return change;
+  }
+
+  #apply(lost: readonly string[] | undefined): void {
+    if (lost?.join() === this.#lost?.join()) return;
+    this.#lost = lost;
+    this.#error = lost === undefined ? undefined : fencedError(lost);
+    this.#store?.refuseWrites(this.#error);
+    if (lost === undefined) this.#logger.info({}, 'The recovery was cancelled. Writes are no longer fenced');
+    else this.#logger.warn({ lost }, this.refusal!);
+  }
+}
+
+/** Not `UNAVAILABLE`, which clients would retry until their deadline. */
+const fencedError = (lost: readonly string[]): NodeError =>
+  new NodeError(
+    'QUORUM_UNAVAILABLE',
+    `The cluster is being recovered from the loss of ${lost.join(', ')}, and refuses writes. ` +
+      'The request was not applied. Retry when the restored cluster runs.',
+  );
+
+const decode = (bytes: Uint8Array): readonly string[] => {
+  const { format, lost } = JSON.parse(new TextDecoder().decode(bytes)) as { format: number; lost: string[] };
+  if (format === FORMAT) return lost;
+  throw new StartupError(
+    'DATA_DIR_NEWER_FORMAT',
+    `The node is fenced for a recovery, in format ${format}; this version reads up to ${FORMAT}. ` +
+      'Start the version that fenced it, or a newer one.',
+  );
+};

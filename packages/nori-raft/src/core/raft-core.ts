@@ -129,6 +129,21 @@ export class RaftCore {
     return this.#r.log.lastIndex;
   }
 
+  /** Entries up to here are durable in the storage. Later ones are in the core's memory. */
+  get stableIndex(): number {
+    return this.#r.log.durable;
+  }
+
+  /** The term of an entry, or of the one before the first; undefined for any other index. */
+  termAt(index: number): number | undefined {
+    return this.#r.log.term(index);
+  }
+
+  /** The entries in [from, to) that fit in `bytesMax`, durable or not; undefined if they are compacted. */
+  entries(from: number, to: number, bytesMax: number): readonly Entry[] | undefined {
+    return this.#r.log.slice(from, Math.min(to, this.lastIndex + 1), bytesMax);
+  }
+
   /**
    * The lowest index held by the responsive followers that are replicating or receiving a snapshot. They need no
    * earlier entries. Infinity if there are none, or if this replica is not the leader.

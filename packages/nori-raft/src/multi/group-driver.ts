@@ -7,6 +7,7 @@ import { Freshness } from './lease/freshness.js';
 import { GroupLogReader } from './log/group-log-reader.js';
 import { GroupWrites } from './log/group-writes.js';
 import { LogRetention, RetentionWindow } from './log/log-retention.js';
+import { ReplicaHistory } from './log/replica-history.js';
 import { coreOptions } from './multi-options.js';
 import type { GroupLog, NodeId, StagedSnapshot, StateMachine } from './ports.js';
 import { QuiescibleCore, type QuiescibleGroup } from './quiescence/quiescible-core.js';
@@ -67,6 +68,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   hasRequests = false;
   readonly #retentionWindow: RetentionWindow | undefined;
   readonly #retention: LogRetention;
+  /** Created on first use. */
+  #history: ReplicaHistory | undefined;
   failure: RaftError | undefined;
 
   constructor(host: GroupHost<GroupDriver>, log: GroupLog, options: GroupOptions<unknown>) {
@@ -126,6 +129,11 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   get appliedIndex(): number {
     return this.#core.appliedIndex;
+  }
+
+  get history(): ReplicaHistory {
+    this.#history ??= new ReplicaHistory(this, this.#core, this.#log, this.#host.options.clock);
+    return this.#history;
   }
 
   propose(data: Uint8Array, options: CallOptions = {}): Promise<Applied<unknown>> {
@@ -386,6 +394,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
         cycle.applies.push(this);
       }
       if (ready.snapshot !== undefined) {
+        this.#history?.releasePins();
         this.#snapshots.install(ready, ready.snapshot);
         return;
       }
@@ -482,7 +491,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.#log.firstIndex() <= this.#log.lastIndex();
   }
 
-  /** Lets the log drop what the state machine has made durable, and asks it to retain what followers lack. */
+  /** Lets the log drop what the state machine has made durable, and asks it to retain what followers or pins need. */
   compact(): void {
     if (this.failure !== undefined) return;
     try {
@@ -493,7 +502,8 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       const keptFrom =
         this.#retentionWindow?.wantedFrom(this.#core, this.#peers, absentNodes, clock.nowMs()) ?? stored + 1;
       const wantedFrom = Math.min(keptFrom, this.#retention.wantedFrom(this.#core.progress, first, stored));
-      options.storage.compact(this.groupId, stored, wantedFrom, stored);
+      const pinnedFrom = this.#history?.pinnedFrom ?? wantedFrom;
+      options.storage.compact(this.groupId, stored, Math.min(wantedFrom, pinnedFrom), stored);
     } catch (error) {
       this.fail(error);
     }
@@ -553,6 +563,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.requests.fail(error);
     this.applier.end();
     this.#snapshots.end();
+    this.#history?.releasePins();
     // Make the tick wheel drop the group at the next tick. Its next timer could be months away.
     this.dueAt(0);
   }

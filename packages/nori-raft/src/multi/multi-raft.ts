@@ -309,6 +309,15 @@ export class MultiRaft {
     return (groupId) => this.#groups.get(groupId)?.hadLeaseAt(latestMs) === true;
   }
 
+  /**
+   * Resolves when every proposal made before the call is in its group's log, and so covered by `history.last`, or will
+   * never be appended. That takes at most one event loop iteration, and does not wait for the disk.
+   */
+  whenAppended(): Promise<void> {
+    // A group that is installing a snapshot skips cycles. It does not lead, so its next cycle rejects its proposals.
+    return this.#host.backlog.proposalBytes === 0 ? Promise.resolve() : this.#host.scheduler.whenCollected();
+  }
+
   get groups(): IterableIterator<RaftGroup> {
     return this.#groups.values();
   }

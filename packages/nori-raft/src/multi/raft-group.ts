@@ -1,5 +1,5 @@
 // The public interface of one group.
-import type { ConfChange, ConfState, EntryId, RaftStatus, Role } from '../types.js';
+import type { ConfChange, ConfState, Entry, EntryId, RaftStatus, Role } from '../types.js';
 import type { NodeId, StateMachine } from './ports.js';
 import type { ProposalTimeline } from './requests/timelines.js';
 import type { CallOptions } from './requests/waiter.js';
@@ -36,6 +36,36 @@ export interface ProposalOutcome<Result> {
   readonly timeline?: ProposalTimeline | undefined;
 }
 
+/** Keeps entries from being compacted. The storage's limits on retained log, and a full disk, override it. */
+export interface LogPin {
+  /** False once it is released, the replica has stopped, or a snapshot has begun to replace the replica's log. */
+  readonly isActive: boolean;
+  /** Retains only the entries from `index` on. A lower index than before changes nothing. */
+  advance(index: number): void;
+  release(): void;
+}
+
+/**
+ * Read access to the entries that a replica's log retains. It needs no leader. Entries after the commit index may still
+ * be replaced.
+ */
+export interface GroupHistory {
+  /** The last entry, durable or not. For an empty log: the entry before its start. */
+  readonly last: EntryId;
+  /** The term of an entry. Also known for the entry before the first retained one; undefined for any other index. */
+  termAt(index: number): number | undefined;
+  /**
+   * Consecutive entries from `from` to `to`, both included, that fit in `bytesMax` by `entryBytes`, but at least one.
+   * They are read a few per event loop iteration. The result ends early if the log ends or changes meanwhile. Do not
+   * modify their data.
+   * @returns undefined if the log does not have the entry at `from`
+   * @throws RaftError RAFT_CORRUPT_STATE, RAFT_STORAGE_FAILED, RAFT_NO_SPACE if no file can be opened
+   */
+  read(from: number, to: number, bytesMax: number): Promise<readonly Entry[] | undefined>;
+  /** Retains the entries from `index` on, including future ones. Pins do not survive a restart. */
+  pin(index: number): LogPin;
+}
+
 /** The local replica of a group. */
 export interface RaftGroup<Result = unknown> {
   readonly groupId: number;
@@ -46,6 +76,7 @@ export interface RaftGroup<Result = unknown> {
   readonly leader: number;
   readonly leaderNode: NodeId | undefined;
   readonly appliedIndex: number;
+  readonly history: GroupHistory;
   /**
    * Proposes a non-empty entry, and resolves when it is applied on this node.
    * @throws RaftError if it was not applied: RAFT_NOT_LEADER, RAFT_BUSY, RAFT_PROPOSAL_DROPPED, RAFT_PROPOSAL_LOST,

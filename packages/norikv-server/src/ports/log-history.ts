@@ -4,6 +4,8 @@ import type { LogEntry, LogPosition } from './backup.js';
 
 /** Keeps a log from being truncated. The limits on retained log and a full disk override it. */
 export interface LogPin {
+  /** False once it is released, the replica has stopped, or a Raft snapshot has begun to replace the replica. */
+  readonly isActive: boolean;
   /** Retains only the entries from `index` on. */
   advance(index: number): void;
   release(): void;
@@ -23,7 +25,8 @@ export interface LogHistory {
   pin(group: GroupId, index: number): LogPin | undefined;
   /**
    * The entries from `fromIndex` to `toIndex`, both included: about `bytesMax` of data, but at least one entry.
-   * Undefined: the log does not have the entry at `fromIndex`.
+   * Fewer if the log ends or changes meanwhile. Undefined: the log does not have the entry at `fromIndex`.
+   * @throws NodeError
    */
   read(group: GroupId, fromIndex: number, toIndex: number, bytesMax: number): Promise<readonly LogEntry[] | undefined>;
 }

@@ -11,6 +11,7 @@ import { LsmStorage } from '../adapters/storage/lsm-storage.js';
 import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
+import type { LogHistory } from '../ports/log-history.js';
 import type { Logger } from '../ports/logger.js';
 import type { Placement } from '../ports/placement.js';
 import type { ReplayReport, ReplicatedStateMachine } from '../ports/replicated-log.js';
@@ -71,6 +72,7 @@ export interface StoreCluster {
 export interface OpenedStore {
   readonly store: Store;
   readonly log: RaftLog;
+  readonly history: LogHistory;
   readonly report: ReplayReport;
 }
 
@@ -137,7 +139,7 @@ export const openStore = async (
           hooks,
         ),
     });
-    return { store, log, report };
+    return { store, log, history: log.history(), report };
   } catch (error) {
     await log.close();
     throw error;

@@ -55,6 +55,8 @@ export class ReadyScheduler {
   readonly #followers: SlicedWork<ScheduledGroup>;
   /** Groups whose logs are due for compaction. */
   readonly #compacting: SlicedWork<ScheduledGroup>;
+  /** Callers of {@link ReadyScheduler.whenCollected}. */
+  readonly #waiters: (() => void)[] = [];
   #isScheduled = false;
   #hasEnded = false;
   /** Number of cycles so far. */
@@ -102,6 +104,18 @@ export class ReadyScheduler {
     this.#clock.nextTurn(this.#scheduled);
   }
 
+  /** Resolves once a cycle has processed the groups that are queued now, or the scheduler has ended. */
+  whenCollected(): Promise<void> {
+    if (this.#hasEnded) return Promise.resolve();
+    this.schedule();
+    return new Promise((resolve) => this.#waiters.push(resolve));
+  }
+
+  /** The waiters continue after the current cycle, because promises resolve asynchronously. */
+  #resolveWaiters(): void {
+    for (const resolve of this.#waiters.splice(0)) resolve();
+  }
+
   readonly #scheduled = (): void => {
     this.#isScheduled = false;
     this.#runCycle();
@@ -119,6 +133,7 @@ export class ReadyScheduler {
   #runCycle(): void {
     if (this.#hasEnded) return;
     this.count++;
+    if (this.#waiters.length > 0) this.#resolveWaiters();
     const groups = this.#queued;
     this.#queued = [];
     const cycle: ReadyCycle = { writes: [], groups: [], applies: this.#applies };
@@ -175,5 +190,6 @@ export class ReadyScheduler {
   /** Stops running cycles. */
   end(): void {
     this.#hasEnded = true;
+    this.#resolveWaiters();
   }
 }

@@ -5,6 +5,7 @@ import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
+import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
 import type {
@@ -24,6 +25,7 @@ import { LeaderWaiters } from './leader-waiters.js';
 import { MissingVoters } from './missing-voters.js';
 import { leaderChanging, noSpace, readError, replicaError, writeError } from './raft-errors.js';
 import { RaftGroupControl } from './raft-group-control.js';
+import { RaftHistory } from './raft-history.js';
 import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { WritePacer } from './write-pacer.js';
 
@@ -231,6 +233,11 @@ export class RaftLog implements ReplicatedLog {
       .finally(() => this.#creating.delete(group));
     this.#creating.set(group, created);
     return created;
+  }
+
+  /** Read access to the replicas' logs. The log must have been started. */
+  history(): LogHistory {
+    return new RaftHistory(this.#multi);
   }
 
   get accepting(): boolean {

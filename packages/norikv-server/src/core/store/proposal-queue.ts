@@ -46,7 +46,8 @@ export interface ProposalQueueDependencies {
  * leader, the disk is full, the queues are full, or pacing would delay it too long. Whenever the log accepts proposals,
  * a microtask packs the queued writes of all groups into one batch.
  *
- * A write that this class fails was never proposed, so it is certain not to be applied.
+ * A write that this class fails was never proposed, so it is certain not to be applied. Every proposal to a data group
+ * passes through here, so {@link ProposalQueue.pause} and {@link ProposalQueue.refuse} hold for all of them.
  */
 export class ProposalQueue {
   readonly #log: ReplicatedLog;
@@ -66,6 +67,8 @@ export class ProposalQueue {
   #isBatchScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
+  #pauses = 0;
+  #refusal: NodeError | undefined;
   /** Why new writes are refused: the node is draining or the log has failed. */
   #stopReason: NodeError | undefined;
   /** Why writes that were already accepted fail too. */
@@ -84,6 +87,28 @@ export class ProposalQueue {
 
   get isStopped(): boolean {
     return this.#stopReason !== undefined;
+  }
+
+  /** The error that was given to {@link ProposalQueue.refuse}. */
+  get refusal(): NodeError | undefined {
+    return this.#refusal;
+  }
+
+  /** Fails the queued writes and all later ones with `error`. Undefined accepts writes again. */
+  refuse(error: NodeError | undefined): void {
+    this.#refusal = error;
+    if (error === undefined) return;
+    for (const request of this.#awaitingLeader.takeWhere(() => true)) failRequest(request, error);
+    this.#failPending(error);
+  }
+
+  /** Keeps writes queued until the returned function is called, once. Pauses may overlap. */
+  pause(): () => void {
+    this.#pauses++;
+    return () => {
+      this.#pauses--;
+      this.wake();
+    };
   }
 
   /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
@@ -110,8 +135,9 @@ export class ProposalQueue {
 
   /** Queues a write for the next batch, or fails it. */
   write(group: GroupId, request: WriteRequest): void {
-    if (this.#stopReason !== undefined) {
-      failRequest(request, this.#stopReason);
+    const refusal = this.#stopReason ?? this.#refusal;
+    if (refusal !== undefined) {
+      failRequest(request, refusal);
       return;
     }
     if (this.#groupsAwaitingLeader.size > 0 && this.#groupsAwaitingLeader.has(group)) {
@@ -205,7 +231,7 @@ export class ProposalQueue {
   }
 
   #proposeBatch(): void {
-    if (!this.#log.accepting || this.#pending.requests === 0) return;
+    if (this.#pauses > 0 || !this.#log.accepting || this.#pending.requests === 0) return;
     if (this.#storage.stalled) {
       this.#waitForStorage();
       return;

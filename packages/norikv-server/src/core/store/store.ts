@@ -191,7 +191,22 @@ export class Store implements StoreStateMachine {
 
   /** Why writes are refused now; undefined when they are not. */
   get refusal(): string | undefined {
-    return this.#log.refusal?.message ?? this.#storage.refusal;
+    return (this.#writes.refusal ?? this.#log.refusal)?.message ?? this.#storage.refusal;
+  }
+
+  /**
+   * Fails the queued writes and all later ones with `error`, which must state that the write was not applied. Entries
+   * that were already proposed still complete. Undefined accepts writes again.
+   */
+  refuseWrites(error: NodeError | undefined): void {
+    const isChanged = error?.message !== this.#writes.refusal?.message;
+    this.#writes.refuse(error);
+    if (isChanged) this.onRefusalChanged();
+  }
+
+  /** Proposes nothing until the returned function is called, once. Writes wait in their queues. */
+  pauseProposals(): () => void {
+    return this.#writes.pause();
   }
 
   /** Whether this node has applied state of the group. */
@@ -374,7 +389,7 @@ export class Store implements StoreStateMachine {
   }
 
   onRefusalChanged(): void {
-    const { refusal } = this.#log;
+    const refusal = this.#writes.refusal ?? this.#log.refusal;
     const atMs = this.#clock.now();
     if (refusal === undefined) {
       this.#meter.event({ type: 'node.writes_resumed', atMs });

@@ -1,6 +1,5 @@
 import type { PeerEvent } from 'nori-raft/tcp-transport';
 import { checkReachable } from '../adapters/membership/own-addresses.js';
-import { excludingPeers } from '../adapters/peer/excluding-transport.js';
 import type { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { StartQuarantine } from '../adapters/peer/start-quarantine.js';
 import { noPeers } from '../adapters/raft/no-peers.js';
@@ -303,13 +302,13 @@ export class ClusterRuntime {
         this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
+          excludes: (peer) => this.fence.excludes(peer),
           handler: (_from, method, body) => this.#handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
         this.#directory.useMetaState(() => this.#meta.state);
         this.#transport.setPeers(validAddresses(this.#directory));
-        const transport = excludingPeers(this.#transport, (nodeId) => this.fence.excludes(nodeId));
-        return this.#quarantine?.wrap(transport) ?? transport;
+        return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
       placement: this.#placement,
       meta: this.#meta,

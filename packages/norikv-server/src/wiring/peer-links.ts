@@ -29,6 +29,7 @@ export interface TransportHooks {
   readonly accepts: (peer: string, shown: string, known: string | undefined) => boolean;
   /** Why a peer is refused for now, if it is. */
   readonly deferral?: (peer: string, shown: string, connected: string | undefined) => string | undefined;
+  readonly excludes?: (peer: string) => boolean;
   readonly handler: (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;
   /** Gets all events. Those with a `tlsProblem` have been logged. */
   readonly onEvent: (event: PeerEvent) => void;

@@ -33,6 +33,8 @@ export interface NodeTransportOptions {
   readonly random: () => number;
   /** Whether to accept a peer with this incarnation. `known` is the last one that this process accepted from it. */
   readonly accepts: (nodeId: string, incarnation: string, known: string | undefined) => boolean;
+  /** Whether to drop the Raft frames to and from a peer for now. Calls still pass. Default: never. */
+  readonly excludes?: (nodeId: string) => boolean;
   readonly onEvent: (event: PeerEvent) => void;
   readonly handler: PeerHandler;
   /** Default: plaintext. */
@@ -110,6 +112,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   readonly #tcp: PeerConnections;
   readonly #clock: Clock;
   readonly #handler: PeerHandler;
+  readonly #excludes: (nodeId: string) => boolean;
   readonly #listen: string;
   readonly #peers = new Map<string, Peer>();
   readonly #connected = new Set<string>();
@@ -117,10 +120,11 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   #lastCall: number;
 
   constructor(options: NodeTransportOptions) {
-    const { handler, accepts, connect, onEvent, security, ...rest } = options;
+    const { handler, accepts, excludes = () => false, connect, onEvent, security, ...rest } = options;
     this.nodeId = options.nodeId;
     this.#clock = options.clock;
     this.#handler = handler;
+    this.#excludes = excludes;
     this.#listen = options.listen;
     this.#lastCall = Math.floor(options.random() * FIRST_CALL_IDS);
     this.#tcp = connect({
@@ -212,7 +216,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
       await this.#tcp.start({
         onFrame: (from, lane, frame) => {
           if (frame[0] === CALL_FRAME) this.#receive(this.#peer(from), lane, frame);
-          else receiver.onFrame(from, lane, frame);
+          else if (!this.#excludes(from)) receiver.onFrame(from, lane, frame);
         },
         onUnreachable: (peer) => receiver.onUnreachable(peer),
       });
@@ -222,7 +226,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   }
 
   send(to: string, lane: Lane, frame: Uint8Array): boolean {
-    const isAccepted = this.#tcp.send(to, lane, frame);
+    const isAccepted = !this.#excludes(to) && this.#tcp.send(to, lane, frame);
     if (isAccepted) this.#peers.get(to)?.outboxes[lane].countRaftFrame(frame.length);
     return isAccepted;
   }

@@ -64,7 +64,8 @@ export interface DirectoryLock {
  * Every failure is an `IoError`. Paths are absolute or relative to the working directory.
  */
 export interface FileSystem {
-  open(path: string, mode: OpenMode): Promise<File>;
+  /** @param permissions of a new file, before the umask; 0o644 by default */
+  open(path: string, mode: OpenMode, permissions?: number): Promise<File>;
   openSync(path: string, mode: OpenMode): File;
   /** Names in a directory, sorted. */
   readdir(path: string): Promise<string[]>;

@@ -85,10 +85,10 @@ const danglingLink = (target: string, cause: unknown): IoError =>
 
 /** The real file system, implemented with `node:fs`. */
 export const nodeFileSystem: FileSystem = Object.freeze({
-  open(target: string, mode: OpenMode): Promise<File> {
+  open(target: string, mode: OpenMode, permissions = 0o644): Promise<File> {
     return new Promise((resolve, reject) => {
       checkOpening(target, mode);
-      fs.open(target, FLAGS[mode], 0o644, (error, fd) => {
+      fs.open(target, FLAGS[mode], permissions, (error, fd) => {
         if (error) reject(fromNodeError(error, mode === 'create' ? 'create' : 'open', target));
         else resolve(openFile(target, fd, mode));
       });

@@ -1,0 +1,168 @@
+import { type FileSystem, IoError, type IoErrorCode, parentOf, syncParents } from 'nori-io';
+import { BackupError, type BackupErrorCode } from '../backup-error.js';
+import { isLitter } from './litter.js';
+import type { ObjectInfo, ObjectStore } from './object-store.js';
+
+const TEMPORARY = /\.\d+\.norikv-tmp$/;
+/** The number of directory entries that a listing examines concurrently. */
+const STAT_BATCH = 64;
+
+/**
+ * Stores each object as a file below one directory, which the first write creates.
+ *
+ * A write fills a temporary file beside the object, syncs it, renames it and syncs the directory. After a crash, an
+ * object is therefore whole or absent. Deletions are durable too, so they take effect in the caller's order. Only the
+ * owner can read the files and directories that the store creates.
+ */
+export class DirectoryStore implements ObjectStore {
+  readonly location: string;
+  readonly #fs: FileSystem;
+  /** The directories that are known to exist durably. */
+  readonly #directories = new Set<string>();
+  /** The temporary files of writes in flight. */
+  readonly #writing = new Set<string>();
+
+  constructor(fs: FileSystem, dir: string) {
+    this.#fs = fs;
+    this.location = dir;
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<void> {
+    await this.#write(name, bytes, (temporary, path) => this.#fs.rename(temporary, path));
+  }
+
+  async create(name: string, bytes: Uint8Array): Promise<boolean> {
+    let isCreated = true;
+    await this.#write(name, bytes, async (temporary, path) => {
+      try {
+        await this.#fs.link(temporary, path);
+      } catch {
+        const existing = await this.get(name);
+        // FAT and some network file systems have no hard links.
+        if (existing === undefined) return this.#fs.rename(temporary, path);
+        isCreated = Buffer.compare(existing, bytes) === 0;
+      }
+      await this.#fs.unlink(temporary);
+    });
+    return isCreated;
+  }
+
+  async get(name: string, part?: { readonly offset: number; readonly bytes: number }): Promise<Uint8Array | undefined> {
+    try {
+      const file = await this.#fs.open(this.#pathOf(name), 'read');
+      try {
+        const bytes = new Uint8Array(part?.bytes ?? file.sizeSync());
+        return bytes.subarray(0, await file.read(bytes, part?.offset ?? 0));
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      if (hasCode(error, 'IO_NOT_FOUND')) return undefined;
+      throw destinationError(error);
+    }
+  }
+
+  async *list(prefix: string): AsyncGenerator<ObjectInfo> {
+    for await (const file of this.#files(prefix)) if (!TEMPORARY.test(file.name)) yield file;
+  }
+
+  async delete(name: string): Promise<void> {
+    const path = this.#pathOf(name);
+    try {
+      await this.#fs.unlink(path);
+      await this.#fs.syncDir(parentOf(path));
+    } catch (error) {
+      if (!hasCode(error, 'IO_NOT_FOUND')) throw destinationError(error);
+    }
+  }
+
+  async removeLeftovers(): Promise<void> {
+    for await (const { name } of this.#files('')) {
+      if (TEMPORARY.test(name) && !this.#writing.has(this.#pathOf(name))) await this.delete(name);
+    }
+  }
+
+  #pathOf(name: string): string {
+    return this.location.endsWith('/') ? this.location + name : `${this.location}/${name}`;
+  }
+
+  async *#files(prefix: string): AsyncGenerator<ObjectInfo> {
+    try {
+      const entries = (await this.#fs.readdir(this.#pathOf(prefix))).filter((entry) => !isLitter(entry));
+      for (let at = 0; at < entries.length; at += STAT_BATCH) {
+        const names = entries.slice(at, at + STAT_BATCH).map((entry) => prefix + entry);
+        const stats = await Promise.all(names.map((name) => this.#fs.stat(this.#pathOf(name))));
+        for (const [i, stat] of stats.entries()) {
+          if (stat?.kind === 'directory') yield* this.#files(`${names[i]}/`);
+          else if (stat !== undefined) yield { name: names[i]!, bytes: stat.sizeBytes };
+        }
+      }
+    } catch (error) {
+      if (!hasCode(error, 'IO_NOT_FOUND')) throw destinationError(error);
+    }
+  }
+
+  /** @param publish gives the synced temporary file its final name */
+  async #write(
+    name: string,
+    bytes: Uint8Array,
+    publish: (temporary: string, path: string) => Promise<void>,
+  ): Promise<void> {
+    const path = this.#pathOf(name);
+    try {
+      await this.#makeDirectory(parentOf(path));
+      for (let attempt = 0; ; attempt++) {
+        const temporary = `${path}.${attempt}.norikv-tmp`;
+        if (await this.#writeThrough(temporary, bytes, () => publish(temporary, path))) break;
+      }
+      await this.#fs.syncDir(parentOf(path));
+    } catch (error) {
+      throw destinationError(error);
+    }
+  }
+
+  /** Returns false if the temporary name is taken. */
+  async #writeThrough(temporary: string, bytes: Uint8Array, publish: () => Promise<void>): Promise<boolean> {
+    if (this.#writing.has(temporary)) return false;
+    this.#writing.add(temporary);
+    try {
+      const file = await this.#fs.open(temporary, 'create', 0o600);
+      try {
+        await file.write([bytes], 0);
+        await file.datasync();
+      } finally {
+        await file.close();
+      }
+      await publish();
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'IO_EXISTS')) return false;
+      // On a full disk, this also frees the space that a prune needs for its lock.
+      await this.#fs.unlink(temporary).catch(() => undefined);
+      throw error;
+    } finally {
+      this.#writing.delete(temporary);
+    }
+  }
+
+  async #makeDirectory(dir: string): Promise<void> {
+    if (this.#directories.has(dir)) return;
+    // The mode applies only to the last component of a path.
+    await this.#fs.mkdir(this.location, 0o700);
+    await this.#fs.mkdir(dir, 0o700);
+    await syncParents(this.#fs, dir);
+    this.#directories.add(dir);
+  }
+}
+
+const hasCode = (error: unknown, code: IoErrorCode): boolean => error instanceof IoError && error.code === code;
+
+const CODES: Partial<Record<IoErrorCode, BackupErrorCode>> = {
+  IO_NO_SPACE: 'DESTINATION_FULL',
+  IO_PERMISSION: 'DESTINATION_DENIED',
+};
+
+const destinationError = (error: unknown): unknown =>
+  error instanceof IoError
+    ? new BackupError(CODES[error.code] ?? 'DESTINATION_UNAVAILABLE', `${error.message}.`, { cause: error })
+    : error;

@@ -1,0 +1,156 @@
+import { setMaxListeners } from 'node:events';
+import type { Clock, TimerHandle } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { toHex } from '../../domain/codec/hex.js';
+import { NodeError } from '../../domain/node-error.js';
+import {
+  type BackupNode,
+  type BackupSource,
+  type HoldRequest,
+  type HoldResult,
+  type LogRange,
+  type LogSlice,
+  SESSION_IDLE_MS,
+  type SnapshotRead,
+} from '../../ports/backup.js';
+import { abortable, sleep, within } from './waiting.js';
+
+const RENEW_INTERVAL_MS = SESSION_IDLE_MS / 6;
+/** A failed call is repeated at least once, and for this long, which covers a switch to another endpoint. */
+const RETRY_MS = 3000;
+const RETRY_PAUSE_MS = 250;
+/** How long to wait for a call whose failure does no harm. */
+export const COURTESY_MS = 2000;
+/** Many small reads delay a node's other requests less than a few large ones. */
+const READS_PER_SECOND = 128;
+const READ_BYTES_MIN = 16 * 1024;
+const READ_BYTES_MAX = 1024 * 1024;
+/** Unused time that the throttle makes up for. It absorbs late timers without allowing a burst. */
+const CREDIT_MS = 50;
+/** Roughly what an entry's position and length add to its data. */
+const ENTRY_OVERHEAD_BYTES = 16;
+
+/** Whether a failure of the cluster may pass. Refused credentials and invalid requests do not. */
+export const isTransient = (error: unknown): error is NodeError =>
+  error instanceof NodeError && !['UNAUTHENTICATED', 'PERMISSION_DENIED', 'INVALID_ARGUMENT'].includes(error.code);
+
+export interface ReadSessionOptions {
+  readonly source: BackupSource;
+  readonly clock: Clock;
+  readonly randomBytes: (length: number) => Uint8Array;
+  /** The limit for all reads together. 0, the default, is unlimited. */
+  readonly bytesPerSecond?: number | undefined;
+  /** Called with the size of each response. */
+  readonly onBytes?: ((bytes: number) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * One session on any number of nodes. It throttles reads, briefly retries transient failures, and renews its holds on
+ * a timer, so that they outlast a slow destination. The owner must close it.
+ */
+export class ReadSession {
+  readonly #options: ReadSessionOptions;
+  readonly #id: string;
+  readonly #readBytes: number;
+  /** The nodes that may have holds. */
+  readonly #nodes = new Set<string>();
+  readonly #stop = new AbortController();
+  readonly #onAbort = (): void => this.abort(this.#options.signal?.reason);
+  #renewal: TimerHandle | undefined;
+  /** When the bytes read so far will be within the limit. */
+  #dueMs: number;
+
+  constructor(options: ReadSessionOptions) {
+    this.#options = options;
+    this.#id = toHex(options.randomBytes(16));
+    const share = Math.floor((options.bytesPerSecond || Number.POSITIVE_INFINITY) / READS_PER_SECOND);
+    this.#readBytes = Math.min(READ_BYTES_MAX, Math.max(READ_BYTES_MIN, share));
+    this.#dueMs = options.clock.monotonic();
+    setMaxListeners(0, this.#stop.signal);
+    if (options.signal?.aborted) this.#onAbort();
+    options.signal?.addEventListener('abort', this.#onAbort);
+  }
+
+  hold(nodeId: string, requests: readonly HoldRequest[]): Promise<readonly HoldResult[]> {
+    return this.#call(nodeId, (node) => {
+      this.#nodes.add(nodeId);
+      if (this.#renewal === undefined) this.#scheduleRenewal();
+      return node.hold(this.#id, requests);
+    });
+  }
+
+  async readLogs(nodeId: string, ranges: readonly LogRange[]): Promise<readonly LogSlice[]> {
+    const slices = await this.#call(nodeId, (node) => node.readLogs(this.#id, ranges, this.#readBytes));
+    const entries = slices.flatMap((slice) => (slice.kind === 'entries' ? slice.entries : []));
+    await this.#throttle(entries.reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, 0));
+    return slices;
+  }
+
+  async readSnapshot(nodeId: string, read: Omit<SnapshotRead, 'bytesMax'>): Promise<Uint8Array | undefined> {
+    const bytes = await this.#call(nodeId, (node) =>
+      node.readSnapshot(this.#id, { ...read, bytesMax: this.#readBytes }),
+    );
+    await this.#throttle(bytes?.length ?? 0);
+    return bytes;
+  }
+
+  /** Never fails: the snapshots are also closed with the session. */
+  closeSnapshots(nodeId: string, groups: readonly GroupId[]): Promise<void> {
+    return this.#notify(nodeId, (node) => node.closeSnapshots(this.#id, groups));
+  }
+
+  /** Fails all current and later reads with `reason`. The holds stay. */
+  abort(reason: unknown): void {
+    this.#stop.abort(reason);
+  }
+
+  /** Never fails: a node that is not reached drops the holds when the session expires. */
+  async close(): Promise<void> {
+    this.abort(new Error('The backup session is closed.'));
+    this.#options.signal?.removeEventListener('abort', this.#onAbort);
+    this.#renewal?.cancel();
+    const nodes = [...this.#nodes];
+    this.#nodes.clear();
+    await Promise.all(nodes.map((nodeId) => this.#notify(nodeId, (node) => node.release(this.#id))));
+  }
+
+  async #call<T>(nodeId: string, call: (node: BackupNode) => Promise<T>): Promise<T> {
+    const { source, clock } = this.#options;
+    const { signal } = this.#stop;
+    const deadlineMs = clock.monotonic() + RETRY_MS;
+    for (let attempt = 1; ; attempt++) {
+      signal.throwIfAborted();
+      try {
+        return await abortable(call(source.node(nodeId)), signal);
+      } catch (error) {
+        if (!isTransient(error) || (attempt > 1 && clock.monotonic() >= deadlineMs)) throw error;
+      }
+      await sleep(clock, RETRY_PAUSE_MS, signal);
+    }
+  }
+
+  async #notify(nodeId: string, call: (node: BackupNode) => Promise<void>): Promise<void> {
+    const { source, clock } = this.#options;
+    await within(clock, COURTESY_MS, call(source.node(nodeId))).catch(() => undefined);
+  }
+
+  #scheduleRenewal(): void {
+    const { source, clock } = this.#options;
+    this.#renewal = clock.setTimer(RENEW_INTERVAL_MS, () => {
+      this.#scheduleRenewal();
+      // The next read finds out whether a node has lost the session.
+      void Promise.allSettled(Array.from(this.#nodes, (nodeId) => source.node(nodeId).renew(this.#id)));
+    });
+  }
+
+  /** Concurrent readers share one schedule, which spaces their reads evenly. */
+  async #throttle(bytes: number): Promise<void> {
+    const { clock, bytesPerSecond, onBytes } = this.#options;
+    onBytes?.(bytes);
+    if (!bytesPerSecond) return;
+    const nowMs = clock.monotonic();
+    this.#dueMs = Math.max(this.#dueMs, nowMs - CREDIT_MS) + (1000 * bytes) / bytesPerSecond;
+    if (this.#dueMs - nowMs >= 1) await sleep(clock, this.#dueMs - nowMs, this.#stop.signal);
+  }
+}

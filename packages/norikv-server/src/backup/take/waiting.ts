@@ -1,0 +1,28 @@
+// Timers and cancellation on an injected clock. None of them leaves a timer or a listener behind.
+import type { Clock, TimerHandle } from 'nori-io';
+
+/** Rejects with the signal's reason once it is aborted. The work itself continues. */
+export const abortable = <T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> => {
+  if (signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(signal.reason);
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort);
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+  });
+};
+
+/** The result of `work`, or undefined if it takes longer than `timeoutMs`. */
+export const within = <T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T | undefined> =>
+  new Promise((resolve, reject) => {
+    const timer = clock.setTimer(timeoutMs, () => resolve(undefined));
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+
+export const sleep = (clock: Clock, durationMs: number, signal?: AbortSignal): Promise<void> => {
+  let timer: TimerHandle;
+  const elapsed = new Promise<void>((resolve) => {
+    timer = clock.setTimer(durationMs, resolve);
+  });
+  return abortable(elapsed, signal).finally(() => timer.cancel());
+};

@@ -1,0 +1,140 @@
+// `--at ID|TIME`. A time must name its zone, because a wrong guess would silently restore other data.
+import { BackupError } from '../../backup/backup-error.js';
+import type { BackupSummary } from '../../backup/repository/backup.js';
+import { type BackupSelector, findBackup } from '../../backup/select-backup.js';
+import { shown, trimmed } from '../../config/text.js';
+import { type CommandFailure, usageFailure } from '../failure.js';
+import { formatDuration } from '../units.js';
+
+/** A cut that precedes the requested time by more than this deserves a warning. */
+const GAP_WARNING_MS = 5 * 60_000;
+const TEXT_CHARS_MAX = 100;
+const MINUTE_MS = 60_000;
+
+const ID = /^B0*(\d{1,15})$/;
+const DATE_AND_TIME =
+  /^(\d{4})[-/](\d\d?)[-/](\d\d?)(?:(?: ?T ?|[ _])(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)? ?(.*)$/;
+/** Go prints the zone's name after the offset. */
+const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d?)(?::?(\d\d))?(?: [A-Z]{3,5})?)$/;
+
+/** RFC 3339 in UTC. It has milliseconds, so that `--at` with the time of a backup selects that backup. */
+export const formatTime = (timeMs: number): string => new Date(timeMs).toISOString();
+
+/** @throws CommandFailure */
+export const parseAt = (text: string): BackupSelector => {
+  const refusal = (reason: string): CommandFailure => usageFailure(`--at: ${shown(text)} ${reason}`);
+  const clean = text.length > TEXT_CHARS_MAX ? '' : normalized(text);
+  const id = ID.exec(clean);
+  if (id !== null) return { id: `b${id[1]}` };
+
+  const match = DATE_AND_TIME.exec(clean);
+  if (match === null) {
+    throw refusal(
+      'is not allowed; allowed: a backup ID such as b17, or a time with a zone, such as 2026-03-01T14:30:00Z or ' +
+        '"2026-03-01 15:30 +01:00"',
+    );
+  }
+  const [, year = '', month = '', day = '', hour, minute = '0', second = '0', fraction = '', zone = ''] = match;
+  const two = (digits: string): string => digits.padStart(2, '0');
+  // A leap second counts as the last millisecond of its minute.
+  const seconds = second === '60' ? '59.999' : `${two(second)}.${fraction.padEnd(3, '0').slice(0, 3)}`;
+  const wallClock = `${year}-${two(month)}-${two(day)}T${two(hour ?? '0')}:${two(minute)}:${seconds}`;
+  const wallClockMs = Date.parse(`${wallClock}Z`);
+  // Date.parse turns February 30 into March 2.
+  if (Number.isNaN(wallClockMs) || formatTime(wallClockMs) !== `${wallClock}Z`) {
+    throw refusal('is not a possible date and time; the order is YEAR-MONTH-DAY HOUR:MINUTE:SECOND');
+  }
+  const stem = wallClock.replace(/\.000$/, '');
+  if (hour === undefined) {
+    const [start, end] = [stem, stem.replace('00:00:00', '23:59:59')].map(inLocalZone);
+    throw refusal(
+      `has no time of day; write ${start} for the start of that day on this machine, or ${end} for its end`,
+    );
+  }
+  if (zone === '') throw refusal(`has no time zone; write ${spellings(stem)}`);
+  const offsetMinutes = offsetOf(zone);
+  if (offsetMinutes !== undefined) return { timeMs: wallClockMs - offsetMinutes * MINUTE_MS };
+  if (/^[AP]\.?M\b/.test(zone)) throw refusal('has AM or PM; write the hour from 0 to 23, and then a zone such as Z');
+  throw refusal(`has an unknown or ambiguous time zone; write ${spellings(stem)}, or another offset`);
+};
+
+/** Undoes what word processors and chat programs do to spaces and hyphens. */
+const normalized = (text: string): string =>
+  trimmed(text)
+    .replace(/\p{Cf}/gu, '')
+    .replace(/\s+/g, ' ')
+    .replace(/[\u2010-\u2015\u2212]/g, '-')
+    .toUpperCase();
+
+/** Minutes east of UTC. */
+const offsetOf = (zone: string): number | undefined => {
+  const match = ZONE.exec(zone);
+  if (match === null) return undefined;
+  const [, sign, hours = '0', minutes = '0'] = match;
+  if (Number(hours) > 23 || Number(minutes) > 59) return undefined;
+  return (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes));
+};
+
+/** Appends the offset that this machine has at that time. */
+const inLocalZone = (wallClock: string): string => {
+  const minutes = -Math.round(new Date(wallClock).getTimezoneOffset());
+  if (minutes === 0) return `${wallClock}Z`;
+  return `${wallClock}${minutes < 0 ? '-' : '+'}${formatTime(Math.abs(minutes) * MINUTE_MS).slice(11, 16)}`;
+};
+
+const spellings = (wallClock: string): string => {
+  const local = inLocalZone(wallClock);
+  const other = local.endsWith('Z')
+    ? `your offset, as in ${wallClock}+02:00, for local time`
+    : `${local} for this machine's zone`;
+  return `${wallClock}Z for UTC, or ${other}`;
+};
+
+const nameOf = ({ id, timeMs }: BackupSummary): string => `${id} of ${formatTime(timeMs)}`;
+
+/**
+ * The backup that `--at` names, or the latest. Prints the choice, and warns if it may not be what the operator expects.
+ * @throws CommandFailure, or BackupError `BACKUP_NOT_FOUND`
+ */
+export const selectBackup = async (
+  repository: { list(): Promise<readonly BackupSummary[]> },
+  at: string | undefined,
+  print: (line: string) => void = (line) => process.stderr.write(`${line}\n`),
+): Promise<BackupSummary> => {
+  const selector = at === undefined ? undefined : parseAt(at);
+  const backups = await repository.list();
+  const backup = findBackup(backups, selector);
+  if (backup === undefined) throw new BackupError('BACKUP_NOT_FOUND', describeMissing(backups, selector));
+
+  if (selector === undefined) print(`Using the latest backup, ${nameOf(backup)}.`);
+  else if ('id' in selector) print(`Using backup ${nameOf(backup)}.`);
+  else {
+    print(`Using backup ${nameOf(backup)}, the last one at or before ${formatTime(selector.timeMs)}.`);
+    const gapMs = selector.timeMs - backup.timeMs;
+    const next = backups[backups.indexOf(backup) + 1];
+    if (gapMs > GAP_WARNING_MS) {
+      print(
+        `WARNING: ${backup.id} is ${formatDuration(gapMs)} older than the requested time, and lacks any writes made ` +
+          `in between. ${next === undefined ? 'There is no later backup' : `The next backup is ${nameOf(next)}`}.`,
+      );
+    }
+  }
+  if (backup.kind === 'recovery') {
+    print(
+      `WARNING: ${backup.id} was read from the survivors of a quorum loss, and is not a consistent cut. ` +
+        'Acknowledged writes may be missing, and failed writes may appear.',
+    );
+  }
+  return backup;
+};
+
+const describeMissing = (backups: readonly BackupSummary[], selector: BackupSelector | undefined): string => {
+  const [first, last] = [backups[0], backups.at(-1)];
+  if (first === undefined || last === undefined || selector === undefined) {
+    return 'The repository has no completed backup. Take one with `norikv backup`.';
+  }
+  return 'id' in selector
+    ? `There is no backup ${selector.id}. The first is ${first.id} and the latest is ${last.id}; ` +
+        '`norikv backup list` shows all.'
+    : `There is no backup at or before ${formatTime(selector.timeMs)}. The first is ${nameOf(first)}.`;
+};

@@ -25,6 +25,7 @@ const QUICK = { repetitions: 1, durationS: 3, warmupS: 1 };
 const USAGE = `npm run bench -- [TABLE] [options]
 npm run bench -- ycsb --help       YCSB on data that is larger than the cache
 npm run bench -- security --help   the cost of TLS and authorization
+npm run bench -- backup --help     backup, restore, export and import
 npm run bench -- duel --help       compare two builds of the server
 npm run bench -- alternate --help  compare two configurations of a running cluster
 

@@ -40,8 +40,7 @@ export async function startSeaweedFs() {
   ];
   const child = spawn('weed', args, {
     cwd: dir,
-    // A new master waits 15 s before it creates a second volume, and by default a bucket starts with seven.
-    env: { ...process.env, TMPDIR: dir, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' },
+    env: { ...process.env, TMPDIR: dir },
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   let log = '';

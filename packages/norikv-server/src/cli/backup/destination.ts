@@ -1,0 +1,47 @@
+// The DEST argument of the backup commands: a directory, or s3://BUCKET/PREFIX.
+import { readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { decodeText, shown, trimmed } from '../../config/text.js';
+import { parsePath } from '../arguments.js';
+import { usageFailure } from '../failure.js';
+
+/** A URL, or a mistyped one such as `s3:/bucket` or `s3//bucket`, which would otherwise become a local directory. */
+const URL_LIKE = /^(?:[a-z][a-z0-9+.-]+:\/|s3(?::|;|\/\/))/i;
+
+/** Reads and creates nothing at the destination. @throws CommandFailure or ConfigError */
+export const openDestination = async (text: string): Promise<ObjectStore> => {
+  const given = trimmed(text);
+  if (/^s3:\/\//i.test(given)) return openS3(given);
+  const dir = parsePath('DEST', /^file:\/\/\//i.test(given) ? fileURLToPath(given) : text);
+  if (URL_LIKE.test(dir) || dir === '-') {
+    // Show no more than the scheme, because the rest may contain credentials.
+    const start = dir === '-' ? dir : `${URL_LIKE.exec(dir)![0]}...`;
+    throw usageFailure(`DEST: ${shown(start)} is not allowed; allowed: a directory or s3://BUCKET/PREFIX`);
+  }
+  const [{ nodeFileSystem }, { DirectoryStore }] = await Promise.all([
+    import('nori-io'),
+    import('../../backup/stores/directory-store.js'),
+  ]);
+  return new DirectoryStore(nodeFileSystem, dir);
+};
+
+const openS3 = async (url: string): Promise<ObjectStore> => {
+  const [{ systemClock }, { parseS3Settings }, { S3Store }] = await Promise.all([
+    import('nori-io'),
+    import('../../backup/stores/s3-settings.js'),
+    import('../../backup/stores/s3-store.js'),
+  ]);
+  const settings = parseS3Settings(url, process.env);
+  const ca = settings.caFile === undefined ? undefined : await readCa(parsePath('AWS_CA_BUNDLE', settings.caFile));
+  return new S3Store(settings, { clock: systemClock, random: Math.random, ca });
+};
+
+const readCa = async (path: string): Promise<string> => {
+  const bytes = await readFile(path).catch((error: Error) => {
+    throw usageFailure(`AWS_CA_BUNDLE cannot be read: ${error.message}`);
+  });
+  const pem = decodeText(bytes);
+  if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw usageFailure(`AWS_CA_BUNDLE: ${path} has no PEM certificate`);
+  return pem;
+};

@@ -16,6 +16,7 @@ export * from './gen/grpc/health/v1/health_pb.js';
 export * from './gen/grpc/reflection/v1/reflection_pb.js';
 export { ServerReflection as ServerReflectionV1Alpha } from './gen/grpc/reflection/v1alpha/reflection_pb.js';
 export * from './gen/norikv/v1/admin_pb.js';
+export * from './gen/norikv/v1/backup_pb.js';
 export * from './gen/norikv/v1/kv_pb.js';
 export * from './gen/norikv/v1/meta_pb.js';
 export * from './gen/norikv/v1/types_pb.js';

@@ -15,6 +15,7 @@ import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry
 import { machineMemory } from './config/machine-memory.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
+import { BackupService } from './core/backup/backup-service.js';
 import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from './core/forwarding/request-forwarder.js';
 import { ClusterWatcher, encodeReport } from './core/monitoring/cluster-watcher.js';
@@ -172,6 +173,7 @@ class NodeLifecycle {
   /** Serves callers that do not route requests to leaders themselves. */
   readonly #forwarder: RequestForwarder;
   readonly #users: UserService;
+  readonly #backup: BackupService;
   #listeners!: ReturnType<NodeHost['ports']>;
   /** Undefined with `tls=off`. */
   #security: NodeSecurity | undefined;
@@ -232,6 +234,7 @@ class NodeLifecycle {
     this.#service = new KvService({ clock: this.#clock, status: () => this.#status(), cluster: () => this.#view() });
     this.#forwarder = new RequestForwarder(this.#service, this.#clock, this.#meter);
     this.#users = new UserService(this.#clock, () => this.#nowMs());
+    this.#backup = new BackupService(nodeId);
     this.#watcher = new ClusterWatcher({
       clock: { now: () => this.#nowMs(), monotonic: () => this.#clock.monotonic() },
       nodeId,
@@ -345,6 +348,7 @@ class NodeLifecycle {
       node: this.#service,
       forwarder: this.#forwarder,
       users: this.#users,
+      backup: this.#backup,
       clock: this.#clock,
       meter: this.#meter,
       registry: this.#registry,

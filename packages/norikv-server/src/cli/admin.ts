@@ -1,4 +1,5 @@
 // Calls to the services that the SDK does not cover.
+import type { Agent } from 'node:http';
 import type { DescService } from '@bufbuild/protobuf';
 import type { Client } from '@connectrpc/connect';
 import type { Admin, ClusterView } from 'norikv-protocol';
@@ -6,12 +7,17 @@ import { connectionTo, isCredentialFailure } from './connection.js';
 import { CommandFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
-/** Calls one node. The RPC libraries are loaded on first use. @throws CommandFailure with the RPC status as its code */
+/**
+ * Calls one node. The RPC libraries are loaded on first use.
+ * @param agent keeps connections open between calls
+ * @throws CommandFailure with the RPC status as its code
+ */
 export const callService = async <Service extends DescService, T>(
   session: SessionOptions,
   endpoint: string,
   service: Service,
   call: (client: Client<Service>) => Promise<T>,
+  agent?: Agent,
 ): Promise<T> => {
   const [{ Code, ConnectError, createClient }, { createConnectTransport }, connection] = await Promise.all([
     import('@connectrpc/connect'),
@@ -22,7 +28,9 @@ export const callService = async <Service extends DescService, T>(
   const transport = createConnectTransport({
     baseUrl: connection.origin,
     httpVersion: '1.1',
-    nodeOptions,
+    nodeOptions: { ...nodeOptions, agent },
+    // Compressing a backup's data would cost the node more than sending it.
+    acceptCompression: [],
     interceptors: [
       (next) => (request) => {
         for (const [name, value] of Object.entries(headers)) request.header.set(name, value);

@@ -49,6 +49,8 @@ const INSTALLED_METHODS: ReadonlySet<number> = new Set([
   PEER_METHOD.readClock,
   PEER_METHOD.readIndexes,
   PEER_METHOD.awaitUsers,
+  PEER_METHOD.backupRelay,
+  PEER_METHOD.backupCut,
 ]);
 
 type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
@@ -268,6 +270,11 @@ export class ClusterRuntime {
   get members(): readonly string[] {
     const { settings, nodes } = this.#meta.state;
     return settings === undefined ? [] : [...nodes.keys()];
+  }
+
+  /** The meta group's local replica. */
+  get meta(): Pick<MetaGroup, 'state' | 'users'> {
+    return this.#meta;
   }
 
   /** Undefined: there are no other nodes. */

@@ -14,6 +14,7 @@ import { securityModesOf } from '../config/security-modes.js';
 import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
+import type { BackupSource } from '../ports/backup.js';
 import type { Credentials } from '../ports/credentials.js';
 import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
@@ -28,6 +29,7 @@ export interface ListenerDependencies {
   /** Serves all other callers, by forwarding. */
   readonly forwarder: KvOperations;
   readonly users: NodeUsers;
+  readonly backup: BackupSource;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
@@ -50,7 +52,7 @@ export const createAccess = (deps: ListenerDependencies): Access => {
   return new Access({
     mode: auth,
     requiresTls: tls === 'require',
-    services: { node, forwarder, watch, events, metricsPage: page, users: users.admin },
+    services: { node, forwarder, watch, events, metricsPage: page, users: users.admin, backup: deps.backup },
     directory: users.directory,
     rootTokens: {
       has: (hash) => credentials?.current.rootTokenHashes.includes(hash) ?? false,

@@ -339,6 +339,7 @@ const READ_METHODS: readonly number[] = [
   PEER_METHOD.scanPart,
   PEER_METHOD.report,
   PEER_METHOD.readIndexes,
+  PEER_METHOD.backupRelay,
 ];
 
 const isRead = ({ method, body }: CallFrame): boolean =>

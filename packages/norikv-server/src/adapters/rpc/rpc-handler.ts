@@ -18,12 +18,23 @@ import {
 import type { UniversalHandler, UniversalServerRequest } from '@connectrpc/connect/protocol';
 import { universalRequestFromNodeRequest } from '@connectrpc/connect-node';
 import type { Clock } from 'nori-io';
-import { Admin, Health, Kv, LIMITS, Meta, ServerReflection, ServerReflectionV1Alpha, Users } from 'norikv-protocol';
+import {
+  Admin,
+  Backup,
+  Health,
+  Kv,
+  LIMITS,
+  Meta,
+  ServerReflection,
+  ServerReflectionV1Alpha,
+  Users,
+} from 'norikv-protocol';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Tracing } from '../../ports/trace.js';
+import { backupHandlers } from '../backup/messages.js';
 import type { BufferBudget } from '../net/buffer-budget.js';
 import type { Connection } from '../net/is-tls.js';
 import { splitTarget } from '../net/request-target.js';
@@ -68,7 +79,7 @@ export type RpcHandler = (
 
 /** Services that serve while the node is ready, and those that serve whenever it runs. */
 const DEPENDENT = [Kv, Meta];
-const INDEPENDENT = [Admin, Users, Health, ServerReflection];
+const INDEPENDENT = [Admin, Users, Backup, Health, ServerReflection];
 const SERVICES: readonly DescService[] = [...DEPENDENT, ...INDEPENDENT];
 /** The same service under an earlier name. */
 const ALIASES: readonly DescService[] = [ServerReflectionV1Alpha];
@@ -169,6 +180,7 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
   addGuarded(Admin, ({ node }) => adminService(node, readiness));
   addGuarded(Users, ({ users }) => usersService(users));
+  addGuarded(Backup, ({ backup }) => backupHandlers(backup));
   router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));
   const reflection = reflectionService(SERVICES, ALIASES);
   router.service(ServerReflection, reflection);

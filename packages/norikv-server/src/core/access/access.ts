@@ -26,9 +26,11 @@ import { GuardedCaller } from './guarded-caller.js';
  * - `user`: the token of any user.
  * - `keys`: a user's token, and a grant for each key or range.
  * - `admin`: an admin's token.
+ * - `backup`: an admin's token. A backup contains the users, so a node that has users and requires TLS enforces this in
+ *   every mode. Any other node would also send them to whoever poses as a peer.
  * - `user-admin`: an admin's token and TLS, in every mode.
  */
-export type Need = 'probe' | 'public' | 'user' | 'keys' | 'admin' | 'user-admin';
+export type Need = 'probe' | 'public' | 'user' | 'keys' | 'admin' | 'backup' | 'user-admin';
 
 /** An RPC method or an HTTP route. */
 export interface Endpoint {
@@ -132,7 +134,8 @@ export class Access {
       if (need === 'user-admin') return this.#refuse(origin, endpoint, 'plaintext', USERS_NEED_TLS);
     }
     if (need === undefined) return this.#refuse(origin, endpoint, 'permission_denied', UNCLASSIFIED);
-    const isEnforced = mode === 'require' || need === 'user-admin';
+    const exposesUsers = need === 'backup' && requiresTls && directory.table.users.size > 0;
+    const isEnforced = mode === 'require' || need === 'user-admin' || exposesUsers;
     const isOfUser = token?.startsWith(USER_TOKEN_PREFIX) === true;
     // A user needs a guard even under `off`, because all nodes must scope its client IDs alike.
     if (mode === 'off' && !isEnforced && !isOfUser) return this.#unguarded;

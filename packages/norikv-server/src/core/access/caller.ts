@@ -1,6 +1,7 @@
 // What `Access` protects, and what it gives to the transports for one request or stream.
 import type { VizEvent } from 'nori-observe';
 import type { NodeError } from '../../domain/node-error.js';
+import type { BackupSource } from '../../ports/backup.js';
 import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { UserAdmin } from '../../ports/users.js';
@@ -34,6 +35,7 @@ export interface Services {
   readonly events: EventFeed;
   readonly metricsPage: MetricsPage;
   readonly users: UserAdmin;
+  readonly backup: BackupSource;
 }
 
 /** The services, limited to what the sender of a request may do. */

@@ -101,11 +101,16 @@ export class Guard {
   }
 
   /** Runs and logs an admin call. @throws NodeError */
-  async asAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
-    const { account } = this;
-    const error = account?.isAdmin ? undefined : this.deny('admin', fields.operation, mode);
+  asAdmin<T>(fields: AuditFields, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
+    const logged = () => this.#policy.audit.adminCall(this.account, this.#origin, fields, call);
+    return this.asUnloggedAdmin(fields.operation, logged, mode);
+  }
+
+  /** Runs an admin call that is too frequent for the audit log. A denial is still logged. @throws NodeError */
+  async asUnloggedAdmin<T>(operation: string, call: () => Promise<T>, mode = this.#policy.mode): Promise<T> {
+    const error = this.account?.isAdmin ? undefined : this.deny('admin', operation, mode);
     if (error !== undefined) throw error;
-    return this.#policy.audit.adminCall(account, this.#origin, fields, call);
+    return call();
   }
 
   /**

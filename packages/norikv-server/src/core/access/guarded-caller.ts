@@ -3,6 +3,7 @@
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserCommand } from '../../domain/users/user.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
+import type { BackupNode, BackupSource } from '../../ports/backup.js';
 import type {
   ClusterSnapshot,
   Departure,
@@ -129,6 +130,37 @@ const guardUsers = (users: UserAdmin, guard: Guard): UserAdmin => ({
     guard.asUserAdmin({ operation: 'user await', revision }, () => users.awaitRevision(revision)),
 });
 
+/** Logs the calls that begin a backup, open a member's data or fence it, but not the reads and cuts that follow. */
+const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => {
+  const unlogged = <T>(call: () => Promise<T>): Promise<T> => guard.asUnloggedAdmin('backup', call);
+  // Any other text comes from the caller, and may be a secret or hold control characters.
+  const isMember = (id: string): boolean => node.cluster().nodes.some(({ nodeId }) => nodeId === id);
+  const guardMember = (nodeId: string, member: BackupNode): BackupNode => {
+    const fields = (operation: string) => ({ operation, ...(isMember(nodeId) && { target: nodeId }) });
+    return {
+      survey: () => unlogged(() => member.survey()),
+      setFence: (fence) => {
+        const logged = fence ? { ...fields('fence'), lost: fence.lost.filter(isMember) } : fields('lift fence');
+        return guard.asConfirmedAdmin(logged, () => member.setFence(fence));
+      },
+      hold: (session, requests) =>
+        guard.asAdmin({ ...fields('backup hold'), groups: requests.length }, () => member.hold(session, requests)),
+      readLogs: (session, ranges, bytesMax) => unlogged(() => member.readLogs(session, ranges, bytesMax)),
+      readSnapshot: (session, read) => unlogged(() => member.readSnapshot(session, read)),
+      closeSnapshots: (session, groups) => unlogged(() => member.closeSnapshots(session, groups)),
+      renew: (session) => unlogged(() => member.renew(session)),
+      release: (session) => unlogged(() => member.release(session)),
+    };
+  };
+  return {
+    layout: () => unlogged(() => backup.layout()),
+    startGroups: () => guard.asAdmin({ operation: 'backup start' }, () => backup.startGroups()),
+    cut: () => unlogged(() => backup.cut()),
+    recordBackup: (timeMs) => unlogged(() => backup.recordBackup(timeMs)),
+    node: (nodeId) => guardMember(nodeId, backup.node(nodeId)),
+  };
+};
+
 /** A caller with a guard. It is made for one request or stream, so it creates only the wrappers that are used. */
 export class GuardedCaller implements Caller {
   readonly #services: Services;
@@ -149,6 +181,10 @@ export class GuardedCaller implements Caller {
 
   get users(): UserAdmin {
     return guardUsers(this.#services.users, this.#guard);
+  }
+
+  get backup(): BackupSource {
+    return guardBackup(this.#services, this.#guard);
   }
 
   // Every user may read the rest. It holds no keys, values or client IDs.

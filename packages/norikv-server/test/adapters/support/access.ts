@@ -4,6 +4,7 @@ import { noopMeter } from 'nori-observe';
 import { EventHub } from '../../../src/adapters/http/event-hub.js';
 import { generateToken, hashToken } from '../../../src/adapters/users/tokens.js';
 import { Access, type AccessOptions } from '../../../src/core/access/access.js';
+import { BackupService } from '../../../src/core/backup/backup-service.js';
 import type { Permissions, UserChange, UserCommand } from '../../../src/domain/users/user.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { KvNode } from '../../../src/ports/kv.js';
@@ -95,7 +96,7 @@ export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
   const access = new Access({
     ...{ mode: 'off', requiresTls: false, clock: systemClock, logger: silentLogger, meter: noopMeter },
     ...options,
-    services: { node, forwarder: node, watch, events, metricsPage, users },
+    services: { node, forwarder: node, watch, events, metricsPage, users, backup: new BackupService('n1') },
     directory: users,
     rootTokens: { has: (hash) => hash === rootHash, onChange: (listener) => (onRootChange = listener) },
     sha256: hashToken,

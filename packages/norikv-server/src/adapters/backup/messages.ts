@@ -1,0 +1,303 @@
+// Converts between `BackupSource` and the messages of `norikv.v1.Backup`. `backupHandlers` serves the messages, on the
+// client port and for the peer relay. `backupClient` sends them, from the CLI and from the relay.
+import type { MessageInitShape, MessageShape } from '@bufbuild/protobuf';
+import { type Backup, type BackupTarget, type LogPosition as PositionMessage, ReplicaRefusal } from 'norikv-protocol';
+import { asGroupId, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { BackupNode, BackupSource, HoldResult, LogPosition, LogSlice } from '../../ports/backup.js';
+
+type Methods = typeof Backup.method;
+export type BackupMethod = keyof Methods;
+export type RequestInit<M extends BackupMethod> = MessageInitShape<Methods[M]['input']>;
+export type Response<M extends BackupMethod> = MessageShape<Methods[M]['output']>;
+
+export type BackupHandlers = {
+  readonly [M in BackupMethod]: (
+    request: MessageShape<Methods[M]['input']>,
+  ) => Promise<MessageInitShape<Methods[M]['output']>>;
+};
+
+/** Sends a request, and adds its target. `nodeId` is the member that it addresses, if any. */
+export type BackupCall = <M extends BackupMethod>(
+  method: M,
+  request: RequestInit<M>,
+  nodeId?: string,
+) => Promise<Response<M>>;
+
+/**
+ * The most data that one read asks a replica for. A relayed response shares a connection with Raft and with large
+ * forwarded requests, which wait while it is sent. It also leaves room for one more entry of the largest size, 6 MiB,
+ * within the 8 MiB of a peer frame and of an RPC response.
+ */
+export const READ_BYTES_MAX = 1024 * 1024;
+const SESSION_LENGTH_MAX = 128;
+
+/** How long a node may work on each method. A hold flushes memtables, and a snapshot read may first write a table. */
+export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
+  getLayout: 0,
+  startGroups: 120_000,
+  takeCut: 30_000,
+  recordBackup: 3_000,
+  surveyNode: 10_000,
+  setFence: 30_000,
+  holdReplicas: 120_000,
+  readLogs: 30_000,
+  readSnapshot: 120_000,
+  closeSnapshots: 10_000,
+  renewSession: 5_000,
+  releaseSession: 5_000,
+};
+
+type Refused = Extract<HoldResult, { kind: 'refused' }>;
+
+const REFUSALS: Readonly<Record<Refused['reason'], ReplicaRefusal>> = {
+  compacted: ReplicaRefusal.COMPACTED,
+  behind: ReplicaRefusal.BEHIND,
+  diverged: ReplicaRefusal.DIVERGED,
+  'no-replica': ReplicaRefusal.NO_REPLICA,
+};
+
+/** A reason of a newer release counts as `no-replica`, so that the caller turns to another replica. */
+const refusalOf = (value: ReplicaRefusal | undefined): Refused => ({
+  kind: 'refused',
+  reason: (Object.keys(REFUSALS) as Refused['reason'][]).find((reason) => REFUSALS[reason] === value) ?? 'no-replica',
+});
+
+const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
+
+const toUint64 = (value: number): bigint => BigInt(Math.ceil(value));
+
+const numberOf = (value: bigint): number => {
+  if (value > Number.MAX_SAFE_INTEGER) throw invalid('Terms, indexes, offsets and times must be below 2^53.');
+  return Number(value);
+};
+
+const toPosition = ({ term, index }: LogPosition) => ({ term: BigInt(term), index: BigInt(index) });
+
+const positionOf = (message: Pick<PositionMessage, 'term' | 'index'> | undefined): LogPosition => {
+  if (message === undefined) throw invalid('A log position is missing.');
+  return { term: numberOf(message.term), index: numberOf(message.index) };
+};
+
+const groupOf = (group: number): GroupId => {
+  if (group < 1 || group > SHARD_COUNT)
+    throw invalid(`Data groups are numbered from 1 to ${SHARD_COUNT}, not ${group}.`);
+  return asGroupId(group);
+};
+
+const perGroup = <T>(items: readonly T[]): readonly T[] => {
+  if (items.length > SHARD_COUNT) throw invalid(`A request may name at most ${SHARD_COUNT} groups.`);
+  return items;
+};
+
+const sessionOf = ({ session }: { readonly session: string }): string => {
+  if (session === '' || session.length > SESSION_LENGTH_MAX) {
+    throw invalid(`A session must have 1 to ${SESSION_LENGTH_MAX} characters.`);
+  }
+  return session;
+};
+
+const readBytes = (bytesMax: number): number => Math.max(1, Math.min(Math.floor(bytesMax), READ_BYTES_MAX));
+
+const toHoldResult = (result: HoldResult) => {
+  switch (result.kind) {
+    case 'log':
+      return { case: 'log', value: result.checksum === undefined ? {} : { checksum: result.checksum } } as const;
+    case 'snapshot': {
+      const value = { position: toPosition(result.position), approximateBytes: toUint64(result.approximateBytes) };
+      return { case: 'snapshot', value } as const;
+    }
+    case 'refused':
+      return { case: 'refused', value: REFUSALS[result.reason] } as const;
+  }
+};
+
+const holdResultOf = ({ result }: Response<'holdReplicas'>['results'][number]): HoldResult => {
+  switch (result.case) {
+    case 'log':
+      return { kind: 'log', checksum: result.value.checksum };
+    case 'snapshot': {
+      const { position, approximateBytes } = result.value;
+      return { kind: 'snapshot', position: positionOf(position), approximateBytes: Number(approximateBytes) };
+    }
+    default:
+      return refusalOf(result.value);
+  }
+};
+
+const toSlice = (slice: LogSlice) =>
+  slice.kind === 'refused'
+    ? { refused: REFUSALS[slice.reason] }
+    : { entries: slice.entries.map(({ term, index, data }) => ({ term: BigInt(term), index: BigInt(index), data })) };
+
+const sliceOf = ({ entries, refused }: Response<'readLogs'>['slices'][number]): LogSlice =>
+  refused !== undefined
+    ? refusalOf(refused)
+    : {
+        kind: 'entries',
+        entries: entries.map(({ term, index, data }) => ({ term: Number(term), index: Number(index), data })),
+      };
+
+/** Serves the messages from `source`, and validates them. */
+export const backupHandlers = (source: BackupSource): BackupHandlers => {
+  // A long-running command must not continue on a restored cluster that has taken over the addresses.
+  const cluster = async (target: BackupTarget | undefined): Promise<BackupSource> => {
+    if (!target?.clusterId) return source;
+    const { nodeId, clusterId } = await source.layout();
+    if (clusterId === target.clusterId) return source;
+    throw invalid(
+      `Node ${nodeId} belongs to cluster ${clusterId}, not to the cluster that the command began with. ` +
+        'Give only the endpoints of one cluster.',
+    );
+  };
+  const member = async (target: BackupTarget | undefined): Promise<BackupNode> =>
+    (await cluster(target)).node(target?.nodeId ?? '');
+  return {
+    async getLayout({ target }) {
+      const layout = await (await cluster(target)).layout();
+      return { ...layout, groupOfShard: [...layout.groupOfShard], members: [...layout.members] };
+    },
+    async startGroups({ target }) {
+      await (await cluster(target)).startGroups();
+      return {};
+    },
+    async takeCut({ target }) {
+      const { timeMs, positions, users, featureLevel } = await (await cluster(target)).cut();
+      const byGroup = Object.fromEntries(Array.from(positions, ([group, position]) => [group, toPosition(position)]));
+      return { timeMs: toUint64(timeMs), positions: byGroup, users, featureLevel };
+    },
+    async recordBackup({ target, timeMs }) {
+      await (await cluster(target)).recordBackup(numberOf(timeMs));
+      return {};
+    },
+    async surveyNode({ target }) {
+      const { replicas, epoch, placement, connected, users, isFenced } = await (await member(target)).survey();
+      return {
+        replicas: replicas.map(({ group, isLeader, isVoter, appliedIndex, last, snapshotBytes }) => ({
+          group,
+          leader: isLeader,
+          voter: isVoter,
+          appliedIndex: BigInt(appliedIndex),
+          last: toPosition(last),
+          snapshotBytes: toUint64(snapshotBytes),
+        })),
+        epoch: BigInt(epoch),
+        placement: Array.from(placement, ([group, nodeIds]) => ({ group, nodeIds: [...nodeIds] })),
+        connected: [...connected],
+        users,
+        fenced: isFenced,
+      };
+    },
+    async setFence({ target, fence }) {
+      await (await member(target)).setFence(fence && { lost: fence.lost });
+      return {};
+    },
+    async holdReplicas(request) {
+      const holds = perGroup(request.holds).map(({ group, after }) => ({
+        group: groupOf(group),
+        after: after && positionOf(after),
+      }));
+      const results = await (await member(request.target)).hold(sessionOf(request), holds);
+      return { results: results.map((result) => ({ result: toHoldResult(result) })) };
+    },
+    async readLogs(request) {
+      const ranges = perGroup(request.ranges).map(({ group, afterIndex, through }) => ({
+        group: groupOf(group),
+        afterIndex: numberOf(afterIndex),
+        through: positionOf(through),
+      }));
+      const node = await member(request.target);
+      return { slices: (await node.readLogs(sessionOf(request), ranges, readBytes(request.bytesMax))).map(toSlice) };
+    },
+    async readSnapshot(request) {
+      const data = await (await member(request.target)).readSnapshot(sessionOf(request), {
+        group: groupOf(request.group),
+        position: positionOf(request.position),
+        offset: numberOf(request.offset),
+        bytesMax: readBytes(request.bytesMax),
+      });
+      return data === undefined ? {} : { data };
+    },
+    async closeSnapshots(request) {
+      await (await member(request.target)).closeSnapshots(sessionOf(request), perGroup(request.groups).map(groupOf));
+      return {};
+    },
+    async renewSession(request) {
+      await (await member(request.target)).renew(sessionOf(request));
+      return {};
+    },
+    async releaseSession(request) {
+      await (await member(request.target)).release(sessionOf(request));
+      return {};
+    },
+  };
+};
+
+/** A `BackupSource` that sends its calls as messages. Data in the results is a view of the response, not a copy. */
+export const backupClient = (call: BackupCall): BackupSource => ({
+  async layout() {
+    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members } = await call('getLayout', {});
+    return { nodeId, clusterId, featureLevel, groupOfShard: Uint16Array.from(groupOfShard), groupCount, members };
+  },
+  async startGroups() {
+    await call('startGroups', {});
+  },
+  async cut() {
+    const { timeMs, positions, users, featureLevel } = await call('takeCut', {});
+    const byGroup = Object.entries(positions).map(([group, at]) => [groupOf(Number(group)), positionOf(at)] as const);
+    return { timeMs: Number(timeMs), positions: new Map(byGroup), users, featureLevel };
+  },
+  async recordBackup(timeMs) {
+    await call('recordBackup', { timeMs: toUint64(timeMs) });
+  },
+  node: (nodeId) => memberClient(call, nodeId),
+});
+
+const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
+  async survey() {
+    const { replicas, epoch, placement, connected, users, fenced } = await call('surveyNode', {}, nodeId);
+    return {
+      replicas: replicas.map(({ group, leader, voter, appliedIndex, last, snapshotBytes }) => ({
+        group: groupOf(group),
+        isLeader: leader,
+        isVoter: voter,
+        appliedIndex: Number(appliedIndex),
+        last: positionOf(last),
+        snapshotBytes: Number(snapshotBytes),
+      })),
+      epoch: Number(epoch),
+      placement: new Map(placement.map(({ group, nodeIds }) => [groupOf(group), nodeIds])),
+      connected,
+      users,
+      isFenced: fenced,
+    };
+  },
+  async setFence(fence) {
+    await call('setFence', fence === undefined ? {} : { fence: { lost: [...fence.lost] } }, nodeId);
+  },
+  async hold(session, requests) {
+    const holds = requests.map(({ group, after }) => ({ group, ...(after && { after: toPosition(after) }) }));
+    return (await call('holdReplicas', { session, holds }, nodeId)).results.map(holdResultOf);
+  },
+  async readLogs(session, logRanges, bytesMax) {
+    const ranges = logRanges.map(({ group, afterIndex, through }) => ({
+      group,
+      afterIndex: BigInt(afterIndex),
+      through: toPosition(through),
+    }));
+    return (await call('readLogs', { session, ranges, bytesMax: readBytes(bytesMax) }, nodeId)).slices.map(sliceOf);
+  },
+  async readSnapshot(session, { group, position, offset, bytesMax }) {
+    const read = { group, position: toPosition(position), offset: BigInt(offset), bytesMax: readBytes(bytesMax) };
+    return (await call('readSnapshot', { session, ...read }, nodeId)).data;
+  },
+  async closeSnapshots(session, groups) {
+    await call('closeSnapshots', { session, groups: [...groups] }, nodeId);
+  },
+  async renew(session) {
+    await call('renewSession', { session }, nodeId);
+  },
+  async release(session) {
+    await call('releaseSession', { session }, nodeId);
+  },
+});

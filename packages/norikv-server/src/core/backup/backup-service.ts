@@ -1,0 +1,133 @@
+import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { UserTable } from '../../domain/users/user-table.js';
+import type { BackupNode, BackupSource, ClusterLayout, Cut, ReplicaAccess, ReplicaSurvey } from '../../ports/backup.js';
+import type { LastBackup } from './last-backup.js';
+import type { WriteFence } from './write-fence.js';
+
+/** What one member does for a backup command, whichever node the command has contacted. */
+export interface BackupMember extends BackupNode {
+  /** Records a completed backup on this member only. */
+  recordBackup(timeMs: number): Promise<void>;
+}
+
+/** What exists only once the node has opened its store and knows the meta state. */
+export interface BackupBackend {
+  readonly clusterId: string;
+  readonly meta: { readonly state: MetaState; readonly users: UserTable };
+  readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
+  readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
+  readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
+  readonly lastBackup: Pick<LastBackup, 'record'>;
+  /** The other members that this node is connected to. */
+  connected(): readonly string[];
+  /** Another member. */
+  relay(nodeId: string): BackupMember;
+}
+
+/**
+ * The cluster as a backup command sees it through this node. Calls that address this node go to its own holds and
+ * fence. Calls for another member are relayed, and leave no state here, so the command may continue through any node.
+ *
+ * Only `startGroups` and `cut` need a quorum. Everything else reads the local meta state, so that the last survivor of
+ * a cluster can be recovered.
+ *
+ * The listeners start before the node has a cluster. Until {@link BackupService.open}, and after
+ * {@link BackupService.close}, every call fails with `UNAVAILABLE`.
+ */
+export class BackupService implements BackupSource {
+  readonly #nodeId: string;
+  #backend: BackupBackend | undefined;
+  #phase: 'starting' | 'shutting down' = 'starting';
+  /** This node's own part, which also serves the calls that other nodes relay. */
+  readonly local: BackupMember;
+
+  constructor(nodeId: string) {
+    this.#nodeId = nodeId;
+    this.local = lazyMember(() => localMember(this.#opened()));
+  }
+
+  open(backend: BackupBackend): void {
+    this.#backend = backend;
+  }
+
+  close(): void {
+    this.#backend = undefined;
+    this.#phase = 'shutting down';
+  }
+
+  async layout(): Promise<ClusterLayout> {
+    const { clusterId, meta } = this.#opened();
+    const { level, groupOfShard, groups, nodes } = meta.state;
+    const members = [...nodes.keys()].sort();
+    return { nodeId: this.#nodeId, clusterId, featureLevel: level, groupOfShard, groupCount: groups.length, members };
+  }
+
+  async startGroups(): Promise<void> {
+    return this.#opened().cuts.startGroups();
+  }
+
+  async cut(): Promise<Cut> {
+    return this.#opened().cuts.cut();
+  }
+
+  node(nodeId: string): BackupNode {
+    return nodeId === this.#nodeId ? this.local : lazyMember(() => this.#other(nodeId));
+  }
+
+  /** A member that misses the report keeps an earlier time, so alert rules use the latest time of all members. */
+  async recordBackup(timeMs: number): Promise<void> {
+    const { connected, relay } = this.#opened();
+    await Promise.allSettled([this.local, ...connected().map(relay)].map((member) => member.recordBackup(timeMs)));
+  }
+
+  #other(nodeId: string): BackupMember {
+    const { meta, relay } = this.#opened();
+    if (meta.state.nodes.has(nodeId)) return relay(nodeId);
+    // A member that was removed during a backup is like one that is down. Any other ID is the caller's own text.
+    const name = meta.state.removedNodes.has(nodeId) ? `Node ${nodeId}` : 'The requested node';
+    throw new NodeError('UNAVAILABLE', `${name} is not a member of the cluster, according to node ${this.#nodeId}.`);
+  }
+
+  #opened(): BackupBackend {
+    if (this.#backend !== undefined) return this.#backend;
+    throw new NodeError('UNAVAILABLE', `Node ${this.#nodeId} is ${this.#phase}. Retry later.`);
+  }
+}
+
+const localMember = ({ meta, holds, fence, lastBackup, connected }: BackupBackend): BackupMember => ({
+  ...lazyAccess(() => holds),
+  async survey() {
+    const { state } = meta;
+    const replicasOf = Array.from(state.groupIds(), (group) => {
+      return [group, state.descriptorOf(group)!.replicas.map(({ nodeId }) => nodeId)] as const;
+    });
+    return {
+      replicas: holds.replicas(),
+      epoch: state.epoch,
+      placement: new Map(replicasOf),
+      connected: connected(),
+      users: meta.users.encode(),
+      isFenced: fence.isActive,
+    };
+  },
+  setFence: (requested) => fence.set(requested),
+  recordBackup: (timeMs) => lastBackup.record(timeMs),
+});
+
+const lazyAccess = (find: () => ReplicaAccess): ReplicaAccess => ({
+  hold: async (session, requests) => find().hold(session, requests),
+  readLogs: async (session, ranges, bytesMax) => find().readLogs(session, ranges, bytesMax),
+  readSnapshot: async (session, read) => find().readSnapshot(session, read),
+  closeSnapshots: async (session, groups) => find().closeSnapshots(session, groups),
+  renew: async (session) => find().renew(session),
+  release: async (session) => find().release(session),
+});
+
+/** Looks the member up for each call. If `find` throws, the call rejects. */
+const lazyMember = (find: () => BackupMember): BackupMember => ({
+  ...lazyAccess(find),
+  survey: async () => find().survey(),
+  setFence: async (fence) => find().setFence(fence),
+  recordBackup: async (timeMs) => find().recordBackup(timeMs),
+});

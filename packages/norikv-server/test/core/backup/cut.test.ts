@@ -1,0 +1,228 @@
+// Cuts of real stores and Raft logs. The tests control how the steps travel between the nodes.
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/backup/cut-coordinator.js';
+import { CutParticipant, PAUSE_MS_MAX } from '../../../src/core/backup/cut-participant.js';
+import { waitAtMost } from '../../../src/core/scan/wait-at-most.js';
+import { asGroupId, type GroupId } from '../../../src/domain/cluster/groups.js';
+import { NodeError } from '../../../src/domain/node-error.js';
+import { type CutStep, decodeCutStep } from '../../../src/domain/peer-calls/cut-step.js';
+import { UserTable } from '../../../src/domain/users/user-table.js';
+import type { Cut } from '../../../src/ports/backup.js';
+import type { PeerCalls } from '../../../src/ports/peer-calls.js';
+import { localTime } from '../local-time.js';
+import { StoreCluster } from '../store-cluster.js';
+
+const NODES = ['a', 'b', 'c'];
+/** Node a leads A, b leads B, and c leads nothing. */
+const [A, B] = [asGroupId(1), asGroupId(2)];
+const hostsOf = (group: GroupId): string[] => (group === A ? NODES : ['b', 'c', 'a']);
+const VALUE = Uint8Array.of(7);
+const NEVER = new Promise<void>(() => {});
+
+let cluster: StoreCluster;
+let participants: Map<string, CutParticipant>;
+/** Runs before a step reaches another node, and may delay or fail it. */
+let onStep: (nodeId: string, step: CutStep) => Promise<void> | undefined;
+let steps: string[];
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => cluster.clock.setTimer(ms, resolve));
+
+const calls: PeerCalls = {
+  reachable: () => NODES,
+  call: async (nodeId, _method, body, timeoutMs) => {
+    const deliver = async (): Promise<Uint8Array> => {
+      const step = decodeCutStep(body);
+      steps.push(`${step.kind} ${nodeId}`);
+      await sleep(2);
+      await onStep(nodeId, step);
+      return participants.get(nodeId)!.handle(body);
+    };
+    const response = await waitAtMost(timeoutMs, cluster.clock, deliver());
+    if (response === undefined) throw new NodeError('UNAVAILABLE', `Node ${nodeId} did not respond.`);
+    return response;
+  },
+};
+
+const coordinatorOn = (nodeId: string, overrides: Partial<CutCoordinatorDependencies> = {}): CutCoordinator =>
+  new CutCoordinator({
+    participant: participants.get(nodeId)!,
+    peers: { nodeId, reachable: () => NODES.filter((other) => other !== nodeId), hostsOf },
+    calls: () => calls,
+    clock: cluster.clock,
+    time: localTime(cluster.clock),
+    users: { table: UserTable.EMPTY, refresh: async () => true },
+    groupCount: () => 2,
+    level: () => 3,
+    ...overrides,
+  });
+
+const complete = async <T>(work: Promise<T>): Promise<T> => {
+  let isDone = false;
+  void Promise.allSettled([work]).then(() => {
+    isDone = true;
+  });
+  while (!isDone) await cluster.pass(5);
+  return work;
+};
+
+const logEnds = (): Cut['positions'] =>
+  new Map([A, B].map((group) => [group, cluster.node(hostsOf(group)[0]!).history.lastPosition(group)!]));
+
+/** Writes to both groups every millisecond, until the test ends. */
+const startLoad = (): void => {
+  const { clock } = cluster;
+  const write = (): void => {
+    if (clock !== cluster.clock) return;
+    for (const group of [A, B]) cluster.put(group, VALUE);
+    clock.setTimer(1, write);
+  };
+  write();
+};
+
+beforeEach(async () => {
+  cluster = new StoreCluster(hostsOf);
+  await cluster.start(...NODES);
+  participants = new Map(NODES.map((id) => [id, new CutParticipant({ ...cluster.node(id), clock: cluster.clock })]));
+  onStep = () => undefined;
+  steps = [];
+  await complete(coordinatorOn('c').startGroups());
+  await cluster.pass(50);
+  steps = [];
+});
+
+afterEach(() => cluster.close());
+
+test('startGroups gives every unused group a leader', () => {
+  expect([cluster.node('a').store.leads(A), cluster.node('b').store.leads(B)]).toEqual([true, true]);
+});
+
+test('a cut of an idle cluster appends nothing and wakes no group', async () => {
+  cluster.put(A, VALUE);
+  await cluster.pass(3000);
+  const [ends, beganMs] = [logEnds(), cluster.clock.now()];
+  const isQuiesced = (): boolean[] =>
+    [A, B].map((group) => {
+      const replica = cluster.node(hostsOf(group)[0]!).log.control(group)!.group;
+      return (replica as unknown as { quiescence: { isQuiesced: boolean } }).quiescence.isQuiesced;
+    });
+  expect(isQuiesced()).toEqual([true, true]);
+  const cut = await complete(coordinatorOn('a').cut());
+  expect(cut).toMatchObject({ positions: ends, users: UserTable.EMPTY.encode(), featureLevel: 3 });
+  expect(cut.timeMs).toBeGreaterThan(beganMs);
+  expect([logEnds(), isQuiesced()]).toEqual([ends, [true, true]]);
+});
+
+test('under load, overlapping coordinators each succeed at once with committed positions', async () => {
+  startLoad();
+  await cluster.pass(20);
+  const before = logEnds();
+  const cuts = await complete(Promise.all(NODES.map((nodeId) => coordinatorOn(nodeId).cut())));
+  expect(steps.filter((step) => step === 'pause b')).toHaveLength(2);
+  for (const [group, { index }] of cuts.flatMap(({ positions }) => [...positions])) {
+    expect(index).toBeGreaterThanOrEqual(before.get(group)!.index);
+    expect(cluster.node(hostsOf(group)[0]!).store.position(group)!.index).toBeGreaterThanOrEqual(index);
+  }
+  const write = cluster.put(A, VALUE);
+  await cluster.pass(20);
+  expect(write.outcome).toBe('written');
+});
+
+test.each([
+  ['frozen', () => NEVER],
+  ['older', () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown peer call method 11.'))],
+])('a node that leads nothing does not delay a cut when it is %s', async (_, respond) => {
+  onStep = (nodeId) => (nodeId === 'c' ? respond() : undefined);
+  const beganMs = cluster.clock.monotonic();
+  await complete(coordinatorOn('a').cut());
+  expect(cluster.clock.monotonic() - beganMs).toBeLessThan(20);
+  expect(steps).toEqual(['locate b', 'locate c', 'pause b', 'resume b']);
+});
+
+test.each([
+  ['frozen', () => NEVER, /^Raft group 2 has no leader that this node can reach\. Node b did not report/],
+  [
+    'older',
+    () => Promise.reject(new NodeError('UNIMPLEMENTED', 'Unknown peer call method 11.')),
+    /node b runs an older release\. Finish the upgrade/,
+  ],
+])('a leader that is %s fails the cut, and no node is paused', async (_, respond, message) => {
+  onStep = (nodeId) => (nodeId === 'b' ? respond() : undefined);
+  await expect(complete(coordinatorOn('c').cut())).rejects.toThrow(message);
+  await expect(complete(coordinatorOn('c').startGroups())).rejects.toThrow(message);
+  expect(new Set(steps)).toEqual(new Set(['locate a', 'locate b']));
+});
+
+test('an attempt is discarded if a log grows after its pause has expired', async () => {
+  const outcomes: string[] = [];
+  const delayOnce = async (): Promise<void> => {
+    onStep = () => undefined;
+    const first = cluster.put(A, VALUE);
+    await sleep(PAUSE_MS_MAX - 10);
+    outcomes.push(first.outcome);
+    await sleep(50);
+    outcomes.push(first.outcome);
+    // It begins after the first has completed, so a cut must not have it alone.
+    cluster.put(B, VALUE);
+    await sleep(50);
+  };
+  onStep = (_, { kind }) => (kind === 'pause' ? delayOnce() : undefined);
+  const cut = await complete(coordinatorOn('a').cut());
+  expect(outcomes).toEqual(['pending', 'written']);
+  expect(cut.positions).toEqual(logEnds());
+  expect(steps.filter((step) => step === 'pause b')).toHaveLength(2);
+});
+
+test('a duplicate of a pause neither extends it nor makes an old report valid', async () => {
+  const participant = participants.get('a')!;
+  const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  const write = cluster.put(A, VALUE);
+  await cluster.pass(PAUSE_MS_MAX - 50);
+  await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  await cluster.pass(70);
+  expect(write.outcome).toBe('written');
+  await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  expect(ends).toHaveLength(1);
+  expect(await complete(participant.run({ kind: 'resume', attempt: 'x', ends }))).toEqual([]);
+});
+
+test.each([
+  ['its last entry is not committed', () => void cluster.put(A, VALUE)],
+  ['its lease has ended', () => cluster.pass(950)],
+])('a leader without a quorum confirms nothing when %s', async (_, prepare) => {
+  for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
+  await prepare();
+  await cluster.pass(1);
+  const participant = participants.get('a')!;
+  const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  expect(ends).toHaveLength(1);
+  expect(await complete(participant.run({ kind: 'resume', attempt: 'x', ends }))).toEqual([]);
+});
+
+test('a cut is repeated when a leadership moves to a paused node', async () => {
+  const transferOnce = async (): Promise<void> => {
+    onStep = () => undefined;
+    cluster.node('b').log.control(B)!.group.transferLeader(3);
+    await sleep(30);
+  };
+  onStep = (_, { kind }) => (kind === 'pause' ? transferOnce() : undefined);
+  const { term } = logEnds().get(B)!;
+  const cut = await complete(coordinatorOn('a').cut());
+  expect(cut.positions.get(B)!.term).toBeGreaterThan(term);
+});
+
+test.each<[string, () => Partial<CutCoordinatorDependencies>]>([
+  ['cannot confirm its clock', () => ({ time: { ...localTime(cluster.clock), isConfirmed: () => false } })],
+  ['cannot read the users', () => ({ users: { table: UserTable.EMPTY, refresh: async () => false } })],
+])('a cut fails on a node that %s', async (message, overrides) => {
+  await expect(complete(coordinatorOn('a', overrides()).cut())).rejects.toThrow(message);
+});
+
+test('closing ends the pauses and the retries', async () => {
+  const participant = participants.get('a')!;
+  await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  const write = cluster.put(A, VALUE);
+  participant.close();
+  await expect(complete(coordinatorOn('a').cut())).rejects.toThrow('shutting down');
+  await cluster.pass(20);
+  expect(write.outcome).toBe('written');
+});

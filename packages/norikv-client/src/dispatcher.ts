@@ -47,6 +47,7 @@ type ReportedError = Pick<AttemptFailure, 'code' | 'message'>;
  * - Every attempt of a write carries the same client ID and sequence, so nodes apply it at most once. The floor passes
  *   the sequence only when the write has settled and will never be sent again.
  * - A write that may have been applied fails with `OUTCOME_UNKNOWN`, unless a node returns its definitive outcome.
+ * - Once a successor of the cluster has sent a view, nothing is sent to the former cluster.
  * - A refused token or an invalid certificate fails queued operations only if no other node can take them. Channels
  *   keep reconnecting, so the client recovers when the token, the CA file or the certificate is replaced.
  */
@@ -275,10 +276,25 @@ export class Dispatcher implements ChannelHost {
   // ChannelHost.
 
   onView(channel: Channel, view: ViewMessage): void {
+    const formerId = this.map.view?.clusterId;
     if (!this.map.adopt(view, channel.address)) return;
+    if (formerId !== undefined && formerId !== this.map.view!.clusterId) this.#leaveFormerCluster(formerId);
     this.#routes.prune();
     this.#reroute();
     this.#scheduleFailover();
+  }
+
+  /**
+   * Called for the first view of a successor, when all ready connections still lead to the former cluster. A write that
+   * the former cluster may have applied is not resent: the backup may contain its effect without its outcome.
+   */
+  #leaveFormerCluster(formerId: string): void {
+    const message = `Cluster ${formerId} was replaced by the restored cluster ${this.map.view!.clusterId}`;
+    this.#routes.misrouted.clear();
+    for (const channel of this.#routes.all()) channel.reconnect(new Error(message));
+    for (const operation of this.#deadlines.entries()) {
+      if (operation.ambiguous) this.#fail(operation, 'UNAVAILABLE', message, {}, undefined);
+    }
   }
 
   onReady({ isProxy }: Channel): void {

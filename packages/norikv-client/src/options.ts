@@ -13,7 +13,10 @@ export interface NoriClientOptions extends CredentialOptions {
   readonly timeoutMs?: number | undefined;
   /** The timeout of one connection attempt in milliseconds, including the `token` function. Default: 3,000. */
   readonly connectTimeoutMs?: number | undefined;
-  /** The required cluster ID, as 32 hex digits. Default: the cluster that the endpoints belong to. */
+  /**
+   * The required cluster ID, as 32 hex digits. A cluster that `norikv restore --replace` made from it is accepted too.
+   * Default: the cluster that the endpoints belong to.
+   */
   readonly clusterId?: string | undefined;
   /** The limit on unsettled operations. Further ones fail with `RESOURCE_EXHAUSTED`. Default: 65,536. */
   readonly pendingOperationsMax?: number | undefined;

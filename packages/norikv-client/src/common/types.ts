@@ -155,7 +155,7 @@ export interface StoreView {
 
 /** The cluster as `watchCluster` yields it. */
 export interface ClusterView {
-  /** 32 hex digits. */
+  /** 32 hex digits. It changes, and the epoch starts over, when a restored cluster replaces this one. */
   readonly clusterId: string;
   /** Increases when membership or replica placement changes. Leaders also change within an epoch. */
   readonly epoch: number;

@@ -1,4 +1,10 @@
-import { KEY_HASH_NAME, LIMITS, NodeState, type ClusterView as ViewMessage } from 'norikv-protocol';
+import {
+  isSuccessorClusterId,
+  KEY_HASH_NAME,
+  LIMITS,
+  NodeState,
+  type ClusterView as ViewMessage,
+} from 'norikv-protocol';
 import { NoriError } from '../common/errors.js';
 import type { ClusterView, NodeView } from '../common/types.js';
 
@@ -47,7 +53,8 @@ interface Leader {
  * nodes learn of that at different times. So views and `NOT_LEADER` hints are merged per shard by Raft term, which
  * keeps a lagging node from reinstating an old leader.
  *
- * The first view fixes the cluster ID and shard count. Nothing may be sent to a node that later reports others.
+ * The first view fixes the cluster ID and shard count. Nothing may be sent to a node that later reports others. The
+ * exception is a successor, which `norikv restore --replace` creates: its first view replaces the whole table.
  */
 export class ClusterMap {
   readonly #expectedId: string | undefined;
@@ -152,7 +159,9 @@ export class ClusterMap {
   adopt(message: ViewMessage, address: string): boolean {
     this.#verify(message, address);
     const incoming = readView(message);
-    const before = this.#view;
+    // Epochs and terms of the former cluster mean nothing in its successor.
+    const before = this.#view?.clusterId === incoming.clusterId ? this.#view : undefined;
+    if (before === undefined) this.#leaders = [];
     const isOlder = before !== undefined && incoming.epoch < before.epoch;
     const base = isOlder ? before : incoming;
     const single = base.stores.length === 1 ? address : undefined;
@@ -235,8 +244,12 @@ export class ClusterMap {
     }
     const id = hexOf(message.clusterId);
     const expected = this.#view?.clusterId ?? this.#expectedId;
-    if (expected !== undefined && id !== expected) {
-      throw mismatch(`belongs to cluster ${id}, not to ${expected}; check the endpoints`);
+    if (expected !== undefined && id !== expected && !isSuccessorClusterId(id, expected)) {
+      throw mismatch(
+        isSuccessorClusterId(expected, id)
+          ? `belongs to cluster ${id}, which the restored cluster ${expected} has replaced; stop that node`
+          : `belongs to cluster ${id}, not to ${expected}; check the endpoints`,
+      );
     }
     if (this.#view !== undefined && message.shardCount !== this.#view.shardCount) {
       throw mismatch(`has ${message.shardCount} shards, but the cluster has ${this.#view.shardCount}`);

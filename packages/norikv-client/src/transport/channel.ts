@@ -241,6 +241,11 @@ export class Channel implements OperationHolder, PipelineHost {
     };
   }
 
+  /** Ends the connection as if it were lost, if it is ready. */
+  reconnect(reason: Error): void {
+    if (this.#state === 'ready') this.#down(reason);
+  }
+
   /** Closes the channel permanently. The dispatcher must settle queued and in-flight operations. */
   close(): void {
     this.#state = 'closed';

@@ -29,10 +29,11 @@ const READ_BYTES_MAX = 1024 * 1024;
 const CREDIT_MS = 50;
 /** Roughly what an entry's position and length add to its data. */
 const ENTRY_OVERHEAD_BYTES = 16;
+const PERMANENT_CODES = new Set(['UNAUTHENTICATED', 'PERMISSION_DENIED', 'INVALID_ARGUMENT', 'UNIMPLEMENTED']);
 
 /** Whether a failure of the cluster may pass. Refused credentials and invalid requests do not. */
 export const isTransient = (error: unknown): error is NodeError =>
-  error instanceof NodeError && !['UNAUTHENTICATED', 'PERMISSION_DENIED', 'INVALID_ARGUMENT'].includes(error.code);
+  error instanceof NodeError && !PERMANENT_CODES.has(error.code);
 
 export interface ReadSessionOptions {
   readonly source: BackupSource;

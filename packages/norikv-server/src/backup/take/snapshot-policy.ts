@@ -1,0 +1,80 @@
+// Decides which groups get a new snapshot although their logs could continue, and explains snapshots to the operator.
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ArchivedGroup, Backup } from '../repository/backup.js';
+
+/**
+ * - `first`, `requested`, `recovery`: there is no previous backup; `--full`; the previous backup is not a cut.
+ * - `diverged`: the cluster's logs do not continue the previous backup.
+ * - `compacted`: no replica's log reaches back to the previous backup.
+ * - `log-size`, `log-pieces`: the archived log would make a restore slow.
+ */
+export type SnapshotReason = 'first' | 'requested' | 'recovery' | 'diverged' | 'compacted' | 'log-size' | 'log-pieces';
+
+/** This much log, over all groups, replays within seconds and never justifies a snapshot. */
+const LOG_BYTES_MIN = 256 * 1024 * 1024;
+/** A restore takes about as long to fetch a piece of log as to read this much of a snapshot. */
+const PIECE_COST_BYTES = 128 * 1024;
+const PIECES_MIN = 1000;
+/** Bounds the list of pieces, which the writer keeps in memory. It is a day of cuts at the default interval. */
+const PIECES_MAX = 8640;
+
+/**
+ * The groups that get a snapshot whatever the replicas retain. `bytesMax` defers the least urgent of the snapshots that
+ * only shorten a log, but never all of them.
+ */
+export const planSnapshots = (
+  previous: Backup | undefined,
+  groups: readonly GroupId[],
+  { isFull, bytesMax }: { readonly isFull: boolean; readonly bytesMax: number },
+): Map<GroupId, SnapshotReason> => {
+  if (previous === undefined || isFull || previous.kind === 'recovery') {
+    const reason = previous === undefined ? 'first' : isFull ? 'requested' : 'recovery';
+    return new Map(groups.map((group) => [group, reason]));
+  }
+  const due = Array.from(previous.groups, ([group, archived]) => ({ group, ...excessOf(archived, groups.length) }))
+    .filter(({ ratio }) => ratio > 1)
+    .sort((a, b) => b.ratio - a.ratio);
+  const planned = new Map<GroupId, SnapshotReason>();
+  let bytes = 0;
+  for (const { group, reason } of due) {
+    bytes += previous.groups.get(group)!.snapshotBytes;
+    if (bytes > bytesMax && planned.size > 0) break;
+    planned.set(group, reason);
+  }
+  return planned;
+};
+
+/** The limit that an archived log is closest to. Above a ratio of 1, it has exceeded it. */
+const excessOf = (
+  { snapshotBytes, logBytes, logPieces }: ArchivedGroup,
+  groupCount: number,
+): { readonly reason: SnapshotReason; readonly ratio: number } => {
+  const size = logBytes / Math.max(snapshotBytes, LOG_BYTES_MIN / groupCount);
+  const pieces = logPieces / Math.min(PIECES_MAX, Math.max(PIECES_MIN, snapshotBytes / PIECE_COST_BYTES));
+  return size >= pieces ? { reason: 'log-size', ratio: size } : { reason: 'log-pieces', ratio: pieces };
+};
+
+const SLOW_RESTORE = 'their archived logs had grown long enough to slow a restore';
+
+const EXPLANATIONS: Readonly<Record<SnapshotReason, string>> = {
+  first: 'this is the first backup',
+  requested: '--full was given',
+  recovery: 'the previous backup is a recovery, which no log continues',
+  diverged: "the cluster's history differs from the previous backup, as after a rollback to copied data directories",
+  compacted:
+    'the nodes no longer retain the log since the previous backup; ' +
+    'to stay incremental, raise history-mb, back up more often, or use --follow',
+  'log-size': SLOW_RESTORE,
+  'log-pieces': SLOW_RESTORE,
+};
+
+/** One sentence per cause, of which a backup has at most two. */
+export const explainSnapshots = (snapshots: ReadonlyMap<GroupId, SnapshotReason>, groupCount: number): string[] => {
+  const counts = new Map<string, number>();
+  for (const reason of snapshots.values())
+    counts.set(EXPLANATIONS[reason], (counts.get(EXPLANATIONS[reason]) ?? 0) + 1);
+  return Array.from(counts, ([explanation, count]) => {
+    const groups = count === groupCount ? 'all' : `${count} of ${groupCount}`;
+    return `Took snapshots of ${groups} Raft groups: ${explanation}.`;
+  });
+};

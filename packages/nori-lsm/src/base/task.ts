@@ -122,6 +122,8 @@ export interface ExportTask extends TaskSettings {
   readonly tableBytes: number;
   /** Stop after the table that reaches this many bytes in total. Absent: unlimited. */
   readonly bytesMax?: number;
+  /** Whether to make the output durable. Absent: true. */
+  readonly sync?: boolean;
 }
 
 export type Task = FlushTask | CompactTask | ExportTask;

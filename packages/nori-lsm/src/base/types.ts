@@ -414,6 +414,8 @@ export interface ExportOptions extends KeyBounds, ReadOptions {
    * Default: unlimited.
    */
   readonly bytesMax?: number;
+  /** Whether to make the tables durable. Pass false for temporary ones, which a crash may damage. Default: true. */
+  readonly sync?: boolean;
 }
 
 /** One table that was exported. */

@@ -52,14 +52,14 @@ export const writeCheckpoint = async (fs: FileSystem, source: CheckpointSource, 
  * Creates `dir`, or checks that it holds only ignorable system files.
  * @throws LsmError `LSM_EXISTS`, `LSM_INVALID_ARGUMENT`
  */
-export const makeEmptyDirectory = async (fs: FileSystem, dir: string): Promise<void> => {
+export const makeEmptyDirectory = async (fs: FileSystem, dir: string, sync = true): Promise<void> => {
   if (typeof dir !== 'string' || dir === '') throw invalid('dir must be a non-empty path');
   const found = await fs.stat(dir);
   if (found === undefined) await fs.mkdir(dir);
   else if (found.kind !== 'directory' || !(await fs.readdir(dir)).every(isIgnorable)) {
     throw notEmpty(dir);
   }
-  await syncParents(fs, dir);
+  if (sync) await syncParents(fs, dir);
 };
 
 const notEmpty = (dir: string): LsmError =>

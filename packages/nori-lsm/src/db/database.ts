@@ -272,13 +272,10 @@ export class Database {
   }
 
   /** Exports a range of stored keys as tables that hold the caller's keys. */
-  async exportTables(
-    path: string,
-    range: KeyRange,
-    keys: KeyCodec,
-    { snapshot: given, tableBytes = this.options.tableBytes, bytesMax = Number.POSITIVE_INFINITY }: ExportOptions,
-  ): Promise<ExportReport> {
+  async exportTables(path: string, range: KeyRange, keys: KeyCodec, options: ExportOptions): Promise<ExportReport> {
     this.assertWritable();
+    const { snapshot: given, tableBytes = this.options.tableBytes, bytesMax = Infinity, sync = true } = options;
+    if (typeof sync !== 'boolean') throw invalid(`sync must be true or false, not ${JSON.stringify(sync)}`);
     for (const [name, value] of Object.entries({ tableBytes, bytesMax })) {
       if (typeof value === 'number' && value > 0) continue;
       throw invalid(`${name} must be a number above 0, not ${JSON.stringify(value)}`);
@@ -295,7 +292,7 @@ export class Database {
       try {
         const { background } = this.engine;
         const ranges = [...this.versions.ranges.values()];
-        const source = { background, version, ranges, keys, seq: snapshot.seq, tableBytes, bytesMax };
+        const source = { background, version, ranges, keys, seq: snapshot.seq, tableBytes, bytesMax, sync };
         const end = version.endOfPart(range, 2 * bytesMax);
         const part = end === undefined ? range : { ...range, upper: end };
         const report = await this.#track(exportTables(this.options.fs, { ...source, range: part }, dir));

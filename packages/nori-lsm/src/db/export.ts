@@ -26,18 +26,21 @@ export interface ExportSource {
   readonly seq: number;
   readonly tableBytes: number;
   readonly bytesMax: number;
+  readonly sync: boolean;
 }
 
 /**
  * @throws LsmError `LSM_EXISTS` if `dir` is not empty; `LSM_NO_SPACE` or `LSM_IO_FAILED`, after removing partial output
  */
 export const exportTables = async (fs: FileSystem, source: ExportSource, dir: string): Promise<ExportReport> => {
-  await makeEmptyDirectory(fs, dir);
+  await makeEmptyDirectory(fs, dir, source.sync);
   const task = exportTask(source, dir);
   const { tables, next } = await source.background.run(task);
   try {
-    await fs.syncDir(dir);
-    await syncParents(fs, dir);
+    if (source.sync) {
+      await fs.syncDir(dir);
+      await syncParents(fs, dir);
+    }
   } catch (error) {
     for (const { number } of tables) await fs.unlink(`${dir}/${tableName(number)}`).catch(() => {});
     throw error;
@@ -58,7 +61,7 @@ export const exportTables = async (fs: FileSystem, source: ExportSource, dir: st
 };
 
 const exportTask = (
-  { background, version, ranges, range, keys, seq, tableBytes, bytesMax }: ExportSource,
+  { background, version, ranges, range, keys, seq, tableBytes, bytesMax, sync }: ExportSource,
   outputDir: string,
 ): ExportTask => {
   const inputs: TaskInput[] = [];
@@ -82,5 +85,6 @@ const exportTask = (
     seq,
     tableBytes,
     bytesMax,
+    sync,
   };
 };

@@ -6,10 +6,16 @@ import { withOpening } from './with-opening.js';
 
 /** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. */
 export const withIncrementalSync = (fs: FileSystem, stepBytes: number): FileSystem =>
+  wrapCreated(fs, (file) => new IncrementallySyncedFile(file, stepBytes));
+
+/** Wraps `fs` so that files opened with `create` are never synced. For temporary tables. */
+export const withoutSync = (fs: FileSystem): FileSystem => wrapCreated(fs, (file) => new UnsyncedFile(file));
+
+const wrapCreated = (fs: FileSystem, wrap: (file: File) => File): FileSystem =>
   withOpening(fs, {
     openSync: (path, mode) => {
       const file = fs.openSync(path, mode);
-      return mode === 'create' ? new IncrementallySyncedFile(file, stepBytes) : file;
+      return mode === 'create' ? wrap(file) : file;
     },
   });
 
@@ -68,4 +74,12 @@ class IncrementallySyncedFile implements File {
   closeSync(): void {
     this.#file.closeSync();
   }
+}
+
+class UnsyncedFile extends IncrementallySyncedFile {
+  constructor(file: File) {
+    super(file, Number.POSITIVE_INFINITY);
+  }
+
+  override datasyncSync(): void {}
 }

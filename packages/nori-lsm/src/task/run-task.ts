@@ -12,7 +12,7 @@ import { FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-t
 import { type TableMeta, tableName } from '../base/table-meta.js';
 import type { CompactTask, ExpiryHorizon, ExportTask, FlushTask, Task, TaskResult } from '../base/task.js';
 import { FileCache } from '../fs/file-cache.js';
-import { withIncrementalSync } from '../fs/incremental-sync.js';
+import { withIncrementalSync, withoutSync } from '../fs/incremental-sync.js';
 import { BTree } from '../memtable/btree.js';
 import { MemtableIterator } from '../memtable/memtable-iterator.js';
 import { MergingIterator } from '../read/merging-iterator.js';
@@ -42,13 +42,18 @@ export interface TaskHost {
 /** Runs a task to completion. Removes its output on failure. */
 export const runTask = async (fs: FileSystem, task: Task, host: TaskHost = {}): Promise<TaskResult> => {
   const files = new FileCache(task.openFilesMax ?? Number.POSITIVE_INFINITY).bounded(fs, missingTableError);
-  const target = task.syncStepBytes === undefined ? files : withIncrementalSync(files, task.syncStepBytes);
+  const target = withSyncPolicy(files, task);
   if (task.kind === 'flush') return runFlush(target, task, host);
   return withInputs(target, task, (merge, bytesRead) =>
     task.kind === 'compact'
       ? runCompaction(target, task, host, merge, bytesRead)
       : runExport(target, task, host, merge, bytesRead),
   );
+};
+
+const withSyncPolicy = (fs: FileSystem, task: Task): FileSystem => {
+  if (task.kind === 'export' && task.sync === false) return withoutSync(fs);
+  return task.syncStepBytes === undefined ? fs : withIncrementalSync(fs, task.syncStepBytes);
 };
 
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {

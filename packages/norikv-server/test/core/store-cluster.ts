@@ -26,6 +26,7 @@ export class StoreCluster {
   /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
   readonly bandwidths = new Map<string, number>();
   readonly #nodes = new Map<string, OpenedStore>();
+  readonly #disks = new Map<string, MemoryFileSystem>();
   readonly #hostsOf: (group: GroupId) => readonly string[];
   readonly #voterCount: number;
 
@@ -42,12 +43,17 @@ export class StoreCluster {
     return this.#nodes.get(nodeId)!;
   }
 
+  disk(nodeId: string): MemoryFileSystem {
+    return this.#disks.get(nodeId)!;
+  }
+
   async start(...nodeIds: readonly string[]): Promise<void> {
-    for (const nodeId of nodeIds) this.#nodes.set(nodeId, await this.#complete(this.#open(nodeId)));
+    for (const nodeId of nodeIds) this.#nodes.set(nodeId, await this.complete(this.#open(nodeId)));
   }
 
   async #open(nodeId: string): Promise<OpenedStore> {
     const fs = new MemoryFileSystem();
+    this.#disks.set(nodeId, fs);
     for (const dir of ['/raft', '/tables']) await fs.mkdir(dir);
     const settings: StoreSettings = {
       nodeId,
@@ -125,9 +131,8 @@ export class StoreCluster {
   }
 
   /** Writes to a group on the node that should lead it. */
-  put(group: GroupId, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY): TrackedWrite {
+  put(group: GroupId, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY, key = Uint8Array.of(1)): TrackedWrite {
     const write: TrackedWrite = { outcome: 'pending' };
-    const key = Uint8Array.of(1);
     this.node(this.#hostsOf(group)[0]!).store.write(group, {
       operations: [{ kind: 'put', key, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 }],
       identity: undefined,
@@ -151,7 +156,8 @@ export class StoreCluster {
     await this.clock.advanceAsync(ms);
   }
 
-  async #complete<T>(work: Promise<T>): Promise<T> {
+  /** Advances time until the work has settled. */
+  async complete<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
     const done = (): void => {
       isDone = true;
@@ -162,6 +168,6 @@ export class StoreCluster {
   }
 
   async close(): Promise<void> {
-    await this.#complete(Promise.all(Array.from(this.#nodes.values(), ({ store }) => store.close({ flush: false }))));
+    await this.complete(Promise.all(Array.from(this.#nodes.values(), ({ store }) => store.close({ flush: false }))));
   }
 }

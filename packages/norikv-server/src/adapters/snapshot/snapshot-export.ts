@@ -4,8 +4,11 @@ import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport } from '../../ports/storage.js';
 
 const CHUNK_BYTES = 256 * 1024;
-/** Bytes of tables in one part. Two parts exist at a time: the one being sent and the next. */
-const PART_BYTES = 64 * 1024 * 1024;
+/**
+ * Bytes of tables in one part, which is usually one table. Two parts exist at a time: the one being sent and the next.
+ * They are not synced, so most are deleted before they reach the disk, where they would delay the WAL's syncs.
+ */
+const PART_BYTES = 8 * 1024 * 1024;
 /** Sent in place of the number of tables when that is not known in advance. */
 export const IN_PARTS = 0xffff_ffff;
 
@@ -21,7 +24,7 @@ export interface ExportedGroup {
   readonly fs: FileSystem;
   readonly dirs: Directories;
   readonly prefix: Uint8Array;
-  /** The size of a part. Default: 64 MiB. */
+  /** The size of a part. Default: 8 MiB. */
   readonly partBytes?: number;
 }
 
@@ -147,7 +150,9 @@ export class SnapshotExport implements GroupExport {
     const { lsm, dirs, prefix } = this.#group;
     const dir = dirs.allocate();
     try {
-      const report = await lsm.exportTables(dir, { prefix, gte, snapshot: this.#snapshot, bytesMax });
+      // An export of unlimited size is synced as it is written, so that it does not accumulate in the page cache.
+      const sync = bytesMax === Number.POSITIVE_INFINITY;
+      const report = await lsm.exportTables(dir, { prefix, gte, snapshot: this.#snapshot, bytesMax, sync });
       return { dir, tables: report.tables, next: report.next };
     } catch (error) {
       await dirs.remove(dir);

@@ -265,12 +265,17 @@ export class Store implements StoreStateMachine {
     return this.#groups[group];
   }
 
-  snapshot(group: GroupId, position: GroupPosition & { readonly config: GroupConfig }): GroupSnapshot {
+  /** @param inParts whether the reader understands a snapshot in parts. Default: whether all nodes do */
+  snapshot(
+    group: GroupId,
+    position: GroupPosition & { readonly config: GroupConfig },
+    inParts: boolean = this.#level() >= SNAPSHOT_PARTS_LEVEL,
+  ): GroupSnapshot {
     const { term, index, config } = position;
     const machine = this.#machineOf(group);
     // A group that has applied nothing yet has no position of its own.
     if (machine.index < index) machine.moveTo(term, index, config);
-    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts: this.#level() >= SNAPSHOT_PARTS_LEVEL });
+    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts });
     // The snapshot is read later, when more of its keys may have expired.
     const unpin = this.#durability.pin(group);
     return {

@@ -1,0 +1,305 @@
+import { type Clock, crc32c } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import type {
+  HoldRequest,
+  HoldResult,
+  LogEntry,
+  LogPosition,
+  LogRange,
+  LogSlice,
+  ReplicaAccess,
+  ReplicaSurvey,
+  SnapshotRead,
+} from '../../ports/backup.js';
+import type { GroupControl } from '../../ports/group-control.js';
+import type { LogHistory } from '../../ports/log-history.js';
+import type { Logger } from '../../ports/logger.js';
+import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { Store } from '../store/store.js';
+import { HeldSnapshot } from './held-snapshot.js';
+import { checkGroups, checkHoldRequests, checkLogRanges, checkSession, checkSnapshotRead } from './hold-arguments.js';
+import { HoldSessions } from './hold-sessions.js';
+
+/** A response has at most this much, or a single entry of up to 6 MiB. Either fits in a peer frame of 8 MiB. */
+const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
+/** What an entry counts besides its data. */
+const ENTRY_OVERHEAD_BYTES = 16;
+/** Snapshots that are being read, over all sessions. Each has about 16 MiB of temporary tables. */
+const STREAMS_MAX = 16;
+/** Entries that `hold` reads in one event loop iteration. */
+const CHECKSUMS_PER_STEP = 16;
+/** How long a call waits for a log that is behind, and how long it then goes on to further ranges. */
+const LOG_WAIT_MS = 1_000;
+/** How long the flush for new snapshots waits for a running one. */
+const FLUSH_WAIT_MS = 3_000;
+const POLL_INTERVAL_MS = 20;
+
+type Refusal = Extract<HoldResult, { kind: 'refused' }>;
+type AppliedPosition = LogPosition & { readonly config: GroupConfig };
+
+const refused = (reason: Refusal['reason']): Refusal => ({ kind: 'refused', reason });
+const NO_ENTRIES: LogSlice = { kind: 'entries', entries: [] };
+
+export interface ReplicaHoldsDependencies {
+  readonly store: Store;
+  readonly log: Pick<ReplicatedLog, 'localReplicas' | 'leaderTerm' | 'refusal'> & {
+    control(group: GroupId): GroupControl | undefined;
+  };
+  readonly history: LogHistory;
+  readonly clock: Clock;
+  readonly meter: Meter;
+  readonly logger: Logger;
+}
+
+/**
+ * Serves the snapshots and logs of this node's replicas to backups. It needs no leader and no quorum.
+ *
+ *  1. `hold` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions of keys.
+ *  2. One flush moves the data of all those snapshots into tables.
+ *  3. `readSnapshot` exports a few megabytes of tables at a time, on nori-lsm's low-priority export thread.
+ *  4. `readLogs` reads a few entries per event loop iteration, and advances the pins.
+ *  5. {@link HoldSessions} drops the holds when the session ends or expires, the replica goes, or the disk is full.
+ *
+ * Invariants:
+ *
+ *  - A snapshot is opened in the same event loop iteration as the pin after it, so the log continues it.
+ *  - Entries are returned only if the log contains them and `through` after the read. By log matching, they are then
+ *    the entries that precede `through` on every replica.
+ *  - Snapshot bytes are returned only if the replica was neither removed nor replaced by the end of the read.
+ *  - A hold is not a guarantee: the limits on retained log override pins, and the reader then gets `compacted`.
+ */
+export class ReplicaHolds implements ReplicaAccess {
+  readonly #deps: ReplicaHoldsDependencies;
+  readonly #sessions: HoldSessions;
+  readonly #logBytes: Counter;
+  readonly #snapshotBytes: Counter;
+  #isClosed = false;
+
+  constructor(deps: ReplicaHoldsDependencies) {
+    this.#deps = deps;
+    this.#sessions = new HoldSessions({ ...deps, isDiskFull: () => this.#isDiskFull });
+    const help = 'Bytes that this node has read for backups: log entries or snapshots.';
+    this.#logBytes = deps.meter.counter('kv_backup_served_bytes_total', { of: 'log' }, { help });
+    this.#snapshotBytes = deps.meter.counter('kv_backup_served_bytes_total', { of: 'snapshot' }, { help });
+  }
+
+  /** The running replicas of data groups, ascending. */
+  replicas(): ReplicaSurvey[] {
+    const { log, history } = this.#deps;
+    const sizeOf = this.#snapshotSizes();
+    const replicas: ReplicaSurvey[] = [];
+    for (const { group, replicaId } of log.localReplicas()) {
+      const last = history.lastPosition(group);
+      if (group === META_GROUP || last === undefined) continue;
+      const applied = this.#appliedPosition(group);
+      const { voters = [], votersOutgoing = [] } = applied?.config ?? {};
+      replicas.push({
+        group,
+        isLeader: log.leaderTerm(group) !== undefined,
+        isVoter: voters.includes(replicaId) || votersOutgoing.includes(replicaId),
+        appliedIndex: applied?.index ?? 0,
+        last,
+        snapshotBytes: sizeOf(group),
+      });
+    }
+    return replicas.sort((a, b) => a.group - b.group);
+  }
+
+  async hold(session: string, requests: readonly HoldRequest[]): Promise<readonly HoldResult[]> {
+    this.#beginCall(session);
+    checkHoldRequests(requests);
+    this.#sessions.checkRoomFor(session);
+    const hasSnapshots = requests.some(({ after }) => after === undefined);
+    if (hasSnapshots && this.#isDiskFull) {
+      const message = 'Cannot open snapshots for a backup: the disk of this node is full. Free some space and retry.';
+      throw new NodeError('RESOURCE_EXHAUSTED', message);
+    }
+    const flushed = hasSnapshots ? this.#flushSoon() : Promise.resolve();
+    const sizeOf = this.#snapshotSizes();
+    const results = requests.map(({ group, after }) => {
+      this.#sessions.set(session, group, undefined);
+      return after === undefined
+        ? this.#holdSnapshot(session, group, flushed, sizeOf)
+        : this.#holdLog(session, group, after);
+    });
+    for (let from = 0; from < requests.length; from += CHECKSUMS_PER_STEP) {
+      const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after }, i) => {
+        if (results[from + i]!.kind !== 'log') return;
+        results[from + i] = { kind: 'log', checksum: await this.#checksumAt(group, after!) };
+      });
+      await Promise.all(step);
+    }
+    return results;
+  }
+
+  #holdSnapshot(id: string, group: GroupId, flushed: Promise<void>, sizeOf: (group: GroupId) => number): HoldResult {
+    const { store, history } = this.#deps;
+    const applied = this.#appliedPosition(group);
+    // While a Raft snapshot is being installed, the log no longer contains the applied position.
+    if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
+    const snapshot = new HeldSnapshot(store.snapshot(group, applied, true), flushed);
+    this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
+    return { kind: 'snapshot', position: snapshot.position, approximateBytes: sizeOf(group) };
+  }
+
+  #holdLog(id: string, group: GroupId, after: LogPosition): HoldResult {
+    const refusal = this.#refusalAt(group, after);
+    if (refusal !== undefined) return refusal;
+    // Pinning the entry at `after` too would make an idle group retain the WAL from there on.
+    this.#sessions.set(id, group, { pin: this.#deps.history.pin(group, after.index + 1)!, snapshot: undefined });
+    return { kind: 'log', checksum: undefined };
+  }
+
+  async #checksumAt(group: GroupId, { term, index }: LogPosition): Promise<number | undefined> {
+    const entry = (await this.#deps.history.read(group, index, index, 1))?.[0];
+    return entry?.term === term ? crc32c(entry.data) : undefined;
+  }
+
+  /**
+   * Flushes for the snapshots that the caller opens in this event loop iteration. Otherwise each concurrent export
+   * would start its own flush. It first waits for a running flush, because a second one behind it slows writes down.
+   */
+  async #flushSoon(): Promise<void> {
+    const { store } = this.#deps;
+    await this.#waitUntil(() => store.storage.stats().memtables === 1, FLUSH_WAIT_MS);
+    // After a failure the first export flushes again, and reports the error.
+    if (!this.#isClosed) await store.flush().catch(() => {});
+  }
+
+  async readLogs(session: string, ranges: readonly LogRange[], bytesMax: number): Promise<readonly LogSlice[]> {
+    this.#beginCall(session);
+    checkLogRanges(ranges, bytesMax);
+    for (const { group, afterIndex } of ranges) this.#sessions.get(session, group)?.pin.advance(afterIndex + 1);
+    const isBehind = ({ group, through }: LogRange): boolean => this.#refusalAt(group, through)?.reason === 'behind';
+    await this.#waitUntil(() => !ranges.some(isBehind), LOG_WAIT_MS);
+    const { clock } = this.#deps;
+    const deadlineMs = clock.monotonic() + LOG_WAIT_MS;
+    const limit = Math.min(bytesMax, RESPONSE_BYTES_MAX);
+    const slices: LogSlice[] = [];
+    let bytes = 0;
+    let isFull = false;
+    for (const range of ranges) {
+      const slice: LogSlice = isFull ? NO_ENTRIES : await this.#readLog(range, limit - bytes);
+      const added = slice.kind === 'entries' ? bytesOf(slice.entries) : 0;
+      // Only the first entry of a response may exceed the limit.
+      const fits: boolean = bytes === 0 || bytes + added <= limit;
+      slices.push(fits ? slice : NO_ENTRIES);
+      if (fits) bytes += added;
+      isFull ||= !fits || bytes >= limit || (bytes > 0 && clock.monotonic() >= deadlineMs);
+    }
+    this.#checkOpen();
+    this.#logBytes.inc(bytes);
+    return slices;
+  }
+
+  async #readLog({ group, afterIndex, through }: LogRange, bytesMax: number): Promise<LogSlice> {
+    const { history } = this.#deps;
+    const before = this.#refusalAt(group, through);
+    if (before !== undefined || afterIndex === through.index) return before ?? NO_ENTRIES;
+    const entries = await history.read(group, afterIndex + 1, through.index, bytesMax);
+    const after = this.#refusalAt(group, through);
+    if (after !== undefined || entries === undefined) return after ?? refused('compacted');
+    // An uncommitted `through` can be overwritten during the read, and then restored by a later leader.
+    const { term, index } = entries.at(-1)!;
+    const termNow = history.termAt(group, index);
+    if (termNow === term) return { kind: 'entries', entries };
+    return refused(termNow === undefined ? 'compacted' : 'behind');
+  }
+
+  /** Why the log does not contain a position; undefined if it does. */
+  #refusalAt(group: GroupId, { term, index }: LogPosition): Refusal | undefined {
+    const { history } = this.#deps;
+    const last = history.lastPosition(group);
+    const applied = this.#appliedPosition(group);
+    if (last === undefined || applied === undefined) return refused('no-replica');
+    if (index > last.index) return refused('behind');
+    const found = history.termAt(group, index);
+    if (found === undefined) return refused('compacted');
+    if (found === term) return undefined;
+    // A leader may still replace an entry that is not applied.
+    return refused(index <= applied.index ? 'diverged' : 'behind');
+  }
+
+  async readSnapshot(session: string, read: SnapshotRead): Promise<Uint8Array | undefined> {
+    this.#beginCall(session);
+    checkSnapshotRead(read);
+    const { group, position, offset, bytesMax } = read;
+    const hold = this.#sessions.get(session, group);
+    const snapshot = hold?.snapshot;
+    if (snapshot?.position.index !== position.index || snapshot.position.term !== position.term) return undefined;
+    if (snapshot.isUnread && this.#sessions.streamingCount >= STREAMS_MAX) {
+      const message = `This node is already sending ${STREAMS_MAX} snapshots to backups. Retry when one has finished.`;
+      throw new NodeError('RESOURCE_EXHAUSTED', message);
+    }
+    const bytes = await snapshot.read(offset, Math.min(bytesMax, RESPONSE_BYTES_MAX));
+    if (bytes === undefined || !hold!.pin.isActive) return undefined;
+    this.#snapshotBytes.inc(bytes.length);
+    return bytes;
+  }
+
+  async closeSnapshots(session: string, groups: readonly GroupId[]): Promise<void> {
+    this.#beginCall(session);
+    checkGroups(groups);
+    for (const group of groups) this.#sessions.get(session, group)?.snapshot?.close();
+  }
+
+  async renew(session: string): Promise<void> {
+    this.#beginCall(session);
+  }
+
+  async release(session: string): Promise<void> {
+    checkSession(session);
+    this.#sessions.release(session);
+  }
+
+  /** Drops all holds and refuses further calls. Call it before the store closes. */
+  close(): void {
+    this.#isClosed = true;
+    this.#sessions.releaseAll();
+  }
+
+  /** Undefined: no replica is running, or it has joined its group and still waits for a Raft snapshot. */
+  #appliedPosition(group: GroupId): AppliedPosition | undefined {
+    const { store, log } = this.#deps;
+    const control = log.control(group);
+    if (control === undefined) return undefined;
+    // An initial replica that has applied nothing is empty at the entry that starts every group's log.
+    const { term, index, config = control.config } = store.position(group) ?? { term: 1, index: 1 };
+    return config.voters.length === 0 ? undefined : { term, index, config };
+  }
+
+  /** Estimates snapshot sizes. The memtables are taken to hold equally much of each group. */
+  #snapshotSizes(): (group: GroupId) => number {
+    const { store } = this.#deps;
+    const share = Math.floor(store.storage.stats().memtableBytes / Math.max(1, [...store.activeGroups()].length));
+    return (group) => Math.round(store.snapshotBytes(group)) + share;
+  }
+
+  get #isDiskFull(): boolean {
+    return this.#deps.log.refusal !== undefined || this.#deps.store.storage.isFull;
+  }
+
+  #beginCall(session: string): void {
+    this.#checkOpen();
+    checkSession(session);
+    this.#sessions.renew(session);
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new NodeError('UNAVAILABLE', 'This node is stopping and no longer serves backups.');
+  }
+
+  async #waitUntil(isDone: () => boolean, timeoutMs: number): Promise<void> {
+    const { clock } = this.#deps;
+    const deadlineMs = clock.monotonic() + timeoutMs;
+    while (!this.#isClosed && !isDone() && clock.monotonic() < deadlineMs) {
+      await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
+    }
+  }
+}
+
+const bytesOf = (entries: readonly LogEntry[]): number =>
+  entries.reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, 0);

@@ -78,6 +78,8 @@ export interface FileSystem {
   /** Replaces `to` atomically. */
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
+  /** Removes an empty directory (`IO_FAILED` if it has entries). Absent if the file system does not support it. */
+  rmdir?(path: string): Promise<void>;
   /** Hard link. */
   link(existing: string, path: string): Promise<void>;
   /** Makes the entries of a directory durable (fsync), if its file system supports that. */

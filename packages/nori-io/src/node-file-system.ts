@@ -126,6 +126,8 @@ export const nodeFileSystem: FileSystem = Object.freeze({
 
   unlink: (target: string): Promise<void> => guarded('remove', target, () => fs.promises.unlink(target)),
 
+  rmdir: (target: string): Promise<void> => guarded('remove directory', target, () => fs.promises.rmdir(target)),
+
   link: (existing: string, target: string): Promise<void> =>
     guarded('link', target, () => fs.promises.link(existing, target)),
 

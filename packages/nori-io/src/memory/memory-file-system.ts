@@ -171,6 +171,17 @@ export class MemoryFileSystem implements FileSystem {
     this.#names.unlink(key(path));
   }
 
+  /** Hooks, fault rules and counters see it as an `unlink`. */
+  async rmdir(path: string): Promise<void> {
+    const name = key(path);
+    await this.#begin('unlink', name);
+    this.#injectFault('unlink', name, 'remove directory');
+    if (this.#names.file(name)) throw ioError('IO_WRONG_KIND', 'remove directory', path);
+    if (!this.#names.isDirectory(name)) throw ioError('IO_NOT_FOUND', 'remove directory', path);
+    if (name === '/' || this.#names.list(name).length > 0) throw ioError('IO_FAILED', 'remove directory', path);
+    this.#names.removeDirectory(name);
+  }
+
   async link(existing: string, path: string): Promise<void> {
     await this.#begin('link', key(path));
     this.#injectFault('link', key(path), 'link');

@@ -9,7 +9,7 @@ interface Tree {
 
 /** A directory operation. `inode` is the file that gets the name `path`. */
 interface NameChange {
-  readonly kind: 'mkdir' | 'link' | 'unlink' | 'rename';
+  readonly kind: 'mkdir' | 'rmdir' | 'link' | 'unlink' | 'rename';
   readonly path: string;
   readonly from?: string;
   readonly inode?: MemoryInode;
@@ -69,6 +69,12 @@ export class MemoryNames {
 
   makeDirectory(path: string): void {
     this.#perform({ kind: 'mkdir', path });
+  }
+
+  removeDirectory(path: string): void {
+    // The former entries must not reappear in a later directory of the same name.
+    this.sync(path);
+    this.#perform({ kind: 'rmdir', path });
   }
 
   link(path: string, inode: MemoryInode): void {
@@ -163,6 +169,10 @@ export class MemoryNames {
 function apply({ kind, path, from, inode }: NameChange, tree: Tree): void {
   if (kind === 'mkdir') {
     if (!tree.files.has(path)) tree.directories.add(path);
+    return;
+  }
+  if (kind === 'rmdir') {
+    tree.directories.delete(path);
     return;
   }
   if (from !== undefined && tree.files.get(from) === inode) tree.files.delete(from);

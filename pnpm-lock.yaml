@@ -338,6 +338,9 @@ importers:
       nori-raft:
         specifier: workspace:*
         version: link:../nori-raft
+      nori-sstable:
+        specifier: workspace:*
+        version: link:../nori-sstable
       nori-swim:
         specifier: workspace:*
         version: link:../nori-swim

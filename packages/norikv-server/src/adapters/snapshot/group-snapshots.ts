@@ -3,9 +3,9 @@ import { type IngestOptions, type Lsm, LsmError } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport, ReceivedGroup, StorageSnapshots } from '../../ports/storage.js';
-import { type Directories, IN_PARTS, SnapshotExport } from './snapshot-export.js';
+import { receiveTables } from './receive-tables.js';
+import { type Directories, SnapshotExport } from './snapshot-export.js';
 
-const TABLES_MAX = 1 << 20;
 /** How often a full disk is tried again. */
 const RETRY_AFTER_MS = 200;
 /** Space that must stay free beside a large incoming snapshot, for the log and for flushes. */
@@ -59,7 +59,8 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     const dir = this.allocate();
     await this.#fs.mkdir(dir);
     try {
-      const paths = await this.#write(dir, chunks);
+      const paths = await receiveTables(this.#fs, chunks, `${dir}/`, (bytes) => this.#assertRoom(dir, bytes));
+      await this.#fs.syncDir(dir);
       return {
         install: async (appliedState) => {
           await this.#ingest(paths, { replace: { prefix: prefixOf(group) }, marks: [[group, appliedState]] });
@@ -93,47 +94,6 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     await this.#ingest([], { replace: { prefix: prefixOf(group) }, marks: [[group, new Uint8Array(0)]] });
   }
 
-  /** Writes each table of a snapshot to its own file, durably. */
-  async #write(dir: string, chunks: AsyncIterable<Uint8Array>): Promise<string[]> {
-    const source = new ChunkReader(chunks);
-    const count = (await source.exactly(4)).getUint32(0);
-    const paths: string[] = [];
-    const allocate = async (bytes: number) => {
-      if (paths.length >= TABLES_MAX) throw tooManyTables(TABLES_MAX + 1);
-      paths.push(`${dir}/${paths.length}.sst`);
-      await this.#writeTable(paths.at(-1)!, bytes, source);
-    };
-    if (count === IN_PARTS) {
-      await this.#assertRoom(dir, await source.length());
-      for (let bytes = await source.length(); bytes > 0; bytes = await source.length()) await allocate(bytes);
-    } else {
-      if (count > TABLES_MAX) throw tooManyTables(count);
-      const lengths: number[] = [];
-      for (let i = 0; i < count; i++) lengths.push(await source.length());
-      await this.#assertRoom(
-        dir,
-        lengths.reduce((sum, bytes) => sum + bytes, 0),
-      );
-      for (const bytes of lengths) await allocate(bytes);
-    }
-    await this.#fs.syncDir(dir);
-    return paths;
-  }
-
-  async #writeTable(path: string, bytes: number, source: ChunkReader): Promise<void> {
-    const file = await this.#fs.open(path, 'create');
-    try {
-      for (let at = 0; at < bytes; ) {
-        const chunk = await source.atMost(bytes - at);
-        await file.write([chunk], at);
-        at += chunk.length;
-      }
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-  }
-
   /** Fails before gigabytes are written in vain. The sender retries later. */
   async #assertRoom(dir: string, bytes: number): Promise<void> {
     const freeBytes = await this.#fs.freeBytes(dir);
@@ -162,45 +122,6 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
     for (const name of await this.#fs.readdir(dir)) await this.#fs.unlink(`${dir}/${name}`);
   }
 }
-
-/** Reads pieces of given lengths from a stream of arbitrary chunks. */
-class ChunkReader {
-  readonly #iterator: AsyncIterator<Uint8Array>;
-  #left: Uint8Array = new Uint8Array(0);
-
-  constructor(chunks: AsyncIterable<Uint8Array>) {
-    this.#iterator = chunks[Symbol.asyncIterator]();
-  }
-
-  async length(): Promise<number> {
-    return Number((await this.exactly(8)).getBigUint64(0));
-  }
-
-  /** At least one byte, at most `bytes`. */
-  async atMost(bytes: number): Promise<Uint8Array> {
-    while (this.#left.length === 0) {
-      const next = await this.#iterator.next();
-      if (next.done === true) throw new NodeError('CORRUPTION', 'The received snapshot is truncated.');
-      this.#left = next.value;
-    }
-    const piece = this.#left.subarray(0, bytes);
-    this.#left = this.#left.subarray(piece.length);
-    return piece;
-  }
-
-  async exactly(bytes: number): Promise<DataView> {
-    const joined = new Uint8Array(bytes);
-    for (let at = 0; at < bytes; ) {
-      const piece = await this.atMost(bytes - at);
-      joined.set(piece, at);
-      at += piece.length;
-    }
-    return new DataView(joined.buffer);
-  }
-}
-
-const tooManyTables = (count: number): NodeError =>
-  new NodeError('CORRUPTION', `The received snapshot declares ${count} tables; the limit is ${TABLES_MAX}.`);
 
 const noSpace = (why: string): NodeError =>
   new NodeError(

@@ -17,13 +17,16 @@ const DATA_FORMAT_WITHOUT_GROUPS = 1;
 
 /** Left behind if {@link replaceFile} is interrupted. */
 const IDENTITY_TEMPORARY = `${IDENTITY_FILE}.tmp`;
-const LOCK_FILE = 'LOCK';
+/** The identity file while a restore writes the store. The restore renames it last. */
+export const RESTORE_MARKER = `${IDENTITY_FILE}.restoring`;
+export const LOCK_FILE = 'LOCK';
+export const STORE_DIR = 'store-0';
 /** Files that an interrupted first start may leave in a blank directory. */
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);
 /** Files of operating systems and tools, which a blank directory may also contain. */
 const HARMLESS = /^(\..*|lost\+found|thumbs\.db|desktop\.ini|\$recycle\.bin|system volume information|@eadir)$/i;
 /** Values are stored unencrypted, so other local users must not be able to read the files. */
-const OWNER_ONLY = 0o700;
+export const OWNER_ONLY = 0o700;
 /** Allows for 1,024 initial members with ids of 63 characters. */
 const IDENTITY_BYTES_MAX = 128 * 1024;
 
@@ -153,6 +156,10 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
   }
 };
 
+/** Whether a directory with this entry can still be blank. */
+export const isAllowedWhenBlank = (name: string): boolean =>
+  BLANK_NAMES.has(name) || name.startsWith(`${LOCK_FILE}.`) || HARMLESS.test(name);
+
 /** The directory's identity, or undefined if it is blank. Throws if this node must not use it. */
 const inspect = async (options: DataDirOptions): Promise<DataIdentity | undefined> => {
   const { fs, dir, nodeId } = options;
@@ -163,9 +170,14 @@ const inspect = async (options: DataDirOptions): Promise<DataIdentity | undefine
   }
   const names = await fs.readdir(dir);
   if (!names.includes(IDENTITY_FILE)) {
-    const foreign = names.find(
-      (name) => !BLANK_NAMES.has(name) && !name.startsWith(`${LOCK_FILE}.`) && !HARMLESS.test(name),
-    );
+    if (names.includes(RESTORE_MARKER)) {
+      throw new StartupError(
+        'DATA_DIR_FOREIGN',
+        `${dir} is incomplete, because a restore into it was interrupted or is still running. ` +
+          'Run norikv restore again and let it finish, or use another --data-dir.',
+      );
+    }
+    const foreign = names.find((name) => !isAllowedWhenBlank(name));
     if (foreign === undefined) return undefined;
     throw new StartupError(
       'DATA_DIR_FOREIGN',
@@ -225,12 +237,17 @@ const parse = (dir: string, text: string): DataIdentity => {
   return value as DataIdentity;
 };
 
-const write = async (
-  { fs, dir, nodeId }: DataDirOptions,
-  change: Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses'>,
-): Promise<DataIdentity> => {
-  const { clusterId, createdAtMs, phase, members, groups, start, ignoredAddresses = [] } = change;
-  const identity: DataIdentity = {
+type IdentityFields = Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses'>;
+
+const write = async ({ fs, dir, nodeId }: DataDirOptions, fields: IdentityFields): Promise<DataIdentity> => {
+  const identity = identityOf(nodeId, fields);
+  await replaceFile(fs, `${dir}/${IDENTITY_FILE}`, [encodeIdentity(identity)]);
+  return identity;
+};
+
+export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity => {
+  const { clusterId, createdAtMs, phase, members, groups, start, ignoredAddresses = [] } = fields;
+  return {
     format: groups === undefined ? DATA_FORMAT_WITHOUT_GROUPS : DATA_FORMAT,
     clusterId,
     nodeId,
@@ -242,12 +259,14 @@ const write = async (
     ...(start === undefined ? {} : { start }),
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
   };
-  await replaceFile(fs, `${dir}/${IDENTITY_FILE}`, [new TextEncoder().encode(`${JSON.stringify(identity)}\n`)]);
-  return identity;
 };
 
-const storeDirs = async (fs: FileSystem, dir: string) => {
-  const store = `${dir}/store-0`;
+export const encodeIdentity = (identity: DataIdentity): Uint8Array =>
+  new TextEncoder().encode(`${JSON.stringify(identity)}\n`);
+
+/** Durably creates the directories of a store. */
+export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs> => {
+  const store = `${dir}/${STORE_DIR}`;
   const dirs = {
     raft: `${store}/raft`,
     tables: `${store}/tables`,

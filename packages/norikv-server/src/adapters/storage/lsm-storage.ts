@@ -29,6 +29,8 @@ const CACHED_BYTES_MIN = 512 * 1024 * 1024;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
+  /** Whether flushes and compactions leave most of the time to requests. Default: true. */
+  readonly paceBackground?: boolean;
   readonly dir: string;
   /** Holds the temporary tables of snapshot transfers. */
   readonly snapshotsDir: string;
@@ -85,7 +87,7 @@ export class LsmStorage implements Storage {
       clock: options.clock,
       meter: options.meter,
       memtableBytes: options.memtableBytes,
-      paceBackground: true,
+      paceBackground: options.paceBackground ?? true,
       blockCacheBytes: options.blockCacheBytes,
       ...(options.tableMemoryBytes === undefined ? {} : { tableMemoryBytes: options.tableMemoryBytes }),
       ...(options.executor === undefined ? {} : { executor: options.executor }),
@@ -228,6 +230,17 @@ export class LsmStorage implements Storage {
 
   flush(): Promise<void> {
     return this.#lsm.flush();
+  }
+
+  /**
+   * Links table files into the tree and stores applied states, atomically and durably. For a restore: unlike the
+   * installation of a snapshot, it replaces no keys and fails on a full disk.
+   */
+  async ingest(
+    paths: readonly string[],
+    appliedStates: readonly (readonly [GroupId, Uint8Array])[] = [],
+  ): Promise<void> {
+    await this.#lsm.ingest(paths, { marks: appliedStates });
   }
 
   async expiringTables(hasReached: HasReached): Promise<readonly ExpiringTable[]> {

@@ -160,7 +160,7 @@ export class MetaGroup implements ReplicatedStateMachine {
 
   snapshot(_group: GroupId, position: AppliedPosition): GroupSnapshot {
     const { term, index, config } = position;
-    const bytes = this.#encode(position);
+    const bytes = encodeMetaFile(position, this.#state);
     return {
       term,
       index,
@@ -195,16 +195,6 @@ export class MetaGroup implements ReplicatedStateMachine {
   }
 
   // --- the file
-
-  #encode({ term, index, config }: AppliedPosition): Uint8Array {
-    const to = new ByteWriter(32 * 1024);
-    to.u8(FORMAT);
-    to.varint(term);
-    to.varint(index);
-    encodeGroupConfig(config, to);
-    to.blob(this.#state.encode());
-    return to.view().slice();
-  }
 
   #restore(bytes: Uint8Array): void {
     const { position, state } = decode(bytes);
@@ -244,7 +234,7 @@ export class MetaGroup implements ReplicatedStateMachine {
       const { index } = this.#position;
       const { revision } = this.#state.users;
       try {
-        await this.#file.save(this.#encode(this.#position));
+        await this.#file.save(encodeMetaFile(this.#position, this.#state));
         this.#savedIndex = Math.max(this.#savedIndex, index);
       } catch {
         // Nothing is lost: the log keeps what the file lacks, and the next change tries again.
@@ -263,6 +253,17 @@ export class MetaGroup implements ReplicatedStateMachine {
     while (this.#saving !== undefined) await this.#saving;
   }
 }
+
+/** The contents of the file and of a snapshot (docs/formats/meta-group.md). */
+export const encodeMetaFile = ({ term, index, config }: AppliedPosition, state: MetaState): Uint8Array => {
+  const to = new ByteWriter(32 * 1024);
+  to.u8(FORMAT);
+  to.varint(term);
+  to.varint(index);
+  encodeGroupConfig(config, to);
+  to.blob(state.encode());
+  return to.view().slice();
+};
 
 const decode = (bytes: Uint8Array): { readonly position: AppliedPosition; readonly state: MetaState } => {
   const from = new ByteReader(bytes);

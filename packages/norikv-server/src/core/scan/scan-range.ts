@@ -72,7 +72,7 @@ export const rangeOf = (query: ScanQuery): ScanRange => {
 };
 
 /** The least key greater than every key with the prefix; undefined if there is none. */
-const prefixEnd = (prefix: Uint8Array): Uint8Array | undefined => {
+export const prefixEnd = (prefix: Uint8Array): Uint8Array | undefined => {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   if (length === 0) return undefined;

@@ -154,6 +154,17 @@ export class GroupStateMachine {
     this.#dedup.encode(to);
   }
 
+  /**
+   * The state of a new group that takes over keys from other groups, whose latest time is `timeMs`. It has none of
+   * their outcomes, so the retry of a write that they may have applied fails with `OUTCOME_UNKNOWN`.
+   */
+  static regrouped(group: GroupId, limits: DedupLimits, timeMs: number): GroupStateMachine {
+    const machine = new GroupStateMachine(group, limits);
+    machine.timeMs = timeMs;
+    machine.#dedup.forgetUntil(timeMs);
+    return machine;
+  }
+
   /** @throws RangeError if the bytes are not an applied state */
   static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);

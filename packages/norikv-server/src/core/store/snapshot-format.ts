@@ -48,6 +48,18 @@ export const receiveSnapshot = async (
   chunks: AsyncIterable<Uint8Array>,
   storage: Storage,
 ): Promise<{ readonly appliedState: Uint8Array; readonly received: ReceivedGroup }> => {
+  const { appliedState, keys } = await splitSnapshot(group, chunks);
+  return { appliedState, received: await storage.snapshots.receive(group, keys) };
+};
+
+/**
+ * Reads the applied state, and returns it with the remaining bytes.
+ * @throws NodeError `CORRUPTION` if it is truncated
+ */
+export const splitSnapshot = async (
+  group: GroupId,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<{ readonly appliedState: Uint8Array; readonly keys: AsyncIterable<Uint8Array> }> => {
   const iterator = chunks[Symbol.asyncIterator]();
   let head: Uint8Array = new Uint8Array(0);
   const need = async (bytes: number) => {
@@ -66,8 +78,7 @@ export const receiveSnapshot = async (
   await need(LENGTH_BYTES + length);
   const appliedState = head.slice(LENGTH_BYTES, LENGTH_BYTES + length);
   const rest = head.subarray(LENGTH_BYTES + length);
-  const received = await storage.snapshots.receive(group, following(rest, iterator));
-  return { appliedState, received };
+  return { appliedState, keys: following(rest, iterator) };
 };
 
 async function* following(first: Uint8Array, iterator: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -384,6 +384,15 @@ export class MetaState {
     return to.view().slice();
   }
 
+  /** The state of a restored cluster: bootstrapped by one node in the entry at `index`, and with existing users. */
+  static restored(settings: ClusterSettings, node: NodeDescription, users: UserTable, index: number): MetaState {
+    const state = new MetaState();
+    state.#form(settings, [node.id], index);
+    state.#register(node, index);
+    state.#users = users;
+    return state;
+  }
+
   /** @throws RangeError if the bytes are malformed */
   static decode(bytes: Uint8Array): MetaState {
     const from = new ByteReader(bytes);

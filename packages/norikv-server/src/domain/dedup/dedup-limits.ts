@@ -1,4 +1,5 @@
 import { LIMITS } from 'norikv-protocol';
+import { SHARD_COUNT } from '../cluster/groups.js';
 
 /**
  * The size limits of a deduplication table. All sizes in one set have the same unit.
@@ -54,3 +55,7 @@ export const MULTI_SHARD_LIMITS: DedupLimits = {
   outcomeSize: 128,
   operationSize: 8,
 };
+
+/** The limits of a new group in a cluster with this many groups. */
+export const dedupLimitsFor = (groupCount: number): DedupLimits =>
+  groupCount === SHARD_COUNT ? SINGLE_SHARD_LIMITS : MULTI_SHARD_LIMITS;

@@ -87,6 +87,11 @@ export class DedupTable {
     this.#evicted ??= new EvictedClientHistory(timeMs);
   }
 
+  /** Declares that the table lacks the outcomes of entries up to `timeMs`, so that their retries are never applied. */
+  forgetUntil(timeMs: number): void {
+    this.#watermarkMs = Math.max(this.#watermarkMs, timeMs + CLOCK_MARGIN_MS);
+  }
+
   get clientCount(): number {
     return this.#clients.size;
   }
@@ -141,7 +146,7 @@ export class DedupTable {
     this.#enforceLimits(client, outcome.timeMs);
     if (this.#evicted?.isDue(outcome.timeMs) === true) {
       const evictedMs = this.#evicted.rotate(outcome.timeMs);
-      if (evictedMs > 0) this.#watermarkMs = Math.max(this.#watermarkMs, evictedMs + CLOCK_MARGIN_MS);
+      if (evictedMs > 0) this.forgetUntil(evictedMs);
     }
   }
 
@@ -233,7 +238,7 @@ export class DedupTable {
       if (this.#clients.size === 1) return;
       this.#clients.delete(clientId);
       this.#size -= clientSize + this.#sizeOf(client.outcomes);
-      if (this.#evicted === undefined) this.#watermarkMs = Math.max(this.#watermarkMs, timeMs + CLOCK_MARGIN_MS);
+      if (this.#evicted === undefined) this.forgetUntil(timeMs);
       else this.#evicted.add(clientId, greatestSequence(client));
     }
   }

@@ -1,0 +1,175 @@
+import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
+import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import { splitSnapshot } from '../../core/store/snapshot-format.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
+import { decodeCommands, decodeEntryFormat } from '../../domain/kv/command.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { LogEntry, LogPosition } from '../../ports/backup.js';
+import { BackupError } from '../backup-error.js';
+import type { BackupReader } from '../repository/backup.js';
+import { inBatches } from './archived-groups.js';
+import { LiveKeys } from './live-keys.js';
+import { moveTablesInto, openScratchStorage, type RestoreEnvironment, type StorageDirs } from './scratch-storage.js';
+
+/** Enough to overlap downloading, writing and syncing. */
+const CONCURRENT_SNAPSHOTS = 3;
+/** Small groups share an ingestion, because each one syncs the directory and the manifest. */
+const INGESTION_BYTES = 16 * 1024 * 1024;
+
+export interface ReplayOptions extends RestoreEnvironment {
+  readonly reader: BackupReader;
+  /** Receives the size of each piece of the backup that has been read. */
+  readonly onRead?: (bytes: number) => void;
+}
+
+/**
+ * Some groups of a backup, rebuilt in a storage as they were at the cut.
+ *
+ *  1. Write the tables of several snapshots at a time to files, and ingest those without rewriting them.
+ *  2. Apply the archived entries with the nodes' own state machine. It starts from each snapshot's applied state, and
+ *     so has the source's time, deduplication table and limits.
+ *  3. Check that each group has arrived at its position in the cut.
+ *
+ * Invariants:
+ *
+ *  - Every entry is decided as on the source's replicas. Whatever could make it differ, such as a read error or a gap
+ *    in the log, fails the replay.
+ *  - When `run` rejects, the storage is closed and nothing writes to the directories any more.
+ */
+export class GroupReplay {
+  readonly storage: LsmStorage;
+  /** Has every requested group. One that the backup omits is empty. */
+  readonly machines: Map<GroupId, GroupStateMachine>;
+  readonly #options: ReplayOptions;
+
+  private constructor(options: ReplayOptions, storage: LsmStorage, machines: Map<GroupId, GroupStateMachine>) {
+    this.#options = options;
+    this.storage = storage;
+    this.machines = machines;
+  }
+
+  /** The caller closes {@link GroupReplay.storage}, and removes the directories. */
+  static async run(options: ReplayOptions, dirs: StorageDirs, groups: readonly GroupId[]): Promise<GroupReplay> {
+    const { backup } = options.reader;
+    const limits = dedupLimitsFor(backup.groupCount);
+    const machines = new Map(groups.map((group) => [group, new GroupStateMachine(group, limits)]));
+    const replay = new GroupReplay(options, await openScratchStorage(options, dirs, machines), machines);
+    const archived = groups.filter((group) => backup.groups.has(group));
+    try {
+      await replay.#installSnapshots(archived, dirs.incoming);
+      await replay.#applyEntries(archived);
+      // Whatever depends on several groups, such as the outcome of a prepared transaction, must be settled here. Callers
+      // that replay a few groups at a time do so in descending order for that reason.
+      return replay;
+    } catch (error) {
+      await replay.storage.close().catch(() => {});
+      throw error;
+    }
+  }
+
+  /** The keys of a group that begin with `prefix` and had not expired at the cut. The caller closes them. */
+  liveKeys(group: GroupId, prefix?: Uint8Array): LiveKeys {
+    const { reader, clock } = this.#options;
+    // An idle group's time lags behind the cut. A cut in the future was taken with a wrong clock.
+    const timeMs = Math.max(this.machines.get(group)!.timeMs, Math.min(reader.backup.timeMs, clock.now()));
+    return new LiveKeys(this.storage.cursor(false), group, timeMs, prefix);
+  }
+
+  async #installSnapshots(groups: readonly GroupId[], dir: string): Promise<void> {
+    const { reader, fs, signal } = this.#options;
+    const batches = inBatches(reader.backup, groups, INGESTION_BYTES).values();
+    const failure = new AbortController();
+    const stop = signal === undefined ? failure.signal : AbortSignal.any([signal, failure.signal]);
+    const work = async (): Promise<void> => {
+      for (const batch of batches) {
+        const paths: string[] = [];
+        for (const group of batch) paths.push(...(await this.#receive(group, dir, stop)));
+        await moveTablesInto(this.storage, fs, paths);
+      }
+    };
+    await Promise.all(
+      Array.from({ length: CONCURRENT_SNAPSHOTS }, () => work().catch((error) => failure.abort(error))),
+    );
+    stop.throwIfAborted();
+  }
+
+  /** Loads a snapshot's applied state, and returns the paths of its tables. */
+  async #receive(group: GroupId, dir: string, signal: AbortSignal): Promise<string[]> {
+    const { reader, fs } = this.#options;
+    const chunks = this.#snapshotChunks(group, signal);
+    try {
+      const { appliedState, keys } = await splitSnapshot(group, chunks);
+      this.machines.set(group, GroupStateMachine.fromAppliedState(group, appliedState));
+      this.#expectAt(group, reader.backup.groups.get(group)!.snapshotPosition);
+      return await receiveTables(fs, keys, `${dir}/${group}-`);
+    } catch (cause) {
+      if (!(cause instanceof RangeError || cause instanceof NodeError)) throw cause;
+      throw this.#corrupt(group, `its snapshot cannot be decoded (${cause.message})`, cause);
+    } finally {
+      await chunks.return(undefined);
+    }
+  }
+
+  async *#snapshotChunks(group: GroupId, signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
+    for await (const chunk of this.#options.reader.snapshot(group)) {
+      signal.throwIfAborted();
+      this.#options.onRead?.(chunk.length);
+      yield chunk;
+    }
+  }
+
+  async #applyEntries(groups: readonly GroupId[]): Promise<void> {
+    const { reader, signal, onRead } = this.#options;
+    for await (const { group, entries } of reader.entries(groups)) {
+      signal?.throwIfAborted();
+      const machine = this.machines.get(group)!;
+      let bytes = 0;
+      for (const entry of entries) {
+        while (this.storage.stalled) await this.storage.whenWritable();
+        this.#apply(machine, entry);
+        bytes += entry.data.length;
+      }
+      onRead?.(bytes);
+    }
+    for (const group of groups) this.#expectAt(group, reader.backup.groups.get(group)!.position);
+  }
+
+  #apply(machine: GroupStateMachine, { term, index, data }: LogEntry): void {
+    const { group } = machine;
+    if (index !== machine.index + 1) throw this.#corrupt(group, `entry ${index} follows entry ${machine.index}`);
+    if (data.length === 0) {
+      machine.term = term;
+      machine.index = index;
+      return;
+    }
+    const { timeMs, format, commands } = this.#decode(group, index, data);
+    // The state machine of a group without other replicas reports a read error as a result, and continues.
+    for (const result of machine.apply({ group, term, index }, timeMs, format, commands, this.storage)) {
+      if (result instanceof NodeError) throw result;
+    }
+  }
+
+  #decode(group: GroupId, index: number, data: Uint8Array) {
+    const from = new ByteReader(data);
+    try {
+      return { timeMs: from.varint(), format: decodeEntryFormat(from), commands: decodeCommands(from) };
+    } catch (cause) {
+      throw this.#corrupt(group, `entry ${index} cannot be decoded (${(cause as Error).message})`, cause);
+    }
+  }
+
+  #expectAt(group: GroupId, expected: LogPosition): void {
+    const { term, index } = this.machines.get(group)!;
+    if (term === expected.term && index === expected.index) return;
+    throw this.#corrupt(group, `it is at position ${term}.${index} instead of ${expected.term}.${expected.index}`);
+  }
+
+  #corrupt(group: GroupId, why: string, cause?: unknown): BackupError {
+    const { id } = this.#options.reader.backup;
+    const message = `Raft group ${group} of backup ${id} is damaged: ${why}. Choose another backup with --at.`;
+    return new BackupError('BACKUP_CORRUPT', message, { cause });
+  }
+}

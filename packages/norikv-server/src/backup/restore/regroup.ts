@@ -1,0 +1,150 @@
+import { loadKeyHasher } from 'norikv-protocol';
+import { GroupTableWriter } from '../../adapters/storage/group-table-writer.js';
+import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { compareKeys } from '../../core/scan/scan-range.js';
+import { Router } from '../../core/service/router.js';
+import { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import { asGroupId, evenRanges, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
+import type { Backup } from '../repository/backup.js';
+import { allGroups, archivedBytes } from './archived-groups.js';
+import { GroupReplay, type ReplayOptions } from './group-replay.js';
+import type { LiveKeys } from './live-keys.js';
+import { removeTree } from './remove-tree.js';
+import { moveTablesInto } from './scratch-storage.js';
+
+/** A round takes further source groups until it has this much of the backup. */
+const ROUND_BYTES = 32 * 1024 * 1024;
+/** Each writer has an open file and a buffer of 256 KiB. */
+const WRITERS_MAX = 48;
+/** After this much, a pass lets signal handlers and progress reports run. */
+const SLICE_BYTES = 4 * 1024 * 1024;
+/** What a key costs in a slice besides its bytes. */
+const KEY_COST_BYTES = 128;
+
+/** New groups, and all groups of the backup that share a shard with them. Both descend. */
+interface Round {
+  readonly targets: GroupId[];
+  readonly sources: Set<GroupId>;
+}
+
+/**
+ * Rewrites the keys of a backup for another number of groups. A stored key begins with its group, so each key moves.
+ *
+ *  1. Divide the new groups into rounds, which need few source groups each.
+ *  2. For each round, replay its sources in a temporary storage.
+ *  3. Merge their live keys into one ascending stream, and append each key to the tables of its new group. A pass
+ *     writes a limited number of groups, so a source that splits into more is read several times.
+ *  4. Ingest the tables, and delete the temporary storage.
+ *
+ * Every key is written once and never compacted. Memory depends on the numbers of groups, not on the data.
+ */
+export class Regrouping {
+  readonly #backup: Backup;
+  readonly #groupCount: number;
+  readonly #groupOfShard: Uint16Array;
+  /** By new group. */
+  readonly #sourcesOf = new Map<GroupId, Set<GroupId>>();
+  readonly #rounds: Round[] = [];
+
+  constructor(backup: Backup, groupCount: number) {
+    this.#backup = backup;
+    this.#groupCount = groupCount;
+    this.#groupOfShard = evenRanges(SHARD_COUNT, groupCount);
+    for (const target of allGroups(groupCount).reverse()) this.#sourcesOf.set(target, new Set());
+    for (let shard = SHARD_COUNT - 1; shard >= 0; shard--) {
+      this.#sourcesOf.get(asGroupId(this.#groupOfShard[shard]!))!.add(asGroupId(backup.groupOfShard[shard]!));
+    }
+    for (const [target, sources] of this.#sourcesOf) this.#addToRound(target, sources);
+  }
+
+  #addToRound(target: GroupId, sources: ReadonlySet<GroupId>): void {
+    let round = this.#rounds.at(-1);
+    const isCovered = [...sources].every((source) => round?.sources.has(source));
+    if (round === undefined || (!isCovered && archivedBytes(this.#backup, round.sources) >= ROUND_BYTES)) {
+      round = { targets: [], sources: new Set() };
+      this.#rounds.push(round);
+    }
+    round.targets.push(target);
+    for (const source of sources) round.sources.add(source);
+  }
+
+  /** The bytes of the backup that each round reads and stores temporarily. Two rounds can share a source. */
+  get roundBytes(): number[] {
+    return this.#rounds.map(({ sources }) => archivedBytes(this.#backup, sources));
+  }
+
+  /** Writes all keys to `storage`, and returns the state of each new group. It has no position yet. */
+  async run(options: ReplayOptions, storage: LsmStorage, tempDir: string): Promise<GroupStateMachine[]> {
+    const { fs } = options;
+    const router = new Router(await loadKeyHasher(), this.#groupOfShard);
+    const targetsPerPass = Math.min(WRITERS_MAX, Math.ceil(this.#groupCount / this.#backup.groupCount));
+    const machines: GroupStateMachine[] = [];
+    for (const { targets, sources } of this.#rounds) {
+      const dirs = { tables: `${tempDir}/tables`, incoming: `${tempDir}/incoming` };
+      const replay = await GroupReplay.run(options, dirs, [...sources]);
+      try {
+        const paths: string[] = [];
+        for (let at = 0; at < targets.length; at += targetsPerPass) {
+          const passTargets = targets.slice(at, at + targetsPerPass);
+          paths.push(...(await this.#pass(options, replay, router, passTargets, dirs.incoming)));
+        }
+        await moveTablesInto(storage, fs, paths);
+      } finally {
+        await replay.storage.close().catch(() => {});
+      }
+      await removeTree(fs, tempDir);
+      for (const target of targets) {
+        const timesMs = [...this.#sourcesOf.get(target)!].map((source) => replay.machines.get(source)!.timeMs);
+        machines.push(GroupStateMachine.regrouped(target, dedupLimitsFor(this.#groupCount), Math.max(...timesMs)));
+      }
+    }
+    return machines;
+  }
+
+  /** Writes the tables of some new groups to `dir`, and returns their paths. */
+  async #pass(
+    { fs, clock, signal }: ReplayOptions,
+    replay: GroupReplay,
+    router: Router,
+    targets: readonly GroupId[],
+    dir: string,
+  ): Promise<string[]> {
+    const writers = new Map(targets.map((target) => [target, new GroupTableWriter(fs, dir, target)]));
+    const sources = new Set(targets.flatMap((target) => [...this.#sourcesOf.get(target)!]));
+    const inputs = [...sources].map((source) => replay.liveKeys(source));
+    try {
+      let sliceBytes = 0;
+      for (const input of merged(inputs)) {
+        const key = input.key();
+        const entry = input.entry();
+        writers.get(router.groupOf(key))?.add(key, entry);
+        sliceBytes += KEY_COST_BYTES + entry.value.length;
+        if (sliceBytes < SLICE_BYTES) continue;
+        sliceBytes = 0;
+        await new Promise<void>((resolve) => clock.setTimer(0, resolve));
+        signal?.throwIfAborted();
+      }
+      return [...writers.values()].flatMap((writer) => writer.finish());
+    } finally {
+      for (const input of inputs) input.close();
+      for (const writer of writers.values()) await writer.abandon();
+    }
+  }
+}
+
+/** Yields the input that is at the smallest key, until all are exhausted. No two inputs have the same key. */
+function* merged(inputs: readonly LiveKeys[]): Generator<LiveKeys, void> {
+  const descending = inputs.filter((input) => input.next()).sort((a, b) => compareKeys(b.key(), a.key()));
+  for (let input = descending.pop(); input !== undefined; input = descending.pop()) {
+    yield input;
+    if (!input.next()) continue;
+    let [low, high] = [0, descending.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareKeys(descending[middle]!.key(), input.key()) > 0) low = middle + 1;
+      else high = middle;
+    }
+    descending.splice(low, 0, input);
+  }
+}

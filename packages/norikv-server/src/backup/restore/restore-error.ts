@@ -1,0 +1,13 @@
+import { BackupError } from '../backup-error.js';
+
+/**
+ * Converts a failure of the local disk or storage to `RESTORE_FAILED`. A `BackupError` and the reason of an abort are
+ * returned unchanged.
+ * @param what the clause that the message begins with
+ * @param outcome a sentence about what was or was not changed
+ */
+export const asRestoreError = (error: unknown, what: string, signal?: AbortSignal, outcome = ''): unknown => {
+  if (error instanceof BackupError || (signal?.aborted === true && error === signal.reason)) return error;
+  const why = (error instanceof Error ? error.message : String(error)).replace(/\.?$/, '.');
+  return new BackupError('RESTORE_FAILED', `${what}: ${why} ${outcome}`.trimEnd(), { cause: error });
+};

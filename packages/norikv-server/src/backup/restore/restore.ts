@@ -1,0 +1,180 @@
+import { version as VERSION } from '../../../package.json';
+import { AtomicFile } from '../../adapters/storage/atomic-file.js';
+import { identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
+import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { encodeMetaFile } from '../../core/meta/meta-group.js';
+import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import { registeredVersion } from '../../domain/cluster/features.js';
+import { votersOnly } from '../../domain/cluster/group-config.js';
+import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { MetaState } from '../../domain/cluster/meta-state.js';
+import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { UserTable } from '../../domain/users/user-table.js';
+import { BackupError } from '../backup-error.js';
+import type { Backup, BackupReader } from '../repository/backup.js';
+import { allGroups, archivedBytes, checkFeatureLevel } from './archived-groups.js';
+import { GroupReplay, type ReplayOptions } from './group-replay.js';
+import { Regrouping } from './regroup.js';
+import { removeTree } from './remove-tree.js';
+import { asRestoreError } from './restore-error.js';
+import { openScratchStorage, type RestoreEnvironment } from './scratch-storage.js';
+import { TargetDir } from './target-dir.js';
+
+const MIB = 1024 * 1024;
+/** Space that must be free beside the data, for compactions and for the node's log. Less for a small backup. */
+const SPARE_BYTES_MAX = 128 * MIB;
+/** Where a new one-node cluster has applied its bootstrap command. The node is replica 1 of every group. */
+const META_POSITION = { term: 2, index: 3, config: votersOnly([1]) };
+
+export interface RestoreOptions extends RestoreEnvironment {
+  readonly reader: BackupReader;
+  /** Must be blank, missing, or left by an interrupted restore. */
+  readonly dataDir: string;
+  readonly nodeId: string;
+  /** 1 to 1,024. */
+  readonly groupCount: number;
+  /** Of the new cluster, as hex. */
+  readonly clusterId: string;
+  /** Counts the bytes that have been read from the backup. */
+  readonly onProgress?: ((progress: { readonly doneBytes: number; readonly totalBytes: number }) => void) | undefined;
+  /** Runs when all files are written, before a node can use them. If it rejects, the restore fails. */
+  readonly beforeCommit?: (() => Promise<void>) | undefined;
+}
+
+export interface RestoreReport {
+  /** The size of the restored tables. */
+  readonly bytes: number;
+  readonly users: number;
+}
+
+/**
+ * Writes the data directory of a new one-node cluster with the contents of a backup. Blank nodes can then join it.
+ *
+ *  1. Claim the directory ({@link TargetDir}) and check the free space.
+ *  2. Rebuild the groups at the cut: in place ({@link GroupReplay}), or for another group count ({@link Regrouping}).
+ *  3. Store each group's applied state without its configuration, so that the node becomes its only replica, and with
+ *     a higher term, so that no version of the source cluster is issued again.
+ *  4. Write the meta state of a bootstrapped cluster with the backup's users. The node therefore starts all groups with
+ *     its log, and never serves without the users.
+ *  5. Commit the directory.
+ *
+ * The node's first start creates the Raft log, which begins at these states as it does after a received snapshot.
+ * @throws BackupError, or the signal's reason. What was written has been removed, unless the message says otherwise.
+ */
+export const restoreBackup = async (options: RestoreOptions): Promise<RestoreReport> => {
+  const { reader, dataDir, nodeId, groupCount, clusterId, fs, clock, signal } = options;
+  const { backup } = reader;
+  checkFeatureLevel(backup);
+  const target = new TargetDir(fs, dataDir);
+  try {
+    const users = UserTable.decode(backup.users);
+    const regrouping = hasLayout(backup, groupCount) ? undefined : new Regrouping(backup, groupCount);
+    await target.open();
+    await checkFreeSpace(options, regrouping);
+    const groups = groupCount === SHARD_COUNT ? {} : { groups: groupCount };
+    const identity = { clusterId, createdAtMs: clock.now(), phase: 'formed', members: [nodeId], ...groups } as const;
+    const dirs = await target.begin(identityOf(nodeId, identity));
+    const bytes = await writeTables(withProgress(options, regrouping), dirs, regrouping);
+    // This also syncs the store's directory, from which the temporary files have been removed.
+    await new AtomicFile(fs, dirs.meta).save(metaFile(options, users));
+    await options.beforeCommit?.();
+    signal?.throwIfAborted();
+    await target.commit();
+    return { bytes, users: users.users.size };
+  } catch (error) {
+    const outcome = (await target.discard())
+      ? 'Nothing was restored, and no files were left behind.'
+      : 'The directory is incomplete and cannot be started. Run the restore again.';
+    throw asRestoreError(error, `Cannot restore backup ${backup.id} to ${dataDir}`, signal, outcome);
+  }
+};
+
+/** Whether a new cluster with this many groups assigns the shards as the backup's cluster did. */
+const hasLayout = ({ groupOfShard }: Backup, groupCount: number): boolean =>
+  evenRanges(SHARD_COUNT, groupCount).every((group, shard) => group === groupOfShard[shard]);
+
+const checkFreeSpace = async ({ reader, fs, dataDir }: RestoreOptions, regrouping?: Regrouping): Promise<void> => {
+  const { backup } = reader;
+  const dataBytes = archivedBytes(backup, backup.groups.keys());
+  const neededBytes = dataBytes + Math.max(0, ...(regrouping?.roundBytes ?? [])) + Math.min(dataBytes, SPARE_BYTES_MAX);
+  const freeBytes = await fs.freeBytes(dataDir);
+  if (freeBytes >= neededBytes) return;
+  throw new BackupError(
+    'RESTORE_FAILED',
+    `Backup ${backup.id} needs ${Math.ceil(neededBytes / MIB)} MiB in ${dataDir}, and the disk has ` +
+      `${Math.floor(freeBytes / MIB)} MiB free. Nothing was restored. Free some space, or use another --data-dir.`,
+  );
+};
+
+const withProgress = (options: RestoreOptions, regrouping?: Regrouping): RestoreOptions & ReplayOptions => {
+  const { backup } = options.reader;
+  const totalBytes =
+    regrouping?.roundBytes.reduce((sum, bytes) => sum + bytes) ?? archivedBytes(backup, backup.groups.keys());
+  let doneBytes = 0;
+  const onRead = (bytes: number): void => {
+    doneBytes = Math.min(totalBytes, doneBytes + bytes);
+    options.onProgress?.({ doneBytes, totalBytes });
+  };
+  return { ...options, onRead };
+};
+
+/** Durably writes the keys and the applied states. Returns the size of the tables. */
+const writeTables = async (
+  options: RestoreOptions & ReplayOptions,
+  { tables }: StoreDirs,
+  regrouping?: Regrouping,
+): Promise<number> => {
+  const tempDir = `${options.dataDir}/${STORE_DIR}/restore`;
+  const dirs = { tables, incoming: `${tempDir}/incoming` };
+  let storage: LsmStorage | undefined;
+  let bytes: number;
+  try {
+    let machines: readonly GroupStateMachine[];
+    if (regrouping === undefined) {
+      const replay = await GroupReplay.run(options, dirs, allGroups(options.groupCount));
+      storage = replay.storage;
+      machines = [...replay.machines.values()];
+    } else {
+      storage = await openScratchStorage(options, dirs, new Map());
+      machines = await regrouping.run(options, storage, `${tempDir}/source`);
+    }
+    await storeAppliedStates(options, storage, machines);
+    bytes = storage.stats().tableBytes;
+  } catch (error) {
+    await storage?.close().catch(() => {});
+    throw error;
+  }
+  await storage.close();
+  await removeTree(options.fs, tempDir);
+  return bytes;
+};
+
+/** Flushes the memtables too. */
+const storeAppliedStates = async (
+  { reader: { backup }, clock }: RestoreOptions,
+  storage: LsmStorage,
+  machines: readonly GroupStateMachine[],
+): Promise<void> => {
+  // The source may have held elections after the cut, but fewer than one per second since 1970.
+  const seconds = Math.floor(Math.max(clock.now(), backup.timeMs) / 1000);
+  const term = Math.max(seconds, ...Array.from(backup.groups.values(), ({ position }) => position.term + 1));
+  const states = machines.map((machine) => {
+    machine.term = term;
+    // To Raft, index 0 means that a replica has no state.
+    machine.index = Math.max(machine.index, 1);
+    machine.config = undefined;
+    const to = new ByteWriter(256);
+    machine.encodeAppliedState(to);
+    return [machine.group, to.view()] as const;
+  });
+  await storage.ingest([], states);
+};
+
+const metaFile = ({ nodeId, groupCount }: RestoreOptions, users: UserTable): Uint8Array => {
+  const settings = { shardCount: SHARD_COUNT, groupCount, replicationFactor: 1, protocolVersion: PROTOCOL_VERSION };
+  // The version sets the feature level at once, which keeps out nodes that cannot read the restored formats. The node
+  // registers the other fields when it starts.
+  const node = { id: nodeId, incarnation: '', version: registeredVersion(VERSION), gossip: '', http: '', stores: [] };
+  return encodeMetaFile(META_POSITION, MetaState.restored(settings, node, users, META_POSITION.index));
+};

@@ -1,0 +1,139 @@
+import { type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
+import {
+  type DataIdentity,
+  encodeIdentity,
+  isAllowedWhenBlank,
+  LOCK_FILE,
+  OWNER_ONLY,
+  RESTORE_MARKER,
+  STORE_DIR,
+  type StoreDirs,
+  storeDirs,
+} from '../../adapters/storage/data-dir.js';
+import { shown } from '../../config/text.js';
+import { IDENTITY_FILE } from '../../domain/cluster/identity-file.js';
+import { BackupError } from '../backup-error.js';
+import { removeTree } from './remove-tree.js';
+
+/**
+ * The data directory that a restore writes (docs/formats/data-directory.md).
+ *
+ *  1. `open` checks that the directory is blank, takes a node's lock, and removes what an interrupted restore has left.
+ *  2. `begin` durably writes the identity file under the marker's name, and then creates the store.
+ *  3. `commit` renames the marker, which turns the directory into a node's in one atomic step.
+ *
+ * Invariant: an incomplete store never exists without the marker, and a complete one never has it. So no node starts on
+ * a partial restore, and a store is deleted only if no node has ever used it.
+ */
+export class TargetDir {
+  readonly #fs: FileSystem;
+  readonly #dir: string;
+  readonly #marker: string;
+  /** The directories that `open` had to create, innermost first. */
+  readonly #created: string[] = [];
+  #lock: DirectoryLock | undefined;
+  /** Whether the marker and the store, if they exist, come from a restore. */
+  #isOwned = false;
+  #isRenamed = false;
+
+  constructor(fs: FileSystem, dir: string) {
+    this.#fs = fs;
+    this.#dir = dir;
+    this.#marker = `${dir}/${RESTORE_MARKER}`;
+  }
+
+  /** @throws BackupError `RESTORE_REFUSED` */
+  async open(): Promise<void> {
+    const [fs, dir] = [this.#fs, this.#dir];
+    await this.#checkBlank();
+    this.#created.push(...(await missingDirectories(fs, dir)));
+    await fs.mkdir(dir, OWNER_ONLY);
+    this.#lock = await fs.lock(`${dir}/${LOCK_FILE}`).catch((error: unknown) => {
+      if (!(error instanceof IoError && error.code === 'IO_LOCKED')) throw error;
+      throw refusal(error.message, 'Stop that process, or use another --data-dir');
+    });
+    await this.#checkBlank();
+    this.#isOwned = true;
+    await this.#clear();
+  }
+
+  async #checkBlank(): Promise<void> {
+    const dir = this.#dir;
+    const stat = await this.#fs.stat(dir);
+    if (stat === undefined) return;
+    if (stat.kind !== 'directory') throw refusal(`${dir} is not a directory`, 'Choose another --data-dir');
+    const names = await this.#fs.readdir(dir);
+    if (names.includes(IDENTITY_FILE)) {
+      const advice = 'Set --data-dir to an empty directory, or stop the node and move its files away';
+      throw refusal(`${dir} holds the data of a node, which a restore never overwrites`, advice);
+    }
+    const leftovers = names.includes(RESTORE_MARKER) ? [RESTORE_MARKER, STORE_DIR] : [];
+    const other = names.find((name) => !isAllowedWhenBlank(name) && !leftovers.includes(name));
+    if (other === undefined) return;
+    throw refusal(`${dir} is not empty: it contains ${shown(other)}`, 'Set --data-dir to an empty directory');
+  }
+
+  async begin(identity: DataIdentity): Promise<StoreDirs> {
+    const [fs, dir] = [this.#fs, this.#dir];
+    const file = await fs.open(this.#marker, 'create');
+    try {
+      await file.write([encodeIdentity(identity)], 0);
+      await file.datasync();
+    } finally {
+      await file.close();
+    }
+    await fs.syncDir(dir);
+    await syncParents(fs, dir);
+    // An existing directory, such as a mount point, may be readable by everyone.
+    await fs.mkdir(`${dir}/${STORE_DIR}`, OWNER_ONLY);
+    return storeDirs(fs, dir);
+  }
+
+  /** The store must be durable. */
+  async commit(): Promise<void> {
+    await this.#fs.rename(this.#marker, `${this.#dir}/${IDENTITY_FILE}`);
+    this.#isRenamed = true;
+    await this.#fs.syncDir(this.#dir);
+    // The restore is complete, and the next process takes over a stale lock.
+    await this.#lock?.release().catch(() => {});
+  }
+
+  /** Undoes everything, after a failure at any step. Returns false if files of the restore remain. */
+  async discard(): Promise<boolean> {
+    let isClean = true;
+    try {
+      if (this.#isRenamed) {
+        await this.#fs.rename(`${this.#dir}/${IDENTITY_FILE}`, this.#marker);
+        await this.#fs.syncDir(this.#dir);
+      }
+      if (this.#isOwned) await this.#clear();
+    } catch {
+      isClean = false;
+    }
+    await this.#lock?.release().catch(() => {});
+    for (const dir of this.#created) await this.#fs.rmdir?.(dir).catch(() => {});
+    return isClean;
+  }
+
+  /** Removes the store, and only then the marker. */
+  async #clear(): Promise<void> {
+    const fs = this.#fs;
+    if ((await fs.stat(this.#marker)) === undefined) return;
+    await removeTree(fs, `${this.#dir}/${STORE_DIR}`);
+    await fs.syncDir(this.#dir);
+    await fs.unlink(this.#marker);
+    await fs.syncDir(this.#dir);
+  }
+}
+
+/** `dir` and its ancestors, innermost first, as far as they do not exist. */
+export const missingDirectories = async (fs: FileSystem, dir: string): Promise<string[]> => {
+  const missing: string[] = [];
+  for (let path = dir; path !== parentOf(path) && (await fs.stat(path)) === undefined; path = parentOf(path)) {
+    missing.push(path);
+  }
+  return missing;
+};
+
+const refusal = (why: string, advice: string): BackupError =>
+  new BackupError('RESTORE_REFUSED', `${why}. Nothing was changed. ${advice}.`);

@@ -39,6 +39,7 @@ import type { ClusterSnapshot, NodeStatus } from './ports/kv.js';
 import type { Logger } from './ports/logger.js';
 import type { NodeReport } from './ports/monitoring.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
+import { type ServedBackups, serveBackups } from './wiring/backup.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { NodeSecurity } from './wiring/security.js';
@@ -179,6 +180,7 @@ class NodeLifecycle {
   #security: NodeSecurity | undefined;
   #dataDir!: DataDir;
   #opened: OpenedStore | undefined;
+  #backups: ServedBackups | undefined;
   #router: Router | undefined;
   readonly #watcher: ClusterWatcher;
   #cluster: ClusterRuntime | undefined;
@@ -283,6 +285,7 @@ class NodeLifecycle {
     };
     await cluster.start(opened.log, onViewChange, signal);
     await time.synchronize();
+    await this.#serveBackups(opened, cluster);
     await this.#serve(opened, cluster);
     const stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#sample(process));
     this.#undo.push(stopProcessMetrics);
@@ -321,6 +324,7 @@ class NodeLifecycle {
     this.#security?.credentials.close();
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
+    await this.#backups?.close();
     // Before the drain, so that the listeners can still redirect clients to the new leaders.
     const transfers = await opened.log.transferLeaderships();
     if (transfers.handedOver > 0) this.#logger.info({ ...transfers }, 'Transferred leadership to other nodes');
@@ -443,6 +447,22 @@ class NodeLifecycle {
     return Math.floor((bytes * (1 - MEMTABLE_SPREAD * this.#random())) / 4096) * 4096;
   }
 
+  async #serveBackups(opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {
+    this.#backups = await serveBackups(this.#backup, {
+      opened,
+      cluster,
+      users: this.#users,
+      fs: this.#fs,
+      lastBackupPath: (await this.#dataDir.store()).lastBackup,
+      clock: this.#clock,
+      time: this.#time,
+      nowMs: () => this.#nowMs(),
+      meter: this.#meter,
+      logger: this.#logger,
+    });
+    this.#undo.push(() => this.#backups?.close());
+  }
+
   async #serve({ store }: OpenedStore, cluster: ClusterRuntime): Promise<void> {
     const router = new Router(await loadKeyHasher(), cluster.groupOfShard);
     this.#router = router;
@@ -502,6 +522,7 @@ class NodeLifecycle {
       security: this.#security?.sample(view, this.#cluster?.calls),
     };
     this.#exportHealth(facts);
+    this.#backups?.lastBackup.sample();
     this.#monitor.sample(facts, readTotals(this.#registry, measures, process, atMs));
   }
 

@@ -18,9 +18,10 @@ import {
   WORK_TIMEOUT_MS,
 } from './messages.js';
 
-/** Another member, through peer calls. Its errors name it. */
-export const relayedMember = (calls: PeerCalls, nodeId: string): BackupMember => {
+/** Another member, through peer calls. Its errors name it. `calls` is undefined on a node that has no peers. */
+export const relayedMember = (calls: PeerCalls | undefined, nodeId: string): BackupMember => {
   const call: BackupCall = async (localName, request) => {
+    if (calls === undefined) throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached.`);
     const { name, input, output }: DescMethod = Backup.method[localName];
     const body = new ByteWriter(256);
     writeText(name, body);

@@ -76,6 +76,8 @@ export interface StoreDirs {
   readonly ballast: string;
   /** The file that exists while the node is fenced for a recovery. */
   readonly fence: string;
+  /** The file with the time of the last backup. */
+  readonly lastBackup: string;
 }
 
 export interface DataDirOptions {
@@ -274,6 +276,7 @@ export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs>
     snapshots: `${store}/snapshots`,
     ballast: `${store}/ballast`,
     fence: `${store}/fence`,
+    lastBackup: `${store}/last-backup`,
   };
   const oldLog = `${store}/log`;
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {

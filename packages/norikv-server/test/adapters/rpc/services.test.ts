@@ -220,6 +220,7 @@ describe('a third-party gRPC client', () => {
         'grpc.health.v1.Health',
         'grpc.reflection.v1.ServerReflection',
         'norikv.v1.Admin',
+        'norikv.v1.Backup',
         'norikv.v1.Kv',
         'norikv.v1.Meta',
         'norikv.v1.Users',

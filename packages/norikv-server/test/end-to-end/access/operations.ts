@@ -64,6 +64,10 @@ const REFLECTION: Sample<object>[] = [
   { allowed: 'public', request: () => ({ messageRequest: { case: 'listServices', value: '' } }) },
 ];
 
+const onMember = (fields: object = {}): Sample<object>[] => [
+  { allowed: 'admin', request: () => ({ target: { nodeId: 'n1' }, session: 'session', ...fields }) },
+];
+
 /** By service and method. */
 export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = {
   'norikv.v1.Kv/Get': [{ allowed: 'read', request: (key) => ({ key: utf8(key) }) }],
@@ -89,6 +93,18 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
     },
   ],
   'norikv.v1.Users/AwaitUsers': empty('admin'),
+  'norikv.v1.Backup/GetLayout': empty('admin'),
+  'norikv.v1.Backup/StartGroups': empty('admin'),
+  'norikv.v1.Backup/TakeCut': empty('admin'),
+  'norikv.v1.Backup/RecordBackup': empty('admin'),
+  'norikv.v1.Backup/SurveyNode': onMember(),
+  'norikv.v1.Backup/SetFence': onMember(),
+  'norikv.v1.Backup/HoldReplicas': onMember(),
+  'norikv.v1.Backup/ReadLogs': onMember(),
+  'norikv.v1.Backup/ReadSnapshot': onMember({ group: 1, position: { term: 1n, index: 1n } }),
+  'norikv.v1.Backup/CloseSnapshots': onMember(),
+  'norikv.v1.Backup/RenewSession': onMember(),
+  'norikv.v1.Backup/ReleaseSession': onMember(),
   'grpc.health.v1.Health/Check': empty('probe'),
   'grpc.health.v1.Health/List': empty('public'),
   'grpc.health.v1.Health/Watch': empty('public'),

@@ -547,6 +547,7 @@ class NodeLifecycle {
       activeGroups: [...(this.#opened?.store.activeGroups() ?? [])].length,
       storage: this.#opened?.store.storage.stats() ?? NO_STORAGE,
       log: this.#opened?.log.stats() ?? { segments: 0, bytes: 0 },
+      lastBackupMs: this.#backups?.lastBackup.timeMs,
     };
   }
 

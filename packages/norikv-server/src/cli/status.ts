@@ -146,8 +146,12 @@ const resultText = (result: NodeResult): string => {
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
     ['log', `${log?.segments ?? 0} segments, ${formatBytes(Number(log?.bytes ?? 0))}`],
+    ...(status.lastBackupMs === undefined ? [] : [['last backup', backupText(Number(status.lastBackupMs))]]),
   ]);
 };
+
+const backupText = (timeMs: number): string =>
+  `${new Date(timeMs).toISOString()} (${formatDuration(Math.max(0, Date.now() - timeMs))} ago)`;
 
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const resultObject = (result: NodeResult): Record<string, unknown> => {

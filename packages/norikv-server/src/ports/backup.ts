@@ -60,6 +60,10 @@ export interface NodeSurvey {
   readonly epoch: number;
   /** For each group, the nodes that this meta state lists as its replicas. */
   readonly placement: ReadonlyMap<GroupId, readonly string[]>;
+  /** For each group, the nodes of the replicas that it was created with. '' stands for a replica that has moved. */
+  readonly initialPlacement: ReadonlyMap<GroupId, readonly string[]>;
+  /** The meta group's voters in the node's applied configuration, outgoing ones included. '' for a removed node. */
+  readonly metaVoters: readonly string[];
   /** The members that this node is connected to. */
   readonly connected: readonly string[];
   /** `UserTable.encode()` of the node's own copy. */

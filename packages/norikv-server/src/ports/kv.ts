@@ -84,6 +84,8 @@ export interface NodeStatus {
   readonly activeGroups: number;
   readonly storage: StorageStats;
   readonly log: { readonly segments: number; readonly bytes: number };
+  /** The time of the last backup that was reported to this node. */
+  readonly lastBackupMs?: number | undefined;
 }
 
 /** The progress of a decommission. */

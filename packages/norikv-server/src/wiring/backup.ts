@@ -8,6 +8,7 @@ import { CutCoordinator } from '../core/backup/cut-coordinator.js';
 import { CutParticipant } from '../core/backup/cut-participant.js';
 import { LastBackup } from '../core/backup/last-backup.js';
 import { ReplicaHolds } from '../core/backup/replica-holds.js';
+import { META_GROUP } from '../domain/cluster/groups.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { Logger } from '../ports/logger.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
@@ -39,14 +40,14 @@ export interface ServedBackups {
 export const serveBackups = async (service: BackupService, deps: BackupDependencies): Promise<ServedBackups> => {
   const { cluster, users, clock, time, nowMs, meter, logger } = deps;
   const { store, log, history } = deps.opened;
-  const { meta } = cluster;
+  const { meta, peers } = cluster;
   const lastBackup = new LastBackup({ file: new AtomicFile(deps.fs, deps.lastBackupPath), nowMs, meter, logger });
   await lastBackup.load();
   const holds = new ReplicaHolds({ store, log, history, clock, meter, logger });
   const participant = new CutParticipant({ store, log, history, clock });
   const cuts = new CutCoordinator({
     participant,
-    peers: cluster.peers,
+    peers,
     calls: () => cluster.calls,
     clock,
     time,
@@ -57,10 +58,12 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
   service.open({
     clusterId: cluster.clusterId,
     meta,
+    peers,
     holds,
     cuts,
     fence: cluster.fence,
     lastBackup,
+    metaConfig: () => log.control(META_GROUP)?.config,
     connected: () => cluster.calls?.reachable() ?? [],
     relay: (nodeId) => relayedMember(cluster.calls, nodeId),
   });

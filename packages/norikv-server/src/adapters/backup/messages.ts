@@ -171,7 +171,8 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       return {};
     },
     async surveyNode({ target }) {
-      const { replicas, epoch, placement, connected, users, isFenced } = await (await member(target)).survey();
+      const survey = await (await member(target)).survey();
+      const { replicas, epoch, placement, initialPlacement, metaVoters, connected, users, isFenced } = survey;
       return {
         replicas: replicas.map(({ group, isLeader, isVoter, appliedIndex, last, snapshotBytes }) => ({
           group,
@@ -182,7 +183,12 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
           snapshotBytes: toUint64(snapshotBytes),
         })),
         epoch: BigInt(epoch),
-        placement: Array.from(placement, ([group, nodeIds]) => ({ group, nodeIds: [...nodeIds] })),
+        placement: Array.from(placement, ([group, nodeIds]) => ({
+          group,
+          nodeIds: [...nodeIds],
+          initialNodeIds: [...(initialPlacement.get(group) ?? [])],
+        })),
+        metaVoters: [...metaVoters],
         connected: [...connected],
         users,
         fenced: isFenced,
@@ -255,7 +261,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
 
 const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
   async survey() {
-    const { replicas, epoch, placement, connected, users, fenced } = await call('surveyNode', {}, nodeId);
+    const { replicas, epoch, placement, metaVoters, connected, users, fenced } = await call('surveyNode', {}, nodeId);
     return {
       replicas: replicas.map(({ group, leader, voter, appliedIndex, last, snapshotBytes }) => ({
         group: groupOf(group),
@@ -267,6 +273,8 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
       })),
       epoch: Number(epoch),
       placement: new Map(placement.map(({ group, nodeIds }) => [groupOf(group), nodeIds])),
+      initialPlacement: new Map(placement.map(({ group, initialNodeIds }) => [groupOf(group), initialNodeIds])),
+      metaVoters,
       connected,
       users,
       isFenced: fenced,

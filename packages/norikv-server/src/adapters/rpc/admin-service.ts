@@ -28,6 +28,7 @@ export const adminService = (node: KvNode, readiness: Readiness): ServiceImpl<ty
         blockCacheBytes: BigInt(storage.blockCacheBytes),
       },
       log: { segments: log.segments, bytes: BigInt(log.bytes) },
+      ...(status.lastBackupMs !== undefined && { lastBackupMs: BigInt(status.lastBackupMs) }),
       leaving: self?.leaving ?? false,
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
         ...problem,

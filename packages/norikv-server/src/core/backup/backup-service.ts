@@ -1,7 +1,18 @@
+import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { UserTable } from '../../domain/users/user-table.js';
-import type { BackupNode, BackupSource, ClusterLayout, Cut, ReplicaAccess, ReplicaSurvey } from '../../ports/backup.js';
+import type {
+  BackupNode,
+  BackupSource,
+  ClusterLayout,
+  Cut,
+  NodeSurvey,
+  ReplicaAccess,
+  ReplicaSurvey,
+} from '../../ports/backup.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
 import type { LastBackup } from './last-backup.js';
 import type { WriteFence } from './write-fence.js';
 
@@ -15,10 +26,13 @@ export interface BackupMember extends BackupNode {
 export interface BackupBackend {
   readonly clusterId: string;
   readonly meta: { readonly state: MetaState; readonly users: UserTable };
+  readonly peers: Pick<GroupPeers, 'initialHostsOf'>;
   readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
   readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
   readonly lastBackup: Pick<LastBackup, 'record'>;
+  /** The applied configuration of the meta group. Undefined: the node has no replica of it yet. */
+  metaConfig(): GroupConfig | undefined;
   /** The other members that this node is connected to. */
   connected(): readonly string[];
   /** Another member. */
@@ -95,25 +109,30 @@ export class BackupService implements BackupSource {
   }
 }
 
-const localMember = ({ meta, holds, fence, lastBackup, connected }: BackupBackend): BackupMember => ({
-  ...lazyAccess(() => holds),
-  async survey() {
-    const { state } = meta;
-    const replicasOf = Array.from(state.groupIds(), (group) => {
-      return [group, state.descriptorOf(group)!.replicas.map(({ nodeId }) => nodeId)] as const;
-    });
-    return {
-      replicas: holds.replicas(),
-      epoch: state.epoch,
-      placement: new Map(replicasOf),
-      connected: connected(),
-      users: meta.users.encode(),
-      isFenced: fence.isActive,
-    };
-  },
-  setFence: (requested) => fence.set(requested),
-  recordBackup: (timeMs) => lastBackup.record(timeMs),
+const localMember = (backend: BackupBackend): BackupMember => ({
+  ...lazyAccess(() => backend.holds),
+  survey: async () => survey(backend),
+  setFence: (fence) => backend.fence.set(fence),
+  recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
+
+const survey = ({ meta, peers, holds, fence, metaConfig, connected }: BackupBackend): NodeSurvey => {
+  const { state } = meta;
+  const byGroup = (hostsOf: (group: GroupId) => readonly string[]) =>
+    new Map(Array.from(state.groupIds(), (group) => [group, hostsOf(group)]));
+  const { voters = [], votersOutgoing = [] } = metaConfig() ?? {};
+  const nodeOfNumber = new Map(Array.from(state.nodes.values(), ({ number, id }) => [number, id]));
+  return {
+    replicas: holds.replicas(),
+    epoch: state.epoch,
+    placement: byGroup((group) => state.descriptorOf(group)!.replicas.map(({ nodeId }) => nodeId)),
+    initialPlacement: byGroup((group) => peers.initialHostsOf(group)),
+    metaVoters: Array.from(new Set([...voters, ...votersOutgoing]), (number) => nodeOfNumber.get(number) ?? ''),
+    connected: connected(),
+    users: meta.users.encode(),
+    isFenced: fence.isActive,
+  };
+};
 
 const lazyAccess = (find: () => ReplicaAccess): ReplicaAccess => ({
   hold: async (session, requests) => find().hold(session, requests),

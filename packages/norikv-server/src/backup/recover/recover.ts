@@ -1,0 +1,209 @@
+// Recovery from quorum loss: a backup from the survivors, without a cut.
+//
+// 1. Survey and plan. A refusal here changes nothing.
+// 2. Fence all survivors. From then on no write enters their logs.
+// 3. Survey and plan again. Only now do the logs contain every write that the survivors will ever acknowledge.
+// 4. Hold each group on its most up-to-date replica, and copy its log to the end. The uncommitted tail is included,
+//    because a lost leader may have acknowledged it. If an election has changed a log meanwhile, return to step 3.
+// 5. Copy the snapshots, and commit a backup of kind `recovery`.
+//
+// The survivors stay fenced however this ends, and the backup is invisible until its commit. So a recovery that failed
+// or was killed can be repeated.
+import type { Clock } from 'nori-io';
+import { USERS_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { BackupSource, LogPosition } from '../../ports/backup.js';
+import { BackupError } from '../backup-error.js';
+import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
+import { copyLogs, copySnapshot } from '../take/copy.js';
+import { ReadSession } from '../take/read-session.js';
+import { abortable, sleep } from '../take/waiting.js';
+import { checkNothingMissing, planRecovery, type RecoveryPlan } from './plan.js';
+import { type ClusterSurvey, fencedOf, refuse, surveyCluster } from './survey.js';
+
+const ATTEMPTS_MAX = 5;
+/** About as long as an election takes. */
+const ATTEMPT_PAUSE_MS = 1_000;
+const STILL_FENCED =
+  'No backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
+
+export interface RecoverOptions {
+  readonly source: BackupSource;
+  readonly writer: BackupWriter;
+  /** The members that are gone for good. */
+  readonly lost: readonly string[];
+  /** Leave out the groups of which no copy is left, instead of refusing. */
+  readonly allowEmpty: boolean;
+  readonly clock: Clock;
+  readonly randomBytes: (length: number) => Uint8Array;
+  /** `totalBytes` is an estimate, and undefined while the logs are copied. */
+  readonly onProgress?: ((doneBytes: number, totalBytes: number | undefined) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Recovery {
+  /** The plan that was carried out. */
+  readonly plan: RecoveryPlan;
+  readonly backup: Backup;
+}
+
+/** What to read from one survivor: the last position of each of its groups. */
+type Assignment = ReadonlyMap<GroupId, LogPosition>;
+
+/** Step 1. @throws BackupError `RECOVERY_REFUSED`, and the errors of `source` */
+export const previewRecovery = async (
+  options: Pick<RecoverOptions, 'source' | 'lost' | 'allowEmpty'> & { readonly latest: Backup | undefined },
+): Promise<RecoveryPlan> => {
+  const survey = await surveyCluster(options.source);
+  try {
+    const plan = planRecovery(survey, options.lost, options.latest);
+    if (!options.allowEmpty) checkNothingMissing(plan);
+    return plan;
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    const fenced = fencedOf(survey).join(', ');
+    const reminder = fenced && ` An earlier run has fenced ${fenced}; norikv recover --cancel resumes writes.`;
+    throw refuse(`${error.message} Nothing was changed.${reminder}`);
+  }
+};
+
+/** Fences the survivors and stores their data. @throws BackupError, and the reason of `signal` */
+export const recover = async (options: RecoverOptions): Promise<Recovery> => {
+  const { source, writer, lost, allowEmpty, clock, signal } = options;
+  const { survivors } = await abortable(previewRecovery({ ...options, latest: writer.latest }), signal);
+  try {
+    await abortable(Promise.all(survivors.map((nodeId) => source.node(nodeId).setFence({ lost }))), signal);
+    for (let attempt = 1; ; attempt++) {
+      const survey = await abortable(surveyCluster(source), signal);
+      checkFenced(survey, lost);
+      const plan = planRecovery(survey, lost, writer.latest);
+      if (!allowEmpty) checkNothingMissing(plan);
+      const result = await copy(plan, options);
+      if (typeof result !== 'string') return { plan, backup: result };
+      if (attempt === ATTEMPTS_MAX) throw new BackupError('BACKUP_FAILED', result);
+      await sleep(clock, ATTEMPT_PAUSE_MS, signal);
+    }
+  } catch (cause) {
+    if (cause === signal?.reason || !(cause instanceof BackupError || cause instanceof NodeError)) throw cause;
+    const code = cause instanceof BackupError ? cause.code : 'BACKUP_FAILED';
+    throw new BackupError(code, `${cause.message.replace(/\.?$/, '.')} ${STILL_FENCED}`, { cause });
+  }
+};
+
+const checkFenced = ({ survivors }: ClusterSurvey, lost: readonly string[]): void => {
+  const [open] = [...survivors].find(([nodeId, { isFenced }]) => !isFenced && !lost.includes(nodeId)) ?? [];
+  if (open !== undefined) throw new BackupError('BACKUP_FAILED', `The fence of node ${open} was lifted meanwhile.`);
+};
+
+/** Steps 4 and 5. Returns the reason instead if a replica no longer matches the plan. */
+const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup | string> => {
+  const { source, writer, clock, randomBytes, onProgress, signal } = options;
+  const draft = writer.begin();
+  const assignments = new Map<string, Map<GroupId, LogPosition>>();
+  for (const { group, origin } of plan.groups) {
+    if (origin.kind !== 'replica') continue;
+    assignments.set(origin.nodeId, (assignments.get(origin.nodeId) ?? new Map()).set(group, origin.last));
+  }
+  let doneBytes = 0;
+  let totalBytes: number | undefined;
+  const onBytes = (bytes: number): void => {
+    doneBytes += bytes;
+    onProgress?.(doneBytes, totalBytes);
+  };
+  const session = new ReadSession({ source, clock, randomBytes, onBytes, signal });
+  try {
+    const snapshots: HeldSnapshot[] = [];
+    for (const [nodeId, assignment] of assignments) {
+      const held = await holdAndCopyLogs(session, nodeId, assignment, draft, writer.latest);
+      if (typeof held === 'string') return held;
+      snapshots.push(...held);
+    }
+    totalBytes = snapshots.reduce((sum, { approximateBytes }) => sum + approximateBytes, doneBytes);
+    for (const { nodeId, group, position } of snapshots) await copySnapshot(session, nodeId, draft, group, position);
+  } finally {
+    await session.close();
+  }
+  for (const { group, origin } of plan.groups) {
+    if (origin.kind === 'unused' || origin.kind === 'missing') draft.omit(group);
+  }
+  // A cancellation during the copy has let the survivors acknowledge writes that this backup lacks.
+  checkFenced(await abortable(surveyCluster(source), signal), plan.lost);
+  return draft.commit(headerOf(plan, writer.latest, clock.now()), { isRecovery: true });
+};
+
+interface HeldSnapshot {
+  readonly nodeId: string;
+  readonly group: GroupId;
+  readonly position: LogPosition;
+  readonly approximateBytes: number;
+}
+
+/** Returns the snapshots that remain to be copied, or why the node cannot serve a group. */
+const holdAndCopyLogs = async (
+  session: ReadSession,
+  nodeId: string,
+  assignment: Assignment,
+  draft: BackupDraft,
+  latest: Backup | undefined,
+): Promise<HeldSnapshot[] | string> => {
+  const refusal = (group: GroupId, reason: string): string =>
+    `Node ${nodeId} does not serve its replica of Raft group ${group} (${reason}).`;
+  const continued = await holdLogs(session, nodeId, [...assignment.keys()], latest);
+  const requests = [...assignment.keys()].flatMap((group) => (continued.has(group) ? [] : { group, after: undefined }));
+  const snapshots: HeldSnapshot[] = [];
+  for (const [at, result] of (await session.hold(nodeId, requests)).entries()) {
+    const { group } = requests[at]!;
+    if (result.kind !== 'snapshot') return refusal(group, result.kind === 'refused' ? result.reason : result.kind);
+    draft.restart(group, result.position);
+    snapshots.push({ nodeId, group, position: result.position, approximateBytes: result.approximateBytes });
+  }
+  const [refused] = await copyLogs(session, nodeId, draft, assignment);
+  return refused === undefined ? snapshots : refusal(...refused);
+};
+
+/** Holds the logs that reach back to the latest backup, and returns their groups. These need no snapshot. */
+const holdLogs = async (
+  session: ReadSession,
+  nodeId: string,
+  groups: readonly GroupId[],
+  latest: Backup | undefined,
+): Promise<ReadonlySet<GroupId>> => {
+  // The positions of an earlier recovery may never have been committed.
+  if (latest === undefined || latest.kind === 'recovery') return new Set();
+  const results = await session.hold(
+    nodeId,
+    groups.map((group) => ({ group, after: latest.groups.get(group)!.position })),
+  );
+  return new Set(
+    groups.filter((group, at) => {
+      const result = results[at]!;
+      const { checksum } = latest.groups.get(group)!;
+      if (result.kind !== 'log') return false;
+      return result.checksum === undefined || checksum === undefined || result.checksum === checksum;
+    }),
+  );
+};
+
+const headerOf = ({ layout, users }: RecoveryPlan, latest: Backup | undefined, nowMs: number): BackupHeader => ({
+  timeMs: Math.max(Math.floor(nowMs), latest?.timeMs ?? 0),
+  featureLevel: Math.max(layout.featureLevel, latest?.featureLevel ?? 0, users.table.revision > 0 ? USERS_LEVEL : 0),
+  groupOfShard: layout.groupOfShard,
+  groupCount: layout.groupCount,
+  users: users.table.encode(),
+});
+
+export interface Cancellation {
+  /** The members that were fenced, and no longer are. */
+  readonly lifted: readonly string[];
+  /** The members that did not respond. Any that is fenced stays so. */
+  readonly unreachable: readonly string[];
+}
+
+/** Lifts the fence on every member that responds. @throws NodeError; the call can be repeated */
+export const cancelRecovery = async (source: BackupSource): Promise<Cancellation> => {
+  const survey = await surveyCluster(source);
+  const lifted = fencedOf(survey);
+  await Promise.all(lifted.map((nodeId) => source.node(nodeId).setFence(undefined)));
+  return { lifted, unreachable: [...survey.failures.keys()] };
+};

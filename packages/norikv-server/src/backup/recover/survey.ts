@@ -1,0 +1,81 @@
+// Finds out which members respond, and checks that against the operator's list of lost ones.
+import { shown } from '../../config/text.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
+import { BackupError } from '../backup-error.js';
+
+export interface ClusterSurvey {
+  readonly layout: ClusterLayout;
+  /** The members that responded, by ID. */
+  readonly survivors: ReadonlyMap<string, NodeSurvey>;
+  /** Why each other member did not. */
+  readonly failures: ReadonlyMap<string, NodeError>;
+}
+
+export const refuse = (message: string): BackupError => new BackupError('RECOVERY_REFUSED', message);
+
+/** Asks every member. Without a meta quorum the contacted node may not know them all, so placements count too. */
+export const surveyCluster = async (source: BackupSource): Promise<ClusterSurvey> => {
+  const layout = await source.layout();
+  const survivors = new Map<string, NodeSurvey>();
+  const failures = new Map<string, NodeError>();
+  const ask = async (nodeId: string): Promise<void> => {
+    try {
+      survivors.set(nodeId, await source.node(nodeId).survey());
+    } catch (error) {
+      if (!(error instanceof NodeError) || error.code !== 'UNAVAILABLE') throw error;
+      failures.set(nodeId, error);
+    }
+  };
+  for (let unasked = layout.members; unasked.length > 0; ) {
+    await Promise.all(unasked.map(ask));
+    const placed = new Set(
+      [...newestOf(survivors).values()].flatMap(({ placement }) => [...placement.values()].flat()),
+    );
+    unasked = [...placed].filter((nodeId) => !survivors.has(nodeId) && !failures.has(nodeId));
+  }
+  return { layout, survivors: byId(survivors), failures: byId(failures) };
+};
+
+/** The survivors with the newest meta state. */
+export const newestOf = (survivors: ReadonlyMap<string, NodeSurvey>): ReadonlyMap<string, NodeSurvey> => {
+  const newest = Math.max(...Array.from(survivors.values(), ({ epoch }) => epoch));
+  return new Map([...survivors].filter(([, { epoch }]) => epoch === newest));
+};
+
+export const fencedOf = ({ survivors }: ClusterSurvey): string[] =>
+  [...survivors].flatMap(([nodeId, { isFenced }]) => (isFenced ? nodeId : []));
+
+const byId = <T>(map: ReadonlyMap<string, T>): Map<string, T> => new Map([...map].sort(([a], [b]) => (a < b ? -1 : 1)));
+
+/** @throws BackupError `RECOVERY_REFUSED` unless exactly the members in `lost` are down */
+export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: readonly string[]): void => {
+  const members = [...survivors.keys(), ...failures.keys()].sort();
+  const unknown = lost.filter((nodeId) => !members.includes(nodeId));
+  if (unknown.length > 0) {
+    throw refuse(`The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${members.join(', ')}.`);
+  }
+  for (const nodeId of lost) {
+    const advice = 'Remove it from --lost, or stop it for good.';
+    if (survivors.has(nodeId)) throw refuse(`Node ${nodeId} is named as lost, but responds. ${advice}`);
+    const [witness] = [...survivors].find(([, { connected }]) => connected.includes(nodeId)) ?? [];
+    if (witness !== undefined) {
+      throw refuse(
+        `Node ${nodeId} is named as lost, but ${witness} is connected to it. ${advice} ` +
+          'If it has only just failed, try again in a few seconds.',
+      );
+    }
+  }
+  const silent = [...failures].filter(([nodeId]) => !lost.includes(nodeId));
+  if (silent.some(([nodeId]) => !layout.members.includes(nodeId))) {
+    const [informed] = newestOf(survivors).keys();
+    throw refuse(`Node ${layout.nodeId} does not know all members. Give only node ${informed} in --endpoints.`);
+  }
+  if (silent.length > 0) {
+    const reasons = silent.map(([nodeId, { message }]) => `${nodeId}: ${message.replace(/\.$/, '')}`);
+    throw refuse(
+      `Every member must respond or be named as lost (${reasons.join('; ')}). ` +
+        `Start each one that still has its data, or use --lost ${[...failures.keys()].join(',')}.`,
+    );
+  }
+};

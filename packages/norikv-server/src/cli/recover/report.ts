@@ -1,0 +1,141 @@
+// What `norikv recover` prints. The length depends on the number of nodes, and not on the number of groups.
+import { type GroupPlan, groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
+import type { Cancellation } from '../../backup/recover/recover.js';
+import type { BackupSummary } from '../../backup/repository/backup.js';
+import { formatTime } from '../backup/time.js';
+import { formatTable, quoted } from '../output.js';
+import { formatBytes } from '../units.js';
+
+const RANGES_SHOWN_MAX = 12;
+
+/** Ascending numbers as `1-4, 7, 9-10`, cut short if there are many ranges. */
+const formatRanges = (numbers: readonly number[]): string => {
+  const ranges: [first: number, last: number][] = [];
+  for (const number of numbers) {
+    const range = ranges.at(-1);
+    if (range?.[1] === number - 1) range[1] = number;
+    else ranges.push([number, number]);
+  }
+  const shown = ranges.slice(0, RANGES_SHOWN_MAX).map(([first, last]) => (first === last ? first : `${first}-${last}`));
+  return shown.join(', ') + (ranges.length > RANGES_SHOWN_MAX ? ', ... (-o json lists all)' : '');
+};
+
+const sourceOf = ({ origin, hasQuorum }: GroupPlan, latest: BackupSummary | undefined): string => {
+  if (origin.kind === 'replica') return `node ${origin.nodeId}`;
+  if (origin.kind === 'backup') return `backup ${latest!.id}`;
+  if (origin.kind === 'missing') return 'none left';
+  return hasQuorum ? 'never used' : 'empty on the survivors';
+};
+
+const groupTable = ({ groups, latest }: RecoveryPlan): string => {
+  const rows = new Map<string, number[]>();
+  for (const each of groups.toSorted((a, b) => Number(a.hasQuorum) - Number(b.hasQuorum))) {
+    const key = `${each.hasQuorum ? 'intact' : 'lost'}\t${sourceOf(each, latest)}`;
+    rows.set(key, [...(rows.get(key) ?? []), each.group]);
+  }
+  const cells = Array.from(rows, ([key, ids]) => [...key.split('\t'), String(ids.length), formatRanges(ids)]);
+  return formatTable([['QUORUM', 'SOURCE', 'COUNT', 'RAFT GROUPS'], ...cells]);
+};
+
+/** What the restored cluster may lack. */
+const warningsOf = (plan: RecoveryPlan): string[] => {
+  const { groups, latest, hasMetaQuorum } = plan;
+  const warnings: string[] = [];
+  if (groups.some(({ hasQuorum }) => !hasQuorum)) {
+    warnings.push(
+      'In each group that lost its quorum, acknowledged writes may be missing, and writes that failed may appear.',
+      'Groups may disagree: a write can be present although an earlier one, in another group, is missing.',
+    );
+  }
+  if (groupsFrom(plan, 'backup').length > 0) {
+    warnings.push(`The groups from backup ${latest!.id} lack all writes after ${formatTime(latest!.timeMs)}.`);
+  }
+  if (groups.some(({ origin, hasQuorum }) => origin.kind === 'unused' && !hasQuorum)) {
+    warnings.push('The groups that are empty on the survivors were never used, or only while those were cut off.');
+  }
+  if (groupsFrom(plan, 'missing').length > 0) warnings.push('The groups with no source left lose all their keys.');
+  if (!hasMetaQuorum && plan.users.table.revision > 0) {
+    warnings.push('The latest changes of users may be missing, so a dropped token may be valid again.');
+  }
+  return warnings;
+};
+
+const describe = (plan: RecoveryPlan): string => {
+  const { layout, lost, survivors, groups, hasMetaQuorum, users, latest } = plan;
+  const damaged = groups.filter(({ hasQuorum }) => !hasQuorum).length;
+  const userSource = users.nodeId === undefined ? `backup ${latest!.id}` : `node ${users.nodeId}`;
+  return [
+    `Cluster ${layout.clusterId}. Lost: ${lost.join(', ')}. Surviving: ${survivors.join(', ')}.`,
+    `Quorum lost: ${damaged} of ${groups.length} Raft groups, ${hasMetaQuorum ? 'but not' : 'and'} the meta group.`,
+    '',
+    groupTable(plan),
+    ...(users.table.revision === 0 ? [] : [`Users: ${users.table.users.size}, from ${userSource}.`]),
+    ...warningsOf(plan),
+    '',
+  ].join('\n');
+};
+
+/** @param command the command line that carries the plan out */
+export const describePlan = (plan: RecoveryPlan, command: string): string => {
+  const bytes = plan.groups.reduce(
+    (sum, { origin }) => sum + (origin.kind === 'replica' ? origin.snapshotBytes : 0),
+    0,
+  );
+  const fenced = plan.fenced.join(', ');
+  return [
+    describe(plan),
+    `This is only the plan: nothing was changed. If you can bring back ${plan.lost.join(', ')} with the data, do that.`,
+    `Otherwise this stops all writes and stores the surviving data (about ${formatBytes(bytes)}) for norikv restore:`,
+    `  ${command}`,
+    ...(fenced === ''
+      ? []
+      : [`An earlier run has fenced ${fenced}. To resume writes instead: norikv recover --cancel`]),
+    '',
+  ].join('\n');
+};
+
+export const restoreCommandOf = ({ layout }: RecoveryPlan, { id }: BackupSummary, destination: string): string =>
+  `norikv restore ${quoted(destination)} --at ${id} --replace --node-id ${layout.nodeId} --data-dir NEW_DIR`;
+
+export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, destination: string): string => {
+  const { nodeId } = plan.layout;
+  return [
+    describe(plan),
+    `Stored backup ${backup.id} (${formatBytes(backup.addedBytes)}). The survivors refuse writes from now on. To finish:`,
+    `1. Stop ${plan.survivors.join(', ')}, and make sure that ${plan.lost.join(', ')} cannot start again.`,
+    '   Keep the old data directories until you have checked the restored cluster.',
+    `2. On the machine of ${nodeId}, restore into a new, empty directory:`,
+    `     ${restoreCommandOf(plan, backup, destination)}`,
+    `3. Start ${nodeId} as usual, but with --data-dir NEW_DIR.`,
+    `4. Start the other nodes with empty data directories, and with ${nodeId} in --join.`,
+    '5. Back up the new cluster to a new destination.',
+    'To resume writes in the old cluster instead, before step 3: norikv recover --cancel',
+    '',
+  ].join('\n');
+};
+
+export const planJson = (plan: RecoveryPlan): Record<string, unknown> => ({
+  clusterId: plan.layout.clusterId,
+  lost: plan.lost,
+  survivors: plan.survivors,
+  fenced: plan.fenced,
+  metaQuorum: plan.hasMetaQuorum,
+  groups: plan.groups.map(({ group, hasQuorum, origin }) => ({
+    group,
+    quorum: hasQuorum,
+    source: origin.kind,
+    ...(origin.kind === 'replica' && { nodeId: origin.nodeId, last: origin.last }),
+    ...(origin.kind === 'backup' && { backupId: plan.latest!.id }),
+  })),
+  users: { count: plan.users.table.users.size, revision: plan.users.table.revision },
+  warnings: warningsOf(plan),
+});
+
+export const describeCancellation = ({ lifted, unreachable }: Cancellation): string =>
+  [
+    lifted.length === 0 ? 'No node that responds is fenced.' : `Lifted the fence of ${lifted.join(', ')}.`,
+    ...(unreachable.length === 0
+      ? []
+      : [`No response from ${unreachable.join(', ')}. If a fenced node returns, run this command again.`]),
+    '',
+  ].join('\n');

@@ -86,6 +86,14 @@ groups:
         annotations:
           summary: "Event loop lag on {{ $labels.instance }} is high"
           description: The node is CPU-bound, which delays all requests. Check for very large requests, or add a node.
+      # Silent before the first backup. A node that was down has missed reports, so the latest time of all nodes counts.
+      - alert: NoriKVBackupOld
+        expr: time() - max by (job) (norikv_last_backup_timestamp_seconds) > 26 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: Check the log of the job that runs `norikv backup`. This rule expects one backup a day.
       # Only nodes with TLS export the metrics below.
       - alert: NoriKVCertificateExpires
         expr: norikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400

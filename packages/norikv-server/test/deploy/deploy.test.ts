@@ -76,6 +76,13 @@ describe.skipIf(platform() !== 'linux')('norikv.service', () => {
   });
 });
 
+const lacksPromtool = lacking(runs('promtool', '--version'), 'install promtool (Debian: prometheus)');
+test.skipIf(lacksPromtool)('the alert rules pass their unit tests', { timeout: TIMEOUT_MS }, () => {
+  const tests = fileURLToPath(new URL('alerts.test.yaml', import.meta.url));
+  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', tests], { encoding: 'utf8' });
+  expect(status, stdout + stderr).toBe(0);
+});
+
 describe.skipIf(platform() !== 'linux')('containers', () => {
   const image = readImage();
   const services = readCompose();

@@ -11,7 +11,7 @@ import { nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
 import { type LaunchedNode, temporaryDir } from './launch.js';
-import { type ClusterPlan, launchMember, planCluster, withRetries } from './launch-cluster.js';
+import { type ClusterPlan, launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
@@ -174,6 +174,7 @@ const metricsOf = async (accept = '*/*'): Promise<string> =>
   (await fetch(`${nodes.get(2)!.http}/metrics`, { headers: { accept } })).text();
 
 test('the manual lists every metric with its help text and labels', async () => {
+  await reportBackup(nodes.get(2)!);
   const text = await metricsOf();
   const labelsOf = (name: string): string => {
     const [, series = ''] = new RegExp(`^${name}(?:_bucket)?\\{(.*)\\}`, 'm').exec(text) ?? [];

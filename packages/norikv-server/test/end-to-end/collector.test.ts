@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type LaunchedNode, temporaryDir } from './launch.js';
-import { launchMember, planCluster, withRetries } from './launch-cluster.js';
+import { launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
 import { isPrometheusWanted, type Prometheus, startPrometheus } from './prometheus.js';
 
 const require = createRequire(import.meta.url);
@@ -233,6 +233,7 @@ withPrometheus(
       .toEqual([]);
     expect((await rules()).length).toBeGreaterThan(8);
 
+    await reportBackup(nodes[0]!);
     const dashboard = await readFile(new URL('../../../../deploy/grafana/norikv.json', import.meta.url), 'utf8');
     const { panels } = JSON.parse(dashboard) as { panels: readonly Panel[] };
     const queries = panels.flatMap(({ targets: asked = [] }) => asked.map(({ expr }) => expr));

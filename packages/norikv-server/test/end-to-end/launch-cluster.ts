@@ -42,3 +42,10 @@ export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
     }
   }
 };
+
+/** Makes the nodes export the backup metrics, which are absent before the first backup. */
+export const reportBackup = async ({ rpc }: LaunchedNode): Promise<void> => {
+  const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: `{"timeMs":${Date.now()}}` };
+  const response = await fetch(`http://${rpc}/norikv.v1.Backup/RecordBackup`, request);
+  if (!response.ok) throw new Error(await response.text());
+};

@@ -2,7 +2,7 @@
 // client port and for the peer relay. `backupClient` sends them, from the CLI and from the relay.
 import type { MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { type Backup, type BackupTarget, type LogPosition as PositionMessage, ReplicaRefusal } from 'norikv-protocol';
-import { asGroupId, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { asGroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BackupNode, BackupSource, HoldResult, LogPosition, LogSlice } from '../../ports/backup.js';
 
@@ -30,7 +30,6 @@ export type BackupCall = <M extends BackupMethod>(
  * within the 8 MiB of a peer frame and of an RPC response.
  */
 export const READ_BYTES_MAX = 1024 * 1024;
-const SESSION_LENGTH_MAX = 128;
 
 /** How long a node may work on each method. A hold flushes memtables, and a snapshot read may first write a table. */
 export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
@@ -79,24 +78,6 @@ const positionOf = (message: Pick<PositionMessage, 'term' | 'index'> | undefined
   return { term: numberOf(message.term), index: numberOf(message.index) };
 };
 
-const groupOf = (group: number): GroupId => {
-  if (group < 1 || group > SHARD_COUNT)
-    throw invalid(`Data groups are numbered from 1 to ${SHARD_COUNT}, not ${group}.`);
-  return asGroupId(group);
-};
-
-const perGroup = <T>(items: readonly T[]): readonly T[] => {
-  if (items.length > SHARD_COUNT) throw invalid(`A request may name at most ${SHARD_COUNT} groups.`);
-  return items;
-};
-
-const sessionOf = ({ session }: { readonly session: string }): string => {
-  if (session === '' || session.length > SESSION_LENGTH_MAX) {
-    throw invalid(`A session must have 1 to ${SESSION_LENGTH_MAX} characters.`);
-  }
-  return session;
-};
-
 const readBytes = (bytesMax: number): number => Math.max(1, Math.min(Math.floor(bytesMax), READ_BYTES_MAX));
 
 const toHoldResult = (result: HoldResult) => {
@@ -138,7 +119,7 @@ const sliceOf = ({ entries, refused }: Response<'readLogs'>['slices'][number]): 
         entries: entries.map(({ term, index, data }) => ({ term: Number(term), index: Number(index), data })),
       };
 
-/** Serves the messages from `source`, and validates them. */
+/** Serves the messages from `source`. The addressed member validates sessions, groups and ranges. */
 export const backupHandlers = (source: BackupSource): BackupHandlers => {
   // A long-running command must not continue on a restored cluster that has taken over the addresses.
   const cluster = async (target: BackupTarget | undefined): Promise<BackupSource> => {
@@ -199,25 +180,25 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       return {};
     },
     async holdReplicas(request) {
-      const holds = perGroup(request.holds).map(({ group, after }) => ({
-        group: groupOf(group),
+      const holds = request.holds.map(({ group, after }) => ({
+        group: asGroupId(group),
         after: after && positionOf(after),
       }));
-      const results = await (await member(request.target)).hold(sessionOf(request), holds);
+      const results = await (await member(request.target)).hold(request.session, holds);
       return { results: results.map((result) => ({ result: toHoldResult(result) })) };
     },
     async readLogs(request) {
-      const ranges = perGroup(request.ranges).map(({ group, afterIndex, through }) => ({
-        group: groupOf(group),
+      const ranges = request.ranges.map(({ group, afterIndex, through }) => ({
+        group: asGroupId(group),
         afterIndex: numberOf(afterIndex),
         through: positionOf(through),
       }));
       const node = await member(request.target);
-      return { slices: (await node.readLogs(sessionOf(request), ranges, readBytes(request.bytesMax))).map(toSlice) };
+      return { slices: (await node.readLogs(request.session, ranges, readBytes(request.bytesMax))).map(toSlice) };
     },
     async readSnapshot(request) {
-      const data = await (await member(request.target)).readSnapshot(sessionOf(request), {
-        group: groupOf(request.group),
+      const data = await (await member(request.target)).readSnapshot(request.session, {
+        group: asGroupId(request.group),
         position: positionOf(request.position),
         offset: numberOf(request.offset),
         bytesMax: readBytes(request.bytesMax),
@@ -225,15 +206,15 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       return data === undefined ? {} : { data };
     },
     async closeSnapshots(request) {
-      await (await member(request.target)).closeSnapshots(sessionOf(request), perGroup(request.groups).map(groupOf));
+      await (await member(request.target)).closeSnapshots(request.session, request.groups.map(asGroupId));
       return {};
     },
     async renewSession(request) {
-      await (await member(request.target)).renew(sessionOf(request));
+      await (await member(request.target)).renew(request.session);
       return {};
     },
     async releaseSession(request) {
-      await (await member(request.target)).release(sessionOf(request));
+      await (await member(request.target)).release(request.session);
       return {};
     },
   };
@@ -250,7 +231,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
   },
   async cut() {
     const { timeMs, positions, users, featureLevel } = await call('takeCut', {});
-    const byGroup = Object.entries(positions).map(([group, at]) => [groupOf(Number(group)), positionOf(at)] as const);
+    const byGroup = Object.entries(positions).map(([group, at]) => [asGroupId(Number(group)), positionOf(at)] as const);
     return { timeMs: Number(timeMs), positions: new Map(byGroup), users, featureLevel };
   },
   async recordBackup(timeMs) {
@@ -264,7 +245,7 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
     const { replicas, epoch, placement, metaVoters, connected, users, fenced } = await call('surveyNode', {}, nodeId);
     return {
       replicas: replicas.map(({ group, leader, voter, appliedIndex, last, snapshotBytes }) => ({
-        group: groupOf(group),
+        group: asGroupId(group),
         isLeader: leader,
         isVoter: voter,
         appliedIndex: Number(appliedIndex),
@@ -272,8 +253,8 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
         snapshotBytes: Number(snapshotBytes),
       })),
       epoch: Number(epoch),
-      placement: new Map(placement.map(({ group, nodeIds }) => [groupOf(group), nodeIds])),
-      initialPlacement: new Map(placement.map(({ group, initialNodeIds }) => [groupOf(group), initialNodeIds])),
+      placement: new Map(placement.map(({ group, nodeIds }) => [asGroupId(group), nodeIds])),
+      initialPlacement: new Map(placement.map(({ group, initialNodeIds }) => [asGroupId(group), initialNodeIds])),
       metaVoters,
       connected,
       users,

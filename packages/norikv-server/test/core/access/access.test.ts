@@ -331,3 +331,20 @@ describe('the audit log', () => {
     expect(JSON.stringify(lines)).not.toMatch(/secret|nkv_/);
   });
 });
+
+describe('backups', () => {
+  test.each(['off', 'permissive'] as const)(
+    'do not give the users to anyone but an admin under auth=%s',
+    async (mode) => {
+      const { verdict, shop } = setUp(mode, true);
+      const verdicts = await Promise.all([undefined, shop, ROOT_TOKEN].map((token) => verdict(token, 'backup')));
+      expect(verdicts).toEqual(['UNAUTHENTICATED', 'PERMISSION_DENIED', 'OK']);
+    },
+  );
+
+  test('need no token under auth=off if the node has no users, or does not require TLS', async () => {
+    const { access } = testAccess(new MemoryNode(new VirtualClock()), { requiresTls: true });
+    expect(access.authenticate(undefined, TLS, { name: 'endpoint', need: 'backup' })).not.toBeInstanceOf(Refusal);
+    expect(await setUp('off').verdict(undefined, 'backup', PLAINTEXT)).toBe('OK');
+  });
+});

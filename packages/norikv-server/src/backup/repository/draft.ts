@@ -1,0 +1,201 @@
+import { crc32c } from 'nori-io';
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { LogEntry, LogPosition } from '../../ports/backup.js';
+import { BackupError } from '../backup-error.js';
+import type { Backup, BackupDraft, BackupHeader } from './backup.js';
+import { type BackupState, extendGroup } from './backup-state.js';
+import { blockOf, type ListedBackup } from './layout.js';
+import { encodeEntries, follows } from './log-stream.js';
+import { type GroupState, type LogExtension, type Manifest, refuseNewerLevel } from './manifest.js';
+import { type BufferPool, Packer } from './packer.js';
+import { writeIndexes } from './piece-index.js';
+import { bytesOfPieces, type Piece, type StoredObject } from './pieces.js';
+
+/** What a draft needs of its writer. */
+export interface DraftTarget {
+  readonly clusterId: string;
+  readonly sequence: number;
+  /** The backup that the draft continues. */
+  readonly parent: BackupState | undefined;
+  readonly pool: BufferPool;
+  putObject(serial: number, bytes: Uint8Array): Promise<StoredObject>;
+  /** Writes the manifest. `addedBytes` counts the objects. */
+  publish(facts: Pick<ListedBackup, 'timeMs' | 'kind' | 'addedBytes'>, manifest: Manifest): Promise<Backup>;
+}
+
+/** A group that the draft has restarted or extended. */
+interface ChangedGroup {
+  position: LogPosition;
+  checksum: number | undefined;
+  readonly log: Piece[];
+  /** Undefined if the group continues the parent's. */
+  readonly snapshot: { readonly position: LogPosition; pieces: readonly Piece[] | undefined } | undefined;
+}
+
+/**
+ * Collects the next backup. Snapshots and entries go to objects as they arrive. A commit then:
+ *
+ * 1. checks that every group is complete, and stores the last object;
+ * 2. describes the backup as an increment of its parent if it can, and otherwise writes a base with an index object;
+ * 3. has the writer publish the manifest.
+ *
+ * Nothing refers to the draft's objects before step 3, so a failure at any point leaves only garbage.
+ */
+export class Draft implements BackupDraft {
+  readonly #target: DraftTarget;
+  readonly #packer: Packer;
+  /** The parent's groups that have not been restarted or omitted. */
+  readonly #inherited: Map<GroupId, GroupState>;
+  readonly #changed = new Map<GroupId, ChangedGroup>();
+  #nextSerial = 0;
+  #addedBytes = 0;
+  #appending = 0;
+  #isEnded = false;
+
+  constructor(target: DraftTarget) {
+    this.#target = target;
+    this.#packer = new Packer(target.pool, (bytes) => this.#put(bytes));
+    this.#inherited = new Map(target.parent?.groups);
+    for (const { index, snapshot, log } of this.#inherited.values()) {
+      for (const object of [index, snapshot.at(-1)?.object, log.at(-1)?.object]) {
+        if (object !== undefined) this.#nextSerial = Math.max(this.#nextSerial, object.serial + 1);
+      }
+    }
+  }
+
+  position(group: GroupId): LogPosition | undefined {
+    return (this.#changed.get(group) ?? this.#inherited.get(group))?.position;
+  }
+
+  restart(group: GroupId, { term, index }: LogPosition): void {
+    this.omit(group);
+    const position = { term, index };
+    this.#changed.set(group, { position, checksum: undefined, log: [], snapshot: { position, pieces: undefined } });
+  }
+
+  omit(group: GroupId): void {
+    this.#assertOpen();
+    this.#inherited.delete(group);
+    this.#changed.delete(group);
+  }
+
+  async addSnapshot(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const snapshot = this.#changed.get(group)?.snapshot;
+    if (snapshot === undefined) throw incomplete(`group ${group} was not restarted before its snapshot`);
+    const pieces: Piece[] = [];
+    for await (const chunk of chunks) await this.#append(pieces, chunk);
+    snapshot.pieces = pieces;
+  }
+
+  async addEntries(group: GroupId, entries: readonly LogEntry[]): Promise<void> {
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    const start = this.position(group);
+    if (start === undefined) throw incomplete(`group ${group} has entries but no snapshot`);
+    const gap = entries.findIndex((entry, at) => !follows(entry, entries[at - 1] ?? start));
+    if (gap >= 0) throw incomplete(`the log of group ${group} is not continuous at entry ${entries[gap]!.index}`);
+    const end = { position: { term: last.term, index: last.index }, checksum: crc32c(last.data) };
+    const changed = Object.assign(this.#changed.get(group) ?? { log: [], snapshot: undefined }, end);
+    this.#changed.set(group, changed);
+    await this.#append(changed.log, encodeEntries(entries));
+  }
+
+  async commit(header: BackupHeader, options?: { readonly isRecovery: boolean }): Promise<Backup> {
+    const isRecovery = options?.isRecovery === true;
+    this.#assertOpen();
+    refuseNewerLevel('The cluster', header.featureLevel);
+    this.#assertComplete(header.groupCount, isRecovery);
+    this.#isEnded = true;
+    await this.#packer.flush();
+    const manifest = this.#increment(header) ?? (await this.#base(header));
+    const kind = isRecovery ? 'recovery' : this.#inherited.size === 0 ? 'full' : 'incremental';
+    return this.#target.publish({ timeMs: header.timeMs, kind, addedBytes: this.#addedBytes }, manifest);
+  }
+
+  /** Fails later calls. Resolves when no upload is running. */
+  abandon(): Promise<void> {
+    this.#isEnded = true;
+    return this.#packer.abort(ended());
+  }
+
+  #assertOpen(): void {
+    if (this.#isEnded) throw ended();
+  }
+
+  #assertComplete(groupCount: number, isRecovery: boolean): void {
+    if (this.#appending > 0) throw incomplete('data is still being added');
+    for (const [group, { snapshot }] of this.#changed) {
+      if (snapshot !== undefined && snapshot.pieces === undefined) throw incomplete(`group ${group} has no snapshot`);
+    }
+    for (const group of [...this.#inherited.keys(), ...this.#changed.keys()]) {
+      if (group < 1 || group > groupCount) throw incomplete(`the cluster has no group ${group}`);
+    }
+    for (let at = 0; at < groupCount && !isRecovery; at++) {
+      if (this.position(groupIdAt(at)) === undefined) throw incomplete(`group ${groupIdAt(at)} is missing`);
+    }
+  }
+
+  async #append(stream: Piece[], bytes: Uint8Array): Promise<void> {
+    this.#assertOpen();
+    this.#appending++;
+    try {
+      await this.#packer.append(stream, bytes);
+    } finally {
+      this.#appending--;
+    }
+  }
+
+  #put(bytes: Uint8Array): Promise<StoredObject> {
+    this.#addedBytes += bytes.length;
+    return this.#target.putObject(this.#nextSerial++, bytes);
+  }
+
+  /** Undefined if the backup needs a base manifest. */
+  #increment({ featureLevel, groupCount, groupOfShard, users }: BackupHeader): Manifest | undefined {
+    const { clusterId, sequence, parent } = this.#target;
+    if (parent === undefined || this.#inherited.size === 0) return undefined;
+    const isComparable =
+      blockOf(parent.sequence) === blockOf(sequence) &&
+      groupCount === parent.groupCount &&
+      groupOfShard.every((group, shard) => group === parent.groupOfShard[shard]) &&
+      [...parent.groups.keys()].every((group) => this.position(group) !== undefined);
+    if (!isComparable) return undefined;
+    const groups = new Map([...this.#changed].map(([id, group]) => [id, restartedGroup(group) ?? extensionOf(group)]));
+    const newUsers = Buffer.compare(users, parent.users) === 0 ? undefined : users;
+    return { clusterId, featureLevel, parent, layout: undefined, users: newUsers, groups };
+  }
+
+  async #base(header: BackupHeader): Promise<Manifest> {
+    const indexes = await writeIndexes(this.#inherited, (bytes) => this.#put(bytes));
+    const groups = new Map<GroupId, GroupState>();
+    for (const [id, group] of this.#inherited) {
+      groups.set(id, { ...group, index: indexes.get(id), snapshot: [], log: [] });
+    }
+    for (const [id, group] of this.#changed) {
+      groups.set(id, restartedGroup(group) ?? extendGroup(groups.get(id)!, group));
+    }
+    const { featureLevel, users } = header;
+    return { clusterId: this.#target.clusterId, featureLevel, parent: undefined, layout: header, users, groups };
+  }
+}
+
+const extensionOf = ({ position, checksum, log }: ChangedGroup): LogExtension => ({ position, checksum, log });
+
+/** Undefined if the group was only extended. */
+const restartedGroup = ({ position, checksum, log, snapshot }: ChangedGroup): GroupState | undefined =>
+  snapshot?.pieces && {
+    position,
+    checksum,
+    snapshotPosition: snapshot.position,
+    snapshotBytes: bytesOfPieces(snapshot.pieces),
+    logBytes: bytesOfPieces(log),
+    logPieces: log.length,
+    index: undefined,
+    snapshot: snapshot.pieces,
+    log,
+  };
+
+const incomplete = (reason: string): BackupError =>
+  new BackupError('BACKUP_FAILED', `The backup was not stored, because ${reason}. Earlier backups are unchanged.`);
+
+const ended = (): BackupError => incomplete('its draft was already committed or abandoned');

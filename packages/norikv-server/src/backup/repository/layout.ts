@@ -1,0 +1,76 @@
+// The names in a repository (docs/formats/backup-repository.md).
+import { BackupError } from '../backup-error.js';
+import type { ObjectInfo, ObjectStore } from '../stores/object-store.js';
+import type { BackupSummary } from './backup.js';
+
+export const MARKER = 'norikv-backups.json';
+const MANIFESTS = 'backups/';
+export const OBJECTS = 'objects/';
+export const LOCKS = 'locks/';
+
+/** A manifest's parent is always in the same block of this many sequence numbers. */
+const BLOCK_LENGTH = 128;
+const MANIFEST_NAME = /^backups\/(\d{10,15})-(\d{1,15})-(full|incremental|recovery)-(\d{1,15})\.json$/;
+const OBJECT_NAME = /^objects\/[0-9a-f]{64}$/;
+
+/** A manifest, as far as its name describes it. */
+export interface ListedBackup extends BackupSummary {
+  readonly name: string;
+  readonly sequence: number;
+}
+
+export const blockOf = (sequence: number): number => Math.floor(sequence / BLOCK_LENGTH);
+
+export const objectName = (sha256: string): string => OBJECTS + sha256;
+
+export const isObjectName = (name: string): boolean => OBJECT_NAME.test(name);
+
+export const listedBackup = (facts: Omit<ListedBackup, 'id' | 'name'>): ListedBackup => {
+  const { sequence, timeMs, kind, addedBytes } = facts;
+  const name = `${MANIFESTS}${String(sequence).padStart(10, '0')}-${timeMs}-${kind}-${addedBytes}.json`;
+  return { id: `b${sequence}`, timeMs, kind, addedBytes, sequence, name };
+};
+
+/** Undefined if it is not the name of a manifest. */
+export const parseManifestName = (name: string): ListedBackup | undefined => {
+  const [, sequence, timeMs, kind, addedBytes] = MANIFEST_NAME.exec(name) ?? [];
+  if (kind === undefined) return undefined;
+  const listed = listedBackup({
+    sequence: Number(sequence),
+    timeMs: Number(timeMs),
+    kind: kind as BackupSummary['kind'],
+    addedBytes: Number(addedBytes),
+  });
+  return listed.name === name ? listed : undefined;
+};
+
+/** Oldest first, with the size of each manifest. Reads none of them. */
+export const listBackups = async (store: ObjectStore): Promise<(ListedBackup & ObjectInfo)[]> => {
+  const backups: (ListedBackup & ObjectInfo)[] = [];
+  for await (const { name, bytes } of store.list(MANIFESTS)) {
+    const listed = parseManifestName(name);
+    if (listed !== undefined) backups.push({ ...listed, bytes });
+  }
+  return backups.sort((a, b) => a.sequence - b.sequence || (a.name < b.name ? -1 : 1));
+};
+
+/** A file of the repository is missing or damaged. */
+export class DamageError extends BackupError {
+  /** @param problem continues a sentence that begins with the file's name */
+  constructor(
+    store: ObjectStore,
+    readonly file: string,
+    readonly problem: string,
+  ) {
+    super(
+      'BACKUP_CORRUPT',
+      `${file} in ${store.location} ${problem}. \`norikv verify\` shows which backups are whole.`,
+    );
+  }
+}
+
+/** Returns a {@link DamageError}, and throws any other error. */
+export const asDamage = (error: unknown): DamageError => {
+  if (error instanceof DamageError) return error;
+  throw error;
+};

@@ -1,0 +1,127 @@
+// Encodes and decodes manifests (docs/formats/backup-repository.md).
+import { FEATURE_LEVEL } from '../../domain/cluster/features.js';
+import { asGroupId, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { LogPosition } from '../../ports/backup.js';
+import { BackupError } from '../backup-error.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import type { ArchivedGroup, BackupHeader } from './backup.js';
+import { blockOf, type ListedBackup, parseManifestName } from './layout.js';
+import { type Piece, type PieceChain, PieceDecoder, PieceEncoder } from './pieces.js';
+import { asClusterId, asCount, asFields, asList, asText, type Fields, optional, seal, unseal } from './sealed-json.js';
+
+/** A group in a backup, and where its bytes are. */
+export interface GroupState extends ArchivedGroup, PieceChain {}
+
+/** Entries that follow those of the parent's group. */
+export interface LogExtension extends Pick<ArchivedGroup, 'position' | 'checksum'> {
+  readonly log: readonly Piece[];
+}
+
+export type ShardLayout = Pick<BackupHeader, 'groupCount' | 'groupOfShard'>;
+
+/** A base manifest has no parent and describes its whole backup. An increment has only what differs from its parent. */
+export interface Manifest {
+  readonly clusterId: string;
+  readonly featureLevel: number;
+  readonly parent: ListedBackup | undefined;
+  readonly layout: ShardLayout | undefined;
+  readonly users: Uint8Array | undefined;
+  readonly groups: ReadonlyMap<GroupId, GroupState | LogExtension>;
+}
+
+type Identity = Pick<ListedBackup, 'sequence' | 'timeMs' | 'kind'>;
+
+export const isWholeGroup = (group: GroupState | LogExtension): group is GroupState => 'snapshotPosition' in group;
+
+export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: Manifest): Uint8Array => {
+  const { clusterId, featureLevel, parent, layout, users } = manifest;
+  const pieces = new PieceEncoder();
+  const groups = [...manifest.groups].map(([id, group]) => ({
+    group: id,
+    position: encodePosition(group.position),
+    checksum: group.checksum,
+    ...(isWholeGroup(group) && {
+      snapshotPosition: encodePosition(group.snapshotPosition),
+      snapshotBytes: group.snapshotBytes,
+      logBytes: group.logBytes,
+      logPieces: group.logPieces,
+    }),
+    ...pieces.chain({ index: undefined, snapshot: [], ...group }),
+  }));
+  return seal({
+    clusterId,
+    sequence,
+    timeMs,
+    kind,
+    featureLevel,
+    parent: parent?.name,
+    groupCount: layout?.groupCount,
+    groupOfShard: layout && [...layout.groupOfShard],
+    users: users && Buffer.from(users).toString('base64'),
+    objects: pieces.objects(),
+    groups,
+  });
+};
+
+/** @throws BackupError `BACKUP_CORRUPT`, `REPOSITORY_NEWER_FORMAT` */
+export const readManifest = async (store: ObjectStore, listed: ListedBackup): Promise<Manifest> =>
+  unseal(store, listed.name, await store.get(listed.name), (fields) => {
+    const featureLevel = asCount(fields.featureLevel);
+    refuseNewerLevel(`Backup ${listed.id} in ${store.location}`, featureLevel);
+    if (fields.sequence !== listed.sequence || fields.timeMs !== listed.timeMs || fields.kind !== listed.kind) {
+      throw new RangeError('its name belongs to another backup');
+    }
+    const pieces = new PieceDecoder(fields.objects);
+    return {
+      clusterId: asClusterId(fields.clusterId),
+      featureLevel,
+      parent: optional(fields.parent, (name) => decodeParent(name, listed)),
+      layout: optional(fields.groupCount, (groupCount) => decodeLayout(groupCount, fields.groupOfShard)),
+      users: optional(fields.users, (text) => new Uint8Array(Buffer.from(asText(text, /^[\w+/=]*$/), 'base64'))),
+      groups: new Map(asList(fields.groups).map((group) => decodeGroup(asFields(group), pieces))),
+    };
+  });
+
+export const refuseNewerLevel = (subject: string, featureLevel: number): void => {
+  if (featureLevel <= FEATURE_LEVEL) return;
+  throw new BackupError(
+    'REPOSITORY_NEWER_FORMAT',
+    `${subject} has feature level ${featureLevel}, and this version supports up to level ${FEATURE_LEVEL}. ` +
+      'Nothing was changed. Use a newer version of norikv.',
+  );
+};
+
+export const decodeGroupId = (value: unknown): GroupId => asGroupId(asCount(value, 1, SHARD_COUNT));
+
+const encodePosition = ({ term, index }: LogPosition): number[] => [term, index];
+
+const decodePosition = (value: unknown): LogPosition => {
+  const [term, index] = asList(value);
+  return { term: asCount(term), index: asCount(index) };
+};
+
+const decodeParent = (name: unknown, { sequence }: ListedBackup): ListedBackup => {
+  const parent = parseManifestName(asText(name, /./));
+  if (parent !== undefined && parent.sequence < sequence && blockOf(parent.sequence) === blockOf(sequence)) {
+    return parent;
+  }
+  throw new RangeError('its parent is not an earlier manifest of its block');
+};
+
+const decodeLayout = (count: unknown, groups: unknown): ShardLayout => {
+  const groupCount = asCount(count, 1, SHARD_COUNT);
+  return { groupCount, groupOfShard: Uint16Array.from(asList(groups), (group) => asCount(group, 1, groupCount)) };
+};
+
+const decodeGroup = (fields: Fields, pieces: PieceDecoder): [GroupId, GroupState | LogExtension] => {
+  const id = decodeGroupId(fields.group);
+  const end = { position: decodePosition(fields.position), checksum: optional(fields.checksum, asCount) };
+  const chain = pieces.chain(fields);
+  if (fields.snapshotPosition === undefined) return [id, { ...end, log: chain.log }];
+  const totals = {
+    snapshotBytes: asCount(fields.snapshotBytes),
+    logBytes: asCount(fields.logBytes),
+    logPieces: asCount(fields.logPieces),
+  };
+  return [id, { ...end, snapshotPosition: decodePosition(fields.snapshotPosition), ...totals, ...chain }];
+};

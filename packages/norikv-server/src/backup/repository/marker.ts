@@ -1,0 +1,59 @@
+// The marker identifies a destination as the repository of one cluster.
+import { shown } from '../../config/text.js';
+import { BackupError } from '../backup-error.js';
+import { isLitter } from '../stores/litter.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import { asDamage, DamageError, isObjectName, LOCKS, listBackups, MARKER, parseManifestName } from './layout.js';
+import { readManifest } from './manifest.js';
+import { asClusterId, type Fields, parseJson, refuseNewerFormat, seal, unseal } from './sealed-json.js';
+
+export interface Marker {
+  readonly clusterId: string;
+  /** Set if the marker is unreadable, and the cluster ID comes from a manifest. */
+  readonly damage: DamageError | undefined;
+}
+
+export const encodeMarker = (clusterId: string): Uint8Array => seal({ clusterId });
+
+/** Undefined if the destination holds no repository. */
+export const readMarker = async (store: ObjectStore): Promise<Marker | undefined> => {
+  const bytes = await store.get(MARKER);
+  // A later format may have another kind of checksum.
+  const format = bytes && (parseJson(bytes) as Fields | null | undefined)?.format;
+  if (typeof format === 'number') refuseNewerFormat(store, MARKER, format);
+  try {
+    return { clusterId: unseal(store, MARKER, bytes, ({ clusterId }) => asClusterId(clusterId)), damage: undefined };
+  } catch (error) {
+    const damage = asDamage(error);
+    for (const listed of (await listBackups(store)).reverse()) {
+      const manifest = await readManifest(store, listed).catch(asDamage);
+      if (!(manifest instanceof DamageError)) return { clusterId: manifest.clusterId, damage };
+    }
+    return undefined;
+  }
+};
+
+/** Creates a repository, unless the destination holds other files. A concurrent command may have created it first. */
+export const createMarker = async (store: ObjectStore, clusterId: string): Promise<Marker> => {
+  for await (const { name } of store.list('')) {
+    // Some S3 tools create an object for each folder.
+    if (isOurs(name) || isLitter(name) || name === '' || name.endsWith('/')) continue;
+    throw new BackupError(
+      'REPOSITORY_FOREIGN',
+      `${store.location} is not a backup repository, and holds other files, such as ${shown(name)}. ` +
+        'Nothing was written. Choose an empty or new destination.',
+    );
+  }
+  if (await store.create(MARKER, encodeMarker(clusterId))) return { clusterId, damage: undefined };
+  return (await readMarker(store)) ?? { clusterId, damage: new DamageError(store, MARKER, 'is damaged') };
+};
+
+const isOurs = (name: string): boolean =>
+  name === MARKER || name.startsWith(LOCKS) || isObjectName(name) || parseManifestName(name) !== undefined;
+
+export const noRepository = (store: ObjectStore): BackupError =>
+  new BackupError(
+    'REPOSITORY_NOT_FOUND',
+    `${store.location} is not a backup repository: it has no readable ${MARKER}. ` +
+      'Give the destination that `norikv backup` wrote to.',
+  );

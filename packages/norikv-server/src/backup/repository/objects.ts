@@ -1,0 +1,38 @@
+import { sha256 } from '../../adapters/process/sha256.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import { DamageError, isObjectName, OBJECTS, objectName } from './layout.js';
+import type { StoredObject } from './pieces.js';
+
+/** Always writes, even if the name exists: that object may be damaged. */
+export const putObject = async (store: ObjectStore, serial: number, bytes: Uint8Array): Promise<StoredObject> => {
+  const object = { serial, sha256: sha256(bytes), bytes: bytes.length };
+  await store.put(objectName(object.sha256), bytes);
+  return object;
+};
+
+/** The size of each object, by name. */
+export const listObjects = async (store: ObjectStore): Promise<Map<string, number>> => {
+  const sizes = new Map<string, number>();
+  for await (const { name, bytes } of store.list(OBJECTS)) if (isObjectName(name)) sizes.set(name, bytes);
+  return sizes;
+};
+
+/** @param foundBytes undefined if the object does not exist */
+export const checkSize = (
+  store: ObjectStore,
+  object: StoredObject,
+  foundBytes: number | undefined,
+): DamageError | undefined => {
+  if (foundBytes === object.bytes) return undefined;
+  const problem = foundBytes === undefined ? 'is missing' : `has ${foundBytes} bytes instead of ${object.bytes}`;
+  return new DamageError(store, objectName(object.sha256), problem);
+};
+
+export const checkObject = (
+  store: ObjectStore,
+  object: StoredObject,
+  found: Uint8Array | undefined,
+): DamageError | undefined =>
+  found?.length === object.bytes && sha256(found) !== object.sha256
+    ? new DamageError(store, objectName(object.sha256), 'does not match its SHA-256')
+    : checkSize(store, object, found?.length);

@@ -1,0 +1,96 @@
+// A group's snapshot and its log are two byte streams. Each is stored as a list of pieces: ranges of objects.
+import { asCount, asList, asText } from './sealed-json.js';
+
+export const OBJECT_BYTES_MAX = 16 * 2 ** 20;
+
+export interface StoredObject {
+  /** Orders the objects of a backup by when they were written. */
+  readonly serial: number;
+  readonly sha256: string;
+  readonly bytes: number;
+}
+
+export interface Piece {
+  readonly object: StoredObject;
+  readonly offset: number;
+  readonly bytes: number;
+  /** CRC-32C, so that a piece can be read and checked without the rest of its object. */
+  readonly checksum: number;
+}
+
+/** Consecutive pieces of a group's two streams. */
+export interface GroupPieces {
+  readonly snapshot: readonly Piece[];
+  readonly log: readonly Piece[];
+}
+
+/** The latest pieces of a group, and the index object that lists the ones before them. */
+export interface PieceChain extends GroupPieces {
+  readonly index: StoredObject | undefined;
+}
+
+export const bytesOfPieces = (pieces: readonly Piece[]): number => pieces.reduce((sum, { bytes }) => sum + bytes, 0);
+
+/** Sorts pieces as they were written. This keeps the order within each stream. */
+export const inWriteOrder = (a: Piece, b: Piece): number => a.object.serial - b.object.serial || a.offset - b.offset;
+
+/** Encodes piece chains for one document, which names each object once and refers to it by serial. */
+export class PieceEncoder {
+  readonly #objects = new Map<number, StoredObject>();
+
+  /** Omits empty fields. */
+  chain({ index, snapshot, log }: PieceChain): Record<string, unknown> {
+    return { index: index && this.#serialOf(index), snapshot: this.#pieces(snapshot), log: this.#pieces(log) };
+  }
+
+  /** The objects that the encoded chains refer to. */
+  objects(): unknown[] {
+    return [...this.#objects.values()].map(({ serial, sha256, bytes }) => [serial, sha256, bytes]);
+  }
+
+  #pieces(pieces: readonly Piece[]): number[][] | undefined {
+    if (pieces.length === 0) return undefined;
+    return pieces.map(({ object, offset, bytes, checksum }) => [this.#serialOf(object), offset, bytes, checksum]);
+  }
+
+  #serialOf(object: StoredObject): number {
+    this.#objects.set(object.serial, object);
+    return object.serial;
+  }
+}
+
+/** Reads what a {@link PieceEncoder} wrote. @throws RangeError */
+export class PieceDecoder {
+  readonly #objects = new Map<unknown, StoredObject>();
+
+  constructor(objects: unknown) {
+    for (const [serial, sha256, bytes] of asList(objects).map(asList)) {
+      this.#objects.set(serial, {
+        serial: asCount(serial),
+        sha256: asText(sha256, /^[0-9a-f]{64}$/),
+        bytes: asCount(bytes, 1, OBJECT_BYTES_MAX),
+      });
+    }
+  }
+
+  chain({ index, snapshot = [], log = [] }: Readonly<Record<string, unknown>>): PieceChain {
+    return {
+      index: index === undefined ? undefined : this.#object(index),
+      snapshot: asList(snapshot).map((piece) => this.#piece(piece)),
+      log: asList(log).map((piece) => this.#piece(piece)),
+    };
+  }
+
+  #piece(value: unknown): Piece {
+    const [serial, start, bytes, checksum] = asList(value);
+    const object = this.#object(serial);
+    const offset = asCount(start);
+    return { object, offset, bytes: asCount(bytes, 1, object.bytes - offset), checksum: asCount(checksum) };
+  }
+
+  #object(serial: unknown): StoredObject {
+    const object = this.#objects.get(serial);
+    if (object === undefined) throw new RangeError('it refers to an object that it does not list');
+    return object;
+  }
+}

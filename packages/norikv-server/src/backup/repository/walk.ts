@@ -1,0 +1,88 @@
+// Walks backups from oldest to newest, and finds what each adds to the one before. Prune and verify thereby handle each
+// manifest and piece once, however many backups share it.
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import { applyManifest, type BackupState, loadState } from './backup-state.js';
+import { asDamage, DamageError, type ListedBackup } from './layout.js';
+import { type GroupState, type Manifest, readManifest } from './manifest.js';
+import { type ResolvedChain, resolveChains } from './piece-index.js';
+import type { Piece } from './pieces.js';
+import { readAhead } from './read-ahead.js';
+
+/** The pieces and index objects that a backup adds to a group. */
+export interface GroupChange extends ResolvedChain {
+  /** If false, the pieces follow those of the previous readable backup. */
+  readonly isFromStart: boolean;
+}
+
+export interface WalkedBackup {
+  readonly listed: ListedBackup;
+  readonly parent: ListedBackup | undefined;
+  /** The error, if its manifest or a parent is unreadable. */
+  readonly state: BackupState | DamageError;
+  readonly changes: ReadonlyMap<GroupId, GroupChange>;
+}
+
+/** @param listing all backups of the repository */
+export async function* walkBackups(
+  store: ObjectStore,
+  backups: readonly ListedBackup[],
+  listing: readonly ListedBackup[],
+): AsyncGenerator<WalkedBackup> {
+  let last: Pick<WalkedBackup, 'listed' | 'state'> | undefined;
+  let readable: BackupState | undefined;
+  const stateOf = async (listed: ListedBackup, manifest: Manifest | DamageError): Promise<BackupState> => {
+    if (manifest instanceof DamageError) throw manifest;
+    const { parent } = manifest;
+    const before = parent && (parent.name === last?.listed.name ? last.state : await loadState(store, parent, listing));
+    if (before instanceof DamageError) throw before;
+    return applyManifest(store, listed, manifest, before);
+  };
+  const read = async (listed: ListedBackup) => ({
+    listed,
+    manifest: await readManifest(store, listed).catch(asDamage),
+  });
+  for await (const { listed, manifest } of readAhead(backups, read)) {
+    const state = await stateOf(listed, manifest).catch(asDamage);
+    const parent = manifest instanceof DamageError ? undefined : manifest.parent;
+    const changes = state instanceof DamageError ? new Map() : await changesOf(store, state, readable);
+    yield { listed, parent, state, changes };
+    last = { listed, state };
+    if (!(state instanceof DamageError)) readable = state;
+  }
+}
+
+const changesOf = async (
+  store: ObjectStore,
+  state: BackupState,
+  previous: BackupState | undefined,
+): Promise<Map<GroupId, GroupChange>> => {
+  const known = new Map<GroupId, GroupState>();
+  const fresh = new Map<GroupId, GroupState>();
+  for (const [id, group] of state.groups) {
+    const before = previous?.groups.get(id);
+    if (before !== group) (before === undefined ? fresh : known).set(id, group);
+  }
+  const changes = new Map<GroupId, GroupChange>();
+  for (const [id, chain] of await resolveChains(store, known, (group) => previous?.groups.get(group)?.index?.serial)) {
+    const before = previous!.groups.get(id)!;
+    if (continues(chain, before)) {
+      changes.set(id, { ...chain, snapshot: [], log: chain.log.slice(before.log.length), isFromStart: false });
+    } else if (chain.index === undefined) changes.set(id, { ...chain, isFromStart: true });
+    else fresh.set(id, known.get(id)!);
+  }
+  for (const [id, chain] of await resolveChains(store, fresh)) changes.set(id, { ...chain, isFromStart: true });
+  return changes;
+};
+
+const continues = (chain: ResolvedChain, before: GroupState): boolean =>
+  chain.index?.sha256 === before.index?.sha256 &&
+  chain.snapshot.length === before.snapshot.length &&
+  startsWith(chain.snapshot, before.snapshot) &&
+  startsWith(chain.log, before.log);
+
+const startsWith = (pieces: readonly Piece[], start: readonly Piece[]): boolean =>
+  start.every((a, at) => {
+    const b = pieces[at];
+    return a === b || (a.object.sha256 === b?.object.sha256 && a.offset === b.offset && a.bytes === b.bytes);
+  });

@@ -1,0 +1,42 @@
+// Opens a repository's writer for this process.
+import { randomBytes } from 'node:crypto';
+import { readFile, readlink } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { systemClock } from 'nori-io';
+import type { BackupWriter } from '../../backup/repository/backup.js';
+import { openWriter } from '../../backup/repository/writer.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
+
+/**
+ * Prints the writer's notices on stderr. A process must have only one writer open per repository.
+ * @param signal ends the wait for an expired lock
+ */
+export const openSystemWriter = async (
+  store: ObjectStore,
+  clusterId?: string,
+  signal?: AbortSignal,
+): Promise<BackupWriter> =>
+  openWriter(store, {
+    clusterId,
+    clock: systemClock,
+    randomBytes,
+    holder: { host: hostname(), pid: process.pid, pidScope: await pidScope(), isAlive },
+    onNotice: (message) => process.stderr.write(`${message}\n`),
+    ...(signal && { signal }),
+  });
+
+/** Containers can share a host name without seeing each other's processes. Blank outside Linux. */
+const pidScope = async (): Promise<string> => {
+  const parts = [readFile('/proc/sys/kernel/random/boot_id', 'utf8'), readlink('/proc/self/ns/pid')];
+  return (await Promise.all(parts.map((part) => part.catch(() => '')))).map((part) => part.trim()).join(' ');
+};
+
+const isAlive = (pid: number): boolean => {
+  // A restarted container gives its command the ID that the killed one had.
+  if (pid === process.pid) return false;
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
+  }
+};

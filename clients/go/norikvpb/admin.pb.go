@@ -78,7 +78,9 @@ type StatusResponse struct {
 	// The number of Raft groups that the shards are divided among. 0 from older nodes.
 	GroupCount uint32 `protobuf:"varint,12,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	// Raft groups that have data on this node, not counting the meta group.
-	ActiveGroups  uint32 `protobuf:"varint,13,opt,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	ActiveGroups uint32 `protobuf:"varint,13,opt,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	// The time of the last backup that was reported to this node, as Unix milliseconds. Absent before the first.
+	LastBackupMs  *uint64 `protobuf:"varint,14,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +202,13 @@ func (x *StatusResponse) GetGroupCount() uint32 {
 func (x *StatusResponse) GetActiveGroups() uint32 {
 	if x != nil {
 		return x.ActiveGroups
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetLastBackupMs() uint64 {
+	if x != nil && x.LastBackupMs != nil {
+		return *x.LastBackupMs
 	}
 	return 0
 }
@@ -604,7 +613,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xc7\x03\n" +
+	"\rStatusRequest\"\x85\x04\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -622,7 +631,9 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\bproblems\x18\v \x03(\v2\x12.norikv.v1.ProblemR\bproblems\x12\x1f\n" +
 	"\vgroup_count\x18\f \x01(\rR\n" +
 	"groupCount\x12#\n" +
-	"\ractive_groups\x18\r \x01(\rR\factiveGroups\"\x86\x01\n" +
+	"\ractive_groups\x18\r \x01(\rR\factiveGroups\x12)\n" +
+	"\x0elast_backup_ms\x18\x0e \x01(\x04H\x00R\flastBackupMs\x88\x01\x01B\x11\n" +
+	"\x0f_last_backup_ms\"\x86\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x19\n" +
@@ -701,6 +712,7 @@ func file_norikv_v1_admin_proto_init() {
 	if File_norikv_v1_admin_proto != nil {
 		return
 	}
+	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -56,7 +56,7 @@ export const serveRelay = (member: BackupMember): ((body: Uint8Array) => Promise
     node: () => member,
     recordBackup: (timeMs) => member.recordBackup(timeMs),
   };
-  const handlers = backupHandlers(source) as Record<BackupMethod, (request: never) => Promise<object>>;
+  const handlers = backupHandlers(source) as Record<BackupMethod, (request: never) => Promise<Record<string, unknown>>>;
   return async (body) => {
     const from = new ByteReader(body);
     const name = readText(from);

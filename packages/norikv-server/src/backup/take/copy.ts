@@ -11,6 +11,7 @@ export type Refusal = Extract<LogSlice, { kind: 'refused' }>['reason'];
 const RANGES_PER_READ = 128;
 /** Responses in a row without entries, after which a replica counts as behind. The node waits before each. */
 const EMPTY_READS_MAX = 3;
+const BATCH_BYTES = 2 * 1024 * 1024;
 
 /**
  * Extends each group's log in the draft up to its position in `through`. Returns the groups that the node refused.
@@ -76,7 +77,7 @@ export const copySnapshot = async (
   group: GroupId,
   position: LogPosition,
 ): Promise<void> => {
-  await draft.addSnapshot(group, readAhead(readChunks(session, nodeId, group, position)));
+  await draft.addSnapshot(group, inBatches(readChunks(session, nodeId, group, position)));
   await session.closeSnapshots(nodeId, [group]);
 };
 
@@ -98,6 +99,24 @@ async function* readChunks(
     offset += chunk.length;
     yield chunk;
   }
+}
+
+/** Concurrent snapshots share objects. Passing chunks on in batches keeps each snapshot in few, long pieces. */
+async function* inBatches(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const batch of readAhead(gather(chunks))) yield* batch;
+}
+
+async function* gather(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Uint8Array[]> {
+  const batch: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    batch.push(chunk);
+    bytes += chunk.length;
+    if (bytes < BATCH_BYTES) continue;
+    yield batch.splice(0);
+    bytes = 0;
+  }
+  yield batch;
 }
 
 /** Requests each item before it yields the previous one. */

@@ -19,6 +19,8 @@ const RENEW_INTERVAL_MS = SESSION_IDLE_MS / 6;
 /** A failed call is repeated at least once, and for this long, which covers a switch to another endpoint. */
 const RETRY_MS = 3000;
 const RETRY_PAUSE_MS = 250;
+const PROBE_AFTER_MS = 2000;
+const PROBE_TIMEOUT_MS = 8000;
 /** How long to wait for a call whose failure does no harm. */
 export const COURTESY_MS = 2000;
 /** Many small reads delay a node's other requests less than a few large ones. */
@@ -123,12 +125,24 @@ export class ReadSession {
     for (let attempt = 1; ; attempt++) {
       signal.throwIfAborted();
       try {
-        return await abortable(call(source.node(nodeId)), signal);
+        return await this.#whileResponsive(nodeId, abortable(call(source.node(nodeId)), signal));
       } catch (error) {
         if (!isTransient(error) || (attempt > 1 && clock.monotonic() >= deadlineMs)) throw error;
       }
       await sleep(clock, RETRY_PAUSE_MS, signal);
     }
+  }
+
+  /** A call may take minutes on a busy node. A cheap second call tells that from a node that is frozen or cut off. */
+  async #whileResponsive<T>(nodeId: string, call: Promise<T>): Promise<T> {
+    const { source, clock } = this.#options;
+    const settled = Promise.allSettled([call]);
+    while ((await within(clock, PROBE_AFTER_MS, settled)) === undefined) {
+      const probe = source.node(nodeId).renew(this.#id);
+      if (await within(clock, PROBE_TIMEOUT_MS, Promise.race([settled, probe.then(() => true)]))) continue;
+      throw new NodeError('UNAVAILABLE', `Node ${nodeId} has stopped responding.`);
+    }
+    return call;
   }
 
   async #notify(nodeId: string, call: (node: BackupNode) => Promise<void>): Promise<void> {

@@ -87,6 +87,8 @@ export class BackupRun {
   #missing = new Set<GroupId>();
   readonly #holds = new Map<GroupId, Hold>();
   readonly #failures = new Map<string, number>();
+  /** The last failure of a hold in this round. */
+  #holdError: NodeError | undefined;
   #copiedBytes = 0;
   #totalBytes: number | undefined;
   #copyingMs = 0;
@@ -154,6 +156,7 @@ export class BackupRun {
     if (this.#layout === undefined) this.#plan(layout);
     await abortable(source.startGroups(), signal);
     const replicas = await abortable(surveyReplicas(source, layout.members, clock), signal);
+    this.#holdError = undefined;
     await this.#holdLogs(new ReplicaChooser(replicas, this.#failures));
     await this.#holdSnapshots(new ReplicaChooser(replicas, this.#failures));
 
@@ -239,6 +242,7 @@ export class BackupRun {
       const results = await this.#session.hold(nodeId, requests).catch((error: unknown) => {
         if (!isTransient(error)) throw error;
         failed.add(nodeId);
+        this.#holdError = error;
         this.#blame(nodeId);
         return [];
       });
@@ -269,7 +273,9 @@ export class BackupRun {
     }
     const unheld = this.#groups.find((group) => !this.#holds.has(group));
     if (unheld !== undefined) {
-      throw new NodeError('UNAVAILABLE', `No up-to-date replica of Raft group ${unheld} is reachable.`);
+      throw (
+        this.#holdError ?? new NodeError('UNAVAILABLE', `No up-to-date replica of Raft group ${unheld} is reachable.`)
+      );
     }
   }
 

@@ -24,10 +24,10 @@ export class ProgressLine {
   #printed = '';
   #timer: TimerHandle | undefined;
 
-  constructor(output: Output = process.stderr, clock: Clock = systemClock) {
+  constructor(output: Output = process.stderr, clock: Clock = systemClock, env: NodeJS.ProcessEnv = process.env) {
     this.#output = output;
     this.#clock = clock;
-    this.#isTerminal = output.isTTY === true && process.env.TERM !== 'dumb';
+    this.#isTerminal = output.isTTY === true && env.TERM !== 'dumb';
   }
 
   /** A function is called only when the line is printed. */

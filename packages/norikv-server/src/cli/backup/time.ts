@@ -15,7 +15,7 @@ const ID = /^B0*(\d{1,15})$/;
 const DATE_AND_TIME =
   /^(\d{4})[-/](\d\d?)[-/](\d\d?)(?:(?: ?T ?|[ _])(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?)? ?(.*)$/;
 /** Go prints the zone's name after the offset. */
-const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d?)(?::?(\d\d))?(?: [A-Z]{3,5})?)$/;
+const ZONE = /^(?:Z|UTC|GMT|(?:UTC|GMT)? ?([+-])(\d\d|\d(?!\d))(?::?(\d\d))?(?: [A-Z]{3,5})?)$/;
 
 /** RFC 3339 in UTC. It has milliseconds, so that `--at` with the time of a backup selects that backup. */
 export const formatTime = (timeMs: number): string => new Date(timeMs).toISOString();
@@ -28,7 +28,8 @@ export const parseAt = (text: string): BackupSelector => {
   if (id !== null) return { id: `b${id[1]}` };
 
   const match = DATE_AND_TIME.exec(clean);
-  if (match === null) {
+  // Without a time of day, nothing may follow the date.
+  if (match === null || (match[4] === undefined && match[8] !== '')) {
     throw refusal(
       'is not allowed; allowed: a backup ID such as b17, or a time with a zone, such as 2026-03-01T14:30:00Z or ' +
         '"2026-03-01 15:30 +01:00"',
@@ -55,7 +56,7 @@ export const parseAt = (text: string): BackupSelector => {
   const offsetMinutes = offsetOf(zone);
   if (offsetMinutes !== undefined) return { timeMs: wallClockMs - offsetMinutes * MINUTE_MS };
   if (/^[AP]\.?M\b/.test(zone)) throw refusal('has AM or PM; write the hour from 0 to 23, and then a zone such as Z');
-  throw refusal(`has an unknown or ambiguous time zone; write ${spellings(stem)}, or another offset`);
+  throw refusal(`has an unknown or ambiguous time zone; write ${spellings(stem)}`);
 };
 
 /** Undoes what word processors and chat programs do to spaces and hyphens. */
@@ -85,7 +86,7 @@ const inLocalZone = (wallClock: string): string => {
 const spellings = (wallClock: string): string => {
   const local = inLocalZone(wallClock);
   const other = local.endsWith('Z')
-    ? `your offset, as in ${wallClock}+02:00, for local time`
+    ? `your offset as in ${wallClock}+02:00 for local time`
     : `${local} for this machine's zone`;
   return `${wallClock}Z for UTC, or ${other}`;
 };

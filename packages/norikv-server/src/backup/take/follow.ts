@@ -1,0 +1,134 @@
+import type { Cut } from '../../ports/backup.js';
+import { BackupError, type BackupErrorCode } from '../backup-error.js';
+import type { Backup, PruneReport } from '../repository/backup.js';
+import { freeSpaceAfter, pruneOlder } from './retention.js';
+import { BackupRun, type TakenBackup, type TakeOptions } from './take-backup.js';
+import { abortable, sleep } from './waiting.js';
+
+/** An idle cluster still gets a backup this often, so that a longer gap always means that no cut was taken. */
+const IDLE_BACKUP_MS = 60_000;
+/** No cut is taken during a prune, which reads every manifest. So a longer history is pruned less often. */
+const PRUNES_PER_HISTORY = 24;
+const PRUNE_INTERVAL_MIN_MS = 3_600_000;
+/** An election is over sooner, and is not worth a report. */
+const OUTAGE_MS = 5000;
+/** Failed attempts back off up to this, because each reads everything since the last backup again. */
+const RETRY_MAX_MS = 60_000;
+/** Sizes the snapshots of one cut if there is no throttle. */
+const ASSUMED_BYTES_PER_SECOND = 64 * 1024 * 1024;
+const OUTAGE_CODES: ReadonlySet<BackupErrorCode> = new Set([
+  'BACKUP_FAILED',
+  'DESTINATION_FULL',
+  'DESTINATION_UNAVAILABLE',
+]);
+
+export type FollowEvent =
+  | { readonly kind: 'backup'; readonly taken: TakenBackup }
+  | { readonly kind: 'pruned'; readonly report: PruneReport }
+  /** Once per outage. */
+  | { readonly kind: 'failing'; readonly error: Error }
+  | { readonly kind: 'recovered'; readonly outageMs: number };
+
+export interface FollowOptions extends Omit<TakeOptions, 'onRetry'> {
+  readonly intervalMs: number;
+  /** Prunes the backups that are this much older than the latest one. Undefined keeps all. */
+  readonly keepMs?: number | undefined;
+  readonly onEvent: (event: FollowEvent) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Takes a backup every interval until the signal is aborted. `isFull` applies to the first one.
+ * @throws an error that retrying cannot fix
+ */
+export const followCluster = (options: FollowOptions): Promise<void> => new Follower(options).run();
+
+/**
+ * Each backup has a session of its own, which stays open until the next backup is committed. So the nodes always retain
+ * the logs after the latest backup, also while the destination is down, and no hold stays on a replica that is no
+ * longer read.
+ *
+ * A cut that equals the latest backup is reported to the cluster but not stored: the repository already has that state.
+ */
+class Follower {
+  readonly #options: FollowOptions;
+  #latestRun: BackupRun | undefined;
+  #failingSinceMs: number | undefined;
+  #pruneAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: FollowOptions) {
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    const { clock, intervalMs, signal } = this.#options;
+    try {
+      for (let failures = 0; ; ) {
+        const startedMs = clock.monotonic();
+        failures = (await this.#attempt()) ? 0 : failures + 1;
+        const periodMs = failures === 0 ? intervalMs : Math.min(RETRY_MAX_MS, intervalMs * 2 ** (failures - 1));
+        await sleep(clock, Math.max(0, startedMs + periodMs - clock.monotonic()), signal);
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      await this.#latestRun?.close();
+    }
+  }
+
+  /** Returns false if an outage prevented the backup. */
+  async #attempt(): Promise<boolean> {
+    const { clock, writer, keepMs, onEvent, signal } = this.#options;
+    try {
+      await this.#takeCut();
+      if (keepMs !== undefined && clock.monotonic() >= this.#pruneAtMs) {
+        this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
+        onEvent({ kind: 'pruned', report: await abortable(pruneOlder(writer, keepMs), signal) });
+      }
+    } catch (error) {
+      if (!(error instanceof BackupError && OUTAGE_CODES.has(error.code))) throw error;
+      this.#reportFailure(error, 0);
+      await freeSpaceAfter(error, writer, keepMs);
+      return false;
+    }
+    if (this.#failingSinceMs !== undefined) {
+      onEvent({ kind: 'recovered', outageMs: clock.monotonic() - this.#failingSinceMs });
+      this.#failingSinceMs = undefined;
+    }
+    return true;
+  }
+
+  async #takeCut(): Promise<void> {
+    const { writer, intervalMs, bytesPerSecond, isFull, onEvent } = this.#options;
+    const run = new BackupRun(
+      {
+        ...this.#options,
+        isFull: isFull && this.#latestRun === undefined,
+        onRetry: (error, stalledMs) => stalledMs >= OUTAGE_MS && this.#reportFailure(error, stalledMs),
+      },
+      // Optional snapshots get half of the interval, so that the next cut is on time.
+      ((bytesPerSecond || ASSUMED_BYTES_PER_SECOND) * intervalMs) / 2000,
+    );
+    let obsolete: BackupRun | undefined = run;
+    try {
+      const cut = await run.copy();
+      if (!run.hasSnapshots && isRedundant(cut, writer.latest!)) await run.record(cut);
+      else onEvent({ kind: 'backup', taken: await run.commit(cut) });
+      [obsolete, this.#latestRun] = [this.#latestRun, run];
+    } finally {
+      await obsolete?.close();
+    }
+  }
+
+  #reportFailure(error: Error, stalledMs: number): void {
+    if (this.#failingSinceMs !== undefined) return;
+    this.#failingSinceMs = this.#options.clock.monotonic() - stalledMs;
+    this.#options.onEvent({ kind: 'failing', error });
+  }
+}
+
+const isRedundant = (cut: Cut, latest: Backup): boolean =>
+  cut.timeMs - latest.timeMs < IDLE_BACKUP_MS &&
+  cut.featureLevel === latest.featureLevel &&
+  Buffer.compare(cut.users, latest.users) === 0 &&
+  [...cut.positions].every(([group, { index }]) => latest.groups.get(group)?.position.index === index);

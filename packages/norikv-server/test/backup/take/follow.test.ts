@@ -1,0 +1,130 @@
+import { expect, test } from 'vitest';
+import { BackupError } from '../../../src/backup/backup-error.js';
+import { type FollowEvent, type FollowOptions, followCluster } from '../../../src/backup/take/follow.js';
+import { setUp } from './set-up.js';
+
+const MINUTE_MS = 60_000;
+
+const start = async (given: Partial<FollowOptions> = {}, groupCount = 3) => {
+  const world = await setUp(groupCount);
+  const { cluster, clock } = world;
+  cluster.snapshotBytes = 1000;
+  const events: FollowEvent[] = [];
+  const stop = new AbortController();
+  const onEvent = (event: FollowEvent) => void events.push(event);
+  const ended = followCluster({ ...world.options, intervalMs: 10_000, signal: stop.signal, onEvent, ...given });
+  const taken = () => events.flatMap((event) => (event.kind === 'backup' ? [event.taken] : []));
+  return {
+    ...world,
+    ended,
+    taken,
+    reports: () => events.map(({ kind }) => kind).filter((kind) => kind !== 'backup'),
+    /** The nodes keep no history of their own. */
+    async runBusy(durationMs: number): Promise<void> {
+      for (let ms = 0; ms < durationMs; ms += 5000) {
+        await clock.advanceAsync(5000);
+        cluster.write();
+        cluster.compact();
+      }
+    },
+    async end(): Promise<void> {
+      stop.abort();
+      await world.finish(ended);
+      expect(world.sessionCount()).toBe(0);
+      await world.expectWhole(taken().at(-1)!.backup.id);
+    },
+  };
+};
+
+test('a busy cluster stays incremental, also between cuts that are further apart than a session lasts', async () => {
+  const { runBusy, taken, end, sessionCount } = await start({ intervalMs: 2 * MINUTE_MS, isFull: true });
+  await runBusy(7 * MINUTE_MS);
+  const backups = taken().map(({ backup, snapshots }) => [backup.timeMs - taken()[0]!.backup.timeMs, snapshots.size]);
+  expect(backups).toEqual([
+    [0, 3],
+    [2 * MINUTE_MS, 0],
+    [4 * MINUTE_MS, 0],
+    [6 * MINUTE_MS, 0],
+  ]);
+  expect(sessionCount()).toBe(3);
+  await end();
+});
+
+test('an idle cluster gets a backup per minute, but every cut is reported and any change is stored', async () => {
+  const { clock, cluster, taken, end } = await start();
+  await clock.advanceAsync(2 * MINUTE_MS + 15_000);
+  expect([taken().length, cluster.recorded.length]).toEqual([3, 14]);
+  cluster.users = Uint8Array.of(1, 2, 3);
+  await clock.advanceAsync(10_000);
+  expect([...taken()[3]!.backup.users]).toEqual([1, 2, 3]);
+  await end();
+});
+
+test('a brief loss of quorum is not reported, and a long one once', async () => {
+  const { clock, cluster, runBusy, reports, taken, end } = await start();
+  await clock.advanceAsync(9000);
+  cluster.hasQuorum = false;
+  await clock.advanceAsync(3000);
+  cluster.hasQuorum = true;
+  await runBusy(20_000);
+  expect(reports()).toEqual([]);
+  cluster.hasQuorum = false;
+  await runBusy(20_000);
+  expect(reports()).toEqual(['failing']);
+  await runBusy(5 * MINUTE_MS);
+  cluster.hasQuorum = true;
+  await runBusy(20_000);
+  expect(reports()).toEqual(['failing', 'recovered']);
+  expect(taken().filter(({ snapshots }) => snapshots.size > 0)).toHaveLength(1);
+  await end();
+});
+
+test.each(['DESTINATION_UNAVAILABLE', 'DESTINATION_FULL'] as const)(
+  'the logs stay held through a long %s, and the metric does not advance',
+  async (code) => {
+    const { cluster, store, runBusy, reports, taken, end } = await start();
+    await runBusy(15_000);
+    store.beforeWrite = () => Promise.reject(new BackupError(code, 'The destination has failed.'));
+    await runBusy(20 * MINUTE_MS);
+    expect([reports(), cluster.recorded.length]).toEqual([['failing'], 2]);
+    store.beforeWrite = () => {};
+    await runBusy(MINUTE_MS + 10_000);
+    expect(reports()).toEqual(['failing', 'recovered']);
+    expect(taken().filter(({ snapshots }) => snapshots.size > 0)).toHaveLength(1);
+    await end();
+  },
+);
+
+test('continues after a manifest was stored but not acknowledged', async () => {
+  const { store, runBusy, reports, list, expectWhole, end } = await start();
+  await runBusy(15_000);
+  store.afterWrite = (name) => {
+    if (!name.startsWith('backups/')) return;
+    store.afterWrite = () => {};
+    throw new BackupError('DESTINATION_UNAVAILABLE', 'No response.');
+  };
+  await runBusy(40_000);
+  expect(reports()).toEqual(['failing', 'recovered']);
+  for (const { id } of await list()) await expectWhole(id);
+  await end();
+});
+
+test('ends on errors that retrying cannot fix', async () => {
+  const denied = await start();
+  denied.store.beforeWrite = () => Promise.reject(new BackupError('DESTINATION_DENIED', 'Access denied.'));
+  await expect(denied.finish(denied.ended)).rejects.toMatchObject({ code: 'DESTINATION_DENIED' });
+
+  const replaced = await start();
+  await replaced.runBusy(15_000);
+  replaced.cluster.clusterId = 'd2'.repeat(16);
+  await expect(replaced.finish(replaced.ended)).rejects.toMatchObject({ code: 'REPOSITORY_FOREIGN' });
+  expect(replaced.sessionCount()).toBe(0);
+});
+
+test('prunes hourly, counting from the latest backup', async () => {
+  const { runBusy, list, expectWhole, end } = await start({ intervalMs: 10 * MINUTE_MS, keepMs: 25 * MINUTE_MS });
+  await runBusy(75 * MINUTE_MS);
+  expect((await list()).map(({ id }) => id)).toEqual(['b6', 'b7', 'b8']);
+  await expectWhole('b6');
+  await end();
+});

@@ -1,0 +1,75 @@
+// A model cluster and a real repository, in virtual time.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng, VirtualClock } from 'nori-testkit';
+import { expect } from 'vitest';
+import { Repository } from '../../../src/backup/repository/repository.js';
+import { openWriter } from '../../../src/backup/repository/writer.js';
+import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
+import { sleep } from '../../../src/backup/take/waiting.js';
+import type { LogEntry } from '../../../src/ports/backup.js';
+import { ModelCluster } from './model-cluster.js';
+
+/** A directory that can be slow, or fail. */
+class FaultyStore extends DirectoryStore {
+  beforeWrite: (name: string) => Promise<void> | void = () => {};
+  afterWrite: (name: string) => void = () => {};
+
+  override async put(name: string, bytes: Uint8Array): Promise<void> {
+    await this.beforeWrite(name);
+    await super.put(name, bytes);
+    this.afterWrite(name);
+  }
+}
+
+export const setUp = async (groupCount = 6, seed = 1) => {
+  const clock = new VirtualClock();
+  const rng = new Rng(seed);
+  const cluster = new ModelCluster(clock, groupCount);
+  const store = new FaultyStore(new MemoryFileSystem(), '/backups');
+  const randomBytes = (length: number): Uint8Array => rng.bytes(length);
+  const { clusterId } = cluster;
+  const holder = { host: 'here', pid: 1, isAlive: () => true };
+  const writer = await openWriter(store, { clusterId, clock, randomBytes, holder, objectBytes: 64 * 1024 });
+
+  /** Advances time until `work` has settled. */
+  const finish = async <T>(work: Promise<T>): Promise<T> => {
+    let isSettled = false;
+    void Promise.allSettled([work]).then(() => (isSettled = true));
+    while (!isSettled) await clock.advanceAsync(100);
+    return work;
+  };
+  const list = async () => (await Repository.open(store)).list();
+
+  /** Checks that a backup is one of the cluster's cuts, byte for byte. */
+  const expectWhole = async (id: string): Promise<void> => {
+    const reader = await (await Repository.open(store)).read(id);
+    const { groups, timeMs } = reader.backup;
+    const cut = cluster.cuts.findLast((each) => each.timeMs === timeMs)!;
+    expect(new Map(Array.from(groups, ([group, { position }]) => [group, position]))).toEqual(cut.positions);
+    for (const [group, { snapshotPosition, position }] of groups) {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of reader.snapshot(group)) chunks.push(chunk);
+      expect(Buffer.compare(Buffer.concat(chunks), cluster.snapshotAt(group, snapshotPosition.index))).toBe(0);
+      const entries: LogEntry[] = [];
+      for await (const run of reader.entries([group])) entries.push(...run.entries);
+      const expected = cluster.logs.get(group)!.slice(snapshotPosition.index, position.index);
+      expect(entries.map(textOf)).toEqual(expected.map(textOf));
+    }
+  };
+
+  return {
+    clock,
+    rng,
+    cluster,
+    store,
+    writer,
+    options: { source: cluster, writer, clusterId, clock, randomBytes },
+    finish,
+    list,
+    expectWhole,
+    wait: (durationMs: number) => sleep(clock, durationMs),
+    sessionCount: () => cluster.nodes.reduce((sum, { sessions }) => sum + sessions.size, 0),
+  };
+};
+
+const textOf = ({ term, index, data }: LogEntry): string => `${term}.${index} ${Buffer.from(data).toString('latin1')}`;

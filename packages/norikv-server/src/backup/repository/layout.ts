@@ -31,6 +31,13 @@ export const listedBackup = (facts: Omit<ListedBackup, 'id' | 'name'>): ListedBa
   return { id: `b${sequence}`, timeMs, kind, addedBytes, sequence, name };
 };
 
+export const summaryOf = ({ id, timeMs, kind, addedBytes }: BackupSummary): BackupSummary => ({
+  id,
+  timeMs,
+  kind,
+  addedBytes,
+});
+
 /** Undefined if it is not the name of a manifest. */
 export const parseManifestName = (name: string): ListedBackup | undefined => {
   const [, sequence, timeMs, kind, addedBytes] = MANIFEST_NAME.exec(name) ?? [];

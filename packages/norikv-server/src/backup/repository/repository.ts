@@ -2,7 +2,7 @@ import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupReader, BackupSummary } from './backup.js';
 import { loadState } from './backup-state.js';
-import { asDamage, DamageError, type ListedBackup, listBackups } from './layout.js';
+import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
 import { noRepository, readMarker } from './marker.js';
 import { explainDamage, StoredBackup } from './reader.js';
 
@@ -31,14 +31,14 @@ export class Repository {
   /** Oldest first. It reads no manifest, so it includes damaged backups. */
   async list(): Promise<BackupSummary[]> {
     this.#listing = await listBackups(this.#store);
-    return this.#listing.map(({ id, timeMs, kind, addedBytes }) => ({ id, timeMs, kind, addedBytes }));
+    return this.#listing.map(summaryOf);
   }
 
   /** @throws BackupError `BACKUP_NOT_FOUND`, `BACKUP_CORRUPT`, `REPOSITORY_NEWER_FORMAT` */
   async read(id: string): Promise<BackupReader> {
     const store = this.#store;
     if (!this.#listing.some((each) => each.id === id)) this.#listing = await listBackups(store);
-    const listed = findBackup(store, this.#listing, id);
+    const listed = backupWithId(store, this.#listing, id);
     let state = await loadState(store, listed, this.#listing).catch(asDamage);
     // A prune may have turned an increment into a base, and removed its parents, after the increment was read.
     if (state instanceof DamageError) state = await loadState(store, listed, this.#listing).catch(asDamage);
@@ -47,7 +47,7 @@ export class Repository {
   }
 }
 
-export const findBackup = (store: ObjectStore, listing: readonly ListedBackup[], id: string): ListedBackup => {
+export const backupWithId = (store: ObjectStore, listing: readonly ListedBackup[], id: string): ListedBackup => {
   const listed = listing.findLast((each) => each.id === id);
   if (listed !== undefined) return listed;
   throw new BackupError(

@@ -1,0 +1,214 @@
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { BackupSummary } from './repository/backup.js';
+import { DamageError, type ListedBackup, listBackups, objectName, summaryOf } from './repository/layout.js';
+import { LogDecoder } from './repository/log-stream.js';
+import { noRepository, readMarker } from './repository/marker.js';
+import { checkObject } from './repository/objects.js';
+import { checkPiece } from './repository/piece-reader.js';
+import { inWriteOrder, type Piece, type StoredObject } from './repository/pieces.js';
+import { readAhead } from './repository/read-ahead.js';
+import { backupWithId } from './repository/repository.js';
+import { SnapshotCheck } from './repository/snapshot-check.js';
+import { type WalkedBackup, walkBackups } from './repository/walk.js';
+import type { ObjectStore } from './stores/object-store.js';
+
+export interface Damage {
+  /** Its name in the repository. */
+  readonly file: string;
+  /** Continues a sentence that begins with the file's name. */
+  readonly problem: string;
+  /** The IDs of the first and last backup that it breaks. Undefined if no backup needs the damaged bytes. */
+  readonly affects: { readonly first: string; readonly last: string } | undefined;
+}
+
+export interface VerifyReport {
+  /** Oldest first. */
+  readonly backups: readonly (BackupSummary & { readonly isWhole: boolean })[];
+  readonly damage: readonly Damage[];
+  /** The bytes of snapshots and logs that were read. */
+  readonly readBytes: number;
+}
+
+export interface VerifyOptions {
+  /** The backup to check. Default: all. */
+  readonly id?: string | undefined;
+  readonly onProgress?: (readBytes: number) => void;
+}
+
+/**
+ * Checks the checksums of manifests, the SHA-256 of objects, the tables in snapshots and the continuity of logs. It
+ * takes no lock, and leaves out the backups that a prune removes meanwhile.
+ * @throws BackupError if the destination fails or is no repository. Damage is reported, not thrown.
+ */
+export const verifyRepository = async (store: ObjectStore, options: VerifyOptions = {}): Promise<VerifyReport> => {
+  const marker = await readMarker(store);
+  if (marker === undefined) throw noRepository(store);
+  const listing = await listBackups(store);
+  const verifier = new Verifier(store);
+  if (marker.damage !== undefined) verifier.record(marker.damage);
+  const backups = options.id === undefined ? listing : [backupWithId(store, listing, options.id)];
+  const load = async (step: Step) => ({
+    step,
+    bytes: step.kind === 'object' ? await store.get(objectName(step.object.sha256)) : undefined,
+  });
+  const bytesOf = (step: Step): number => (step.kind === 'object' ? step.object.bytes : 0);
+  let readBytes = 0;
+  for await (const { step, bytes } of readAhead(stepsOf(walkBackups(store, backups, listing)), load, bytesOf)) {
+    if (step.kind === 'begin') verifier.begin(step.backup);
+    else if (step.kind === 'end') await verifier.end(step.backup);
+    else await verifier.check(step, bytes);
+    readBytes += bytes?.length ?? 0;
+    options.onProgress?.(readBytes);
+  }
+  const remaining = await listBackups(store);
+  if (options.id !== undefined) backupWithId(store, remaining, options.id);
+  return { ...verifier.report(new Set(remaining.map(({ name }) => name))), readBytes };
+};
+
+/** An object, and the pieces in it that a backup adds. */
+interface ObjectStep {
+  readonly kind: 'object';
+  readonly listed: ListedBackup;
+  readonly object: StoredObject;
+  readonly pieces: { readonly group: GroupId; readonly stream: 'snapshot' | 'log'; readonly piece: Piece }[];
+}
+
+type Step =
+  | ObjectStep
+  | { readonly kind: 'begin'; readonly backup: WalkedBackup }
+  | { readonly kind: 'end'; readonly backup: WalkedBackup };
+
+/** One flat sequence, so that reading ahead crosses from one small backup to the next. */
+async function* stepsOf(backups: AsyncIterable<WalkedBackup>): AsyncGenerator<Step> {
+  for await (const backup of backups) {
+    yield { kind: 'begin', backup };
+    const pieces = [...backup.changes].flatMap(([group, change]) =>
+      (['snapshot', 'log'] as const).flatMap((stream) => change[stream].map((piece) => ({ group, stream, piece }))),
+    );
+    const steps: ObjectStep[] = [];
+    for (const each of pieces.sort((a, b) => inWriteOrder(a.piece, b.piece))) {
+      const { object } = each.piece;
+      if (steps.at(-1)?.object.sha256 === object.sha256) steps.at(-1)!.pieces.push(each);
+      else steps.push({ kind: 'object', listed: backup.listed, object, pieces: [each] });
+    }
+    yield* steps;
+    yield { kind: 'end', backup };
+  }
+}
+
+/** Something that consecutive backups share. Damage to it breaks them from where it is found to `last`. */
+interface Shared {
+  last: ListedBackup;
+}
+
+/** A group from one snapshot to the next. */
+interface GroupCheck extends Shared {
+  /** Undefined once the group is damaged. Its later objects are then checked only by their checksums. */
+  streams: { readonly snapshot: SnapshotCheck; readonly log: LogDecoder } | undefined;
+}
+
+interface Finding {
+  readonly error: DamageError;
+  first: ListedBackup | undefined;
+  readonly broken: Set<Shared>;
+}
+
+/** Follows each group through the backups, oldest first. A backup is whole if its manifests and all its groups are. */
+class Verifier {
+  readonly #store: ObjectStore;
+  readonly #groups = new Map<GroupId, GroupCheck>();
+  /** By file. Only the first problem of each is reported. */
+  readonly #findings = new Map<string, Finding>();
+  readonly #backups: { readonly listed: ListedBackup; readonly isWhole: boolean }[] = [];
+
+  constructor(store: ObjectStore) {
+    this.#store = store;
+  }
+
+  record(error: DamageError): Finding {
+    const finding = this.#findings.get(error.file) ?? { error, first: undefined, broken: new Set() };
+    this.#findings.set(error.file, finding);
+    return finding;
+  }
+
+  begin({ listed, state, changes }: WalkedBackup): void {
+    if (state instanceof DamageError) return;
+    for (const [group, { isFromStart, damage }] of changes) {
+      if (isFromStart) {
+        const { snapshotBytes, snapshotPosition } = state.groups.get(group)!;
+        const streams = { snapshot: new SnapshotCheck(snapshotBytes), log: new LogDecoder(snapshotPosition) };
+        this.#groups.set(group, { last: listed, streams });
+      }
+      if (damage !== undefined) this.#breakGroup(group, listed, damage);
+    }
+  }
+
+  async check({ listed, object, pieces }: ObjectStep, found: Uint8Array | undefined): Promise<void> {
+    const objectDamage = checkObject(this.#store, object, found);
+    if (objectDamage !== undefined) this.record(objectDamage);
+    for (const { group, stream, piece } of pieces) {
+      const bytes = found?.subarray(piece.offset, piece.offset + piece.bytes);
+      const damage = checkPiece(this.#store, piece, bytes);
+      if (damage !== undefined) this.#breakGroup(group, listed, damage);
+      else await this.#decode(group, listed, stream, (streams) => streams[stream].push(bytes!));
+    }
+  }
+
+  async end({ listed, state, changes }: WalkedBackup): Promise<void> {
+    if (state instanceof DamageError) {
+      this.#break({ last: listed }, listed, state);
+      this.#backups.push({ listed, isWhole: false });
+      return;
+    }
+    for (const group of changes.keys()) {
+      await this.#decode(group, listed, 'snapshot', ({ snapshot }) => snapshot.expectEnd());
+      await this.#decode(group, listed, 'log', ({ log }) => log.expectEnd(state.groups.get(group)!));
+    }
+    let isWhole = true;
+    for (const group of state.groups.keys()) {
+      const check = this.#groups.get(group)!;
+      check.last = listed;
+      isWhole &&= check.streams !== undefined;
+    }
+    this.#backups.push({ listed, isWhole });
+  }
+
+  /** @param remaining the manifests that exist now */
+  report(remaining: ReadonlySet<string>): Omit<VerifyReport, 'readBytes'> {
+    const damage = [...this.#findings.values()].flatMap(({ error: { file, problem }, first, broken }): Damage[] => {
+      if (first === undefined) return [{ file, problem, affects: undefined }];
+      const last = [...broken].map((shared) => shared.last).reduce((a, b) => (b.sequence > a.sequence ? b : a));
+      return remaining.has(last.name) ? [{ file, problem, affects: { first: first.id, last: last.id } }] : [];
+    });
+    const backups = this.#backups.filter(({ listed }) => remaining.has(listed.name));
+    return { backups: backups.map(({ listed, isWhole }) => ({ ...summaryOf(listed), isWhole })), damage };
+  }
+
+  async #decode(
+    group: GroupId,
+    listed: ListedBackup,
+    stream: 'snapshot' | 'log',
+    run: (streams: NonNullable<GroupCheck['streams']>) => unknown,
+  ): Promise<void> {
+    const { streams } = this.#groups.get(group)!;
+    try {
+      if (streams !== undefined) await run(streams);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      const problem = `has a broken ${stream} for group ${group} (${error.message})`;
+      this.#breakGroup(group, listed, new DamageError(this.#store, listed.name, problem));
+    }
+  }
+
+  #breakGroup(group: GroupId, listed: ListedBackup, error: DamageError): void {
+    const check = this.#groups.get(group)!;
+    check.streams = undefined;
+    this.#break(check, listed, error);
+  }
+
+  #break(shared: Shared, listed: ListedBackup, error: DamageError): void {
+    const finding = this.record(error);
+    finding.first ??= listed;
+    finding.broken.add(shared);
+  }
+}

@@ -1,0 +1,82 @@
+// `norikv backup list`.
+import { Command } from 'commander';
+import type { BackupSummary } from '../../backup/repository/backup.js';
+import { formatTable, writeJson, writeOut } from '../output.js';
+import { outputFormatOf } from '../session.js';
+import { formatBytes, formatDuration } from '../units.js';
+import { openDestination } from './destination.js';
+import { formatTime } from './time.js';
+
+/** A listing of at most this many backups is not condensed. */
+const ROWS_MAX = 40;
+/** A pause is a gap if it is this many times the usual interval, and at least `GAP_MIN_MS`. */
+const GAP_FACTOR = 3;
+const GAP_MIN_MS = 60_000;
+/** The usual interval is the median of this many before or after a pause. */
+const NEIGHBOURS = 5;
+
+export const listCommand = (): Command =>
+  new Command('list')
+    .description('list the backups in a repository, oldest first')
+    .argument('<DEST>', 'directory or s3://BUCKET/PREFIX')
+    .option('--all', 'print every backup, instead of one line for a run of incremental backups')
+    .action(async (destination: string, flags: { readonly all?: boolean }, command: Command) => {
+      const format = outputFormatOf(command);
+      const { Repository } = await import('../../backup/repository/repository.js');
+      const repository = await Repository.open(await openDestination(destination));
+      const backups = await repository.list();
+      if (format === 'json') await writeJson({ clusterId: repository.clusterId, backups: backups.map(backupJson) });
+      else if (backups.length === 0) process.stderr.write('The repository has no completed backup.\n');
+      else await writeOut(formatListing(backups, flags.all === true));
+    });
+
+export const backupJson = ({ id, timeMs, kind, addedBytes }: BackupSummary): Record<string, unknown> => ({
+  id,
+  time: formatTime(timeMs),
+  timeMs,
+  kind,
+  addedBytes,
+});
+
+/** `b1`, or `b1..b9`. */
+export const formatRange = (first: string, last: string): string => (first === last ? first : `${first}..${last}`);
+
+export const countOf = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+export const formatListing = (backups: readonly BackupSummary[], showsAll: boolean): string => {
+  const isCondensed = !showsAll && backups.length > ROWS_MAX;
+  const runs: { readonly members: BackupSummary[]; readonly gapMs: number | undefined }[] = [];
+  for (const [at, backup] of backups.entries()) {
+    const gapMs = showsAll ? undefined : gapBefore(backups, at);
+    const run = runs.at(-1)?.members;
+    const joins = isCondensed && gapMs === undefined && backup.kind === 'incremental' && run?.[0]!.kind === backup.kind;
+    if (joins) run.push(backup);
+    else runs.push({ members: [backup], gapMs });
+  }
+  const rows = runs.flatMap(({ members, gapMs }) => [
+    ...(gapMs === undefined ? [] : [['', `(no backup for ${formatDuration(gapMs)})`]]),
+    rowOf(members),
+  ]);
+  return formatTable([['ID', 'TIME', 'KIND', 'ADDED'], ...rows]);
+};
+
+const rowOf = (run: readonly BackupSummary[]): string[] => {
+  const [first, last] = [run[0]!, run.at(-1)!];
+  const added = formatBytes(run.reduce((sum, { addedBytes }) => sum + addedBytes, 0));
+  if (first === last) return [first.id, formatTime(first.timeMs), first.kind, added];
+  const times = `${formatTime(first.timeMs)} to ${formatTime(last.timeMs)}`;
+  return [formatRange(first.id, last.id), times, `${run.length} ${first.kind}`, added];
+};
+
+/** The pause before a backup, if it is unusually long for the schedules both before and after it. */
+const gapBefore = (backups: readonly BackupSummary[], at: number): number | undefined => {
+  const intervals = (from: number, to: number): number[] =>
+    backups
+      .slice(Math.max(0, from), to + 1)
+      .flatMap(({ timeMs }, i, part) => (i === 0 ? [] : [timeMs - part[i - 1]!.timeMs]));
+  const [pauseMs = 0] = intervals(at - 1, at);
+  if (pauseMs < GAP_MIN_MS) return undefined;
+  const sides = [intervals(at - 1 - NEIGHBOURS, at - 1), intervals(at, at + NEIGHBOURS)];
+  const usual = sides.filter((side) => side.length > 1).map((side) => side.sort((a, b) => a - b)[side.length >> 1]!);
+  return usual.length > 0 && pauseMs > GAP_FACTOR * Math.max(...usual) ? pauseMs : undefined;
+};

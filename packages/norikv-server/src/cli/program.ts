@@ -8,7 +8,9 @@ import { configCommand } from './config-print.js';
 import { debugCommand } from './debug.js';
 import { decommissionCommand } from './decommission.js';
 import { deleteCommand } from './delete.js';
+import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
+import { importCommand } from './import.js';
 import { putCommand } from './put.js';
 import { scanCommand } from './scan.js';
 import { addSessionOptions } from './session.js';
@@ -37,6 +39,8 @@ export const buildProgram = (): Command => {
     getCommand(),
     deleteCommand(),
     scanCommand(),
+    exportCommand(),
+    importCommand(),
     statusCommand(),
     topCommand(),
     decommissionCommand(),

@@ -19,7 +19,8 @@ const commands = leavesOf(program, 'norikv');
 const rowsOf = (command: Command): string[] => {
   const takesSettings = command.options.some(({ long }) => long === '--node-id');
   const row = (name: string, description: string, initial: unknown): string =>
-    `| \`${name}\` | ${description.replaceAll('<', '\\<')} | ${initial === undefined ? '' : `\`${initial}\` `}|`;
+    `| \`${name.replaceAll('|', '\\|')}\` | ${description.replaceAll('<', '\\<')} | ` +
+    `${initial === undefined ? '' : `\`${initial}\` `}|`;
   return [
     ...command.registeredArguments.map((argument) =>
       row(argument.required ? `<${argument.name()}>` : `[${argument.name()}]`, argument.description, undefined),

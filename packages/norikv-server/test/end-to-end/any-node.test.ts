@@ -94,13 +94,16 @@ test('every node serves every key, and scans of one shard, over gRPC', async () 
     const values = await Promise.all(
       Array.from({ length: KEYS }, async (_, i) => {
         const key = utf8(`{tag ${i}}`);
-        await call(clients[i % 3]!, Kv.method.put, { key, value: utf8(String(i)) });
+        await call(clients[i % 3]!, Kv.method.put, { key, value: utf8(String(i)), ttlMs: 3_600_000n });
         const found = await call(clients[(i + 1) % 3]!, Kv.method.get, { key });
-        const page = await call(clients[(i + 2) % 3]!, Kv.method.scan, { prefix: key });
-        return [new TextDecoder().decode(found.value), page.entries.length];
+        const page = await call(clients[(i + 2) % 3]!, Kv.method.scan, { prefix: key, withExpiry: i % 2 === 0 });
+        return [
+          new TextDecoder().decode(found.value),
+          page.entries.map(({ expiresAtMs = 0n }) => expiresAtMs > Date.now()),
+        ];
       }),
     );
-    expect(values).toEqual(Array.from({ length: KEYS }, (_, i) => [String(i), 1]));
+    expect(values).toEqual(Array.from({ length: KEYS }, (_, i) => [String(i), [i % 2 === 0]]));
   } finally {
     for (const client of clients) client.close();
   }

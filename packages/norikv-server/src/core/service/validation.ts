@@ -55,5 +55,5 @@ export const identityProblem = (identity: WriteIdentity): NodeError | undefined 
 };
 
 /** A thousand years, which keeps every expiry a valid date. */
-const TTL_MS_MAX = 31_536_000_000_000;
+export const TTL_MS_MAX = 31_536_000_000_000;
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;

@@ -7,8 +7,8 @@ import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
-import type { KvOperations, ResultSink, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
-import { utf8 } from '../fixture.js';
+import type { KvOperations, ResultSink, ScanPage, WriteIdentity, WriteRequest } from '../../../src/ports/kv.js';
+import { scanQuery, utf8 } from '../fixture.js';
 
 const notLeader = (id?: string, term?: number): NodeError =>
   new NodeError('NOT_LEADER', 'another one', id ? { leader: { id, address: '', ...(term && { term }) } } : {});
@@ -34,6 +34,12 @@ class FakeNode {
       () => sink.value(tag, utf8('v'), 1, 2),
       (error) => sink.failed(tag, error),
     );
+  }
+
+  /** Ignores `withExpiry`, like an older version. */
+  scan(): Promise<ScanPage> {
+    const entries = [{ key: utf8('k'), value: utf8('v'), version: { term: 1, index: 2 } }];
+    return new Promise((resolve, reject) => this.#answer(() => resolve({ entries, nextToken: utf8('') }), reject));
   }
 
   write(request: WriteRequest): void {
@@ -122,6 +128,13 @@ test('forwards a request once when another node leads', async () => {
   expect([await read(sim), await write(sim, identity)]).toEqual(['v', 'written 4, written 5']);
   expect(sim.asked).toEqual(['n2', 'n2']);
   expect(leader.writes[0]!.identity).toMatchObject({ clientId: identity.clientId, sequence: 1 });
+});
+
+test('a scan with expiry fails if the leader is too old to report it', async () => {
+  const { node } = makeSimulation(new FakeNode([notLeader('n2')]), { n2: new FakeNode(['done']) });
+  const query = scanQuery({ prefix: utf8('k') });
+  expect((await node.scan(query)).entries).toHaveLength(1);
+  await expect(node.scan({ ...query, withExpiry: true })).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
 });
 
 test('waits for an election and forwards to the new leader', async () => {

@@ -1,0 +1,38 @@
+// Formats keys as the JSON Lines of `norikv export`.
+import { bytesField } from '../../adapters/http/bytes-field.js';
+import type { ScanEntry } from '../../domain/kv/read.js';
+
+const CHUNK_CHARS = 64 * 1024;
+/** JSON allows these unescaped, but terminals act on them, and editors drop them or break the line. */
+const FRAGILE = /[\u007f-\u009f\u2028\u2029\ufeff]/g;
+
+const escapeFragile = (text: string): string =>
+  text.replace(FRAGILE, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+const lineOf = ({ key, value, version: { term, index }, expiresAtMs = 0 }: ScanEntry): string => {
+  const row = Object.assign(bytesField('key', key), bytesField('value', value), { version: { term, index } });
+  return `${JSON.stringify(expiresAtMs === 0 ? row : Object.assign(row, { expiresAtMs }))}\n`;
+};
+
+/**
+ * Writes one line per entry, in chunks of whole lines, and waits for each write. Returns the number of entries.
+ * @param onProgress receives the number of entries written so far
+ */
+export const exportLines = async (
+  entries: AsyncIterable<ScanEntry> | Iterable<ScanEntry>,
+  write: (text: string) => Promise<void>,
+  onProgress: (count: number) => void = () => {},
+): Promise<number> => {
+  let count = 0;
+  let chunk = '';
+  for await (const entry of entries) {
+    chunk += lineOf(entry);
+    count++;
+    if (chunk.length < CHUNK_CHARS) continue;
+    await write(escapeFragile(chunk));
+    chunk = '';
+    onProgress(count);
+  }
+  if (chunk !== '') await write(escapeFragile(chunk));
+  return count;
+};

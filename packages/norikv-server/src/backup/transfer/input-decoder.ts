@@ -1,0 +1,87 @@
+import { isUtf8 } from 'node:buffer';
+import { InputError } from './input-error.js';
+
+type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+
+/** The text of a chunk. With a problem, the text ends where the problem is. */
+interface DecodedText {
+  readonly text: string;
+  readonly problem?: string;
+}
+
+const NO_BYTES = Buffer.alloc(0);
+const SIGNATURE_BYTES = 4;
+
+const compressed = (format: string, command: string): string =>
+  `the input is compressed with ${format}; use \`${command} FILE | norikv import -\``;
+
+/** Unsupported formats, by their first bytes in hex. */
+const SIGNATURES: readonly (readonly [RegExp, string])[] = [
+  [/^1f8b/, compressed('gzip', 'gzip -dc')],
+  [/^28b52ffd/, compressed('zstd', 'zstd -dc')],
+  [/^fd377a58/, compressed('xz', 'xz -dc')],
+  [/^425a683/, compressed('bzip2', 'bzip2 -dc')],
+  [/^504b0304/, 'the input is a zip archive or a spreadsheet; import the JSON file itself'],
+  [/^(fffe0000|0000feff|(?!00)..000000|000000(?!00)..)/, 'the input is UTF-32; save it as UTF-8'],
+];
+
+/** JSON begins with an ASCII character, so a zero byte reveals UTF-16 that has no byte order mark. */
+const detectEncoding = (bytes: Buffer): Encoding => {
+  const start = bytes.toString('hex', 0, SIGNATURE_BYTES);
+  for (const [signature, problem] of SIGNATURES) if (signature.test(start)) throw new InputError(problem);
+  if (/^(fffe|..00)/.test(start)) return 'utf-16le';
+  return /^(feff|00)/.test(start) ? 'utf-16be' : 'utf-8';
+};
+
+/** The length of `bytes` without a last UTF-8 sequence that is incomplete. */
+const completeUtf8Length = (bytes: Buffer): number => {
+  for (let have = 1; have <= Math.min(3, bytes.length); have++) {
+    const byte = bytes[bytes.length - have]!;
+    if (byte < 0x80) break;
+    if (byte >= 0xc0) return have < Math.clz32(~byte << 24) ? bytes.length - have : bytes.length;
+  }
+  return bytes.length;
+};
+
+const decodeUtf8 = (bytes: Buffer): DecodedText => {
+  const text = bytes.toString('utf8');
+  if (isUtf8(bytes)) return { text };
+  // Decoding has replaced the invalid bytes, so encoding again differs there.
+  const encoded = Buffer.from(text);
+  let at = 0;
+  while (at < bytes.length && bytes[at] === encoded[at]) at++;
+  at = completeUtf8Length(encoded.subarray(0, at));
+  const problem =
+    `byte 0x${bytes.toString('hex', at, at + 1)} is not valid UTF-8. If the file is in Latin-1, Windows-1252 or a mix ` +
+    'of encodings, convert it to UTF-8. Binary data belongs in keyBase64 or valueBase64';
+  return { text: bytes.toString('utf8', 0, at), problem };
+};
+
+/**
+ * Decodes UTF-8 or UTF-16 from chunks that may end anywhere. Unlike `TextDecoder`, it locates invalid bytes. It never
+ * replaces or drops a character: byte order marks and lone surrogates are left to the caller.
+ */
+export class InputDecoder {
+  #encoding: Encoding | undefined;
+  /** The start of a character that the next chunk completes, or the first bytes while the encoding is unknown. */
+  #rest: Buffer = NO_BYTES;
+
+  /**
+   * @param chunk may be reused after the call. Undefined: the input has ended.
+   * @throws InputError if the input is in an unsupported format
+   */
+  decode(chunk: Uint8Array | undefined): DecodedText {
+    const bytes = Buffer.concat([this.#rest, chunk ?? NO_BYTES]);
+    this.#rest = bytes;
+    if (this.#encoding === undefined && chunk !== undefined && bytes.length < SIGNATURE_BYTES) return { text: '' };
+    this.#encoding ??= detectEncoding(bytes);
+    const length = this.#encoding === 'utf-8' ? completeUtf8Length(bytes) : bytes.length - (bytes.length % 2);
+    const complete = bytes.subarray(0, length);
+    this.#rest = bytes.subarray(length);
+    if (this.#encoding === 'utf-16be') complete.swap16();
+    const decoded = this.#encoding === 'utf-8' ? decodeUtf8(complete) : { text: complete.toString('utf16le') };
+    // `copy /a` and `echo` append one byte, also to UTF-16.
+    const isCut = chunk === undefined && this.#rest.some((byte) => byte !== 0x1a && byte !== 0x0a);
+    return isCut ? { problem: 'the input ends inside a character, so it is probably truncated', ...decoded } : decoded;
+  }
+}

@@ -1,0 +1,25 @@
+import { type ImportRow, toImportRow } from './import-row.js';
+import { InputDecoder } from './input-decoder.js';
+import { JsonReader } from './json-reader.js';
+
+/**
+ * Decodes, parses and validates the input of an import. Yields the rows that each chunk completes.
+ * @param chunks each may be reused once the next is requested
+ * @throws InputError for the first problem
+ */
+export async function* readRows(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  nowMs: number,
+): AsyncGenerator<readonly ImportRow[]> {
+  const rows: ImportRow[] = [];
+  const decoder = new InputDecoder();
+  const reader = new JsonReader((fields, position) => rows.push(toImportRow(fields, position, nowMs)));
+  const read = (chunk: Uint8Array | undefined): ImportRow[] => {
+    const { text, problem } = decoder.decode(chunk);
+    reader.push(text);
+    if (chunk === undefined || problem !== undefined) reader.end(problem);
+    return rows.splice(0);
+  };
+  for await (const chunk of chunks) yield read(chunk);
+  yield read(undefined);
+}

@@ -1,0 +1,92 @@
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { InputError } from '../../backup/transfer/input-error.js';
+import { CommandFailure } from '../failure.js';
+import { quoted } from '../output.js';
+import { tempDirFailure } from './temp-dir.js';
+
+const CHUNK_BYTES = 256 * 1024;
+
+/**
+ * Reads without read-ahead, because a pending read of a pipe would keep the process from exiting.
+ * @param length reads so many bytes from the start. Default: from the current position to the end.
+ */
+async function* chunksOf(file: FileHandle, length?: number): AsyncGenerator<Uint8Array> {
+  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  for (let at = 0; at !== length; ) {
+    const wanted = Math.min(CHUNK_BYTES, (length ?? Number.POSITIVE_INFINITY) - at);
+    const { bytesRead } = await file.read(buffer, 0, wanted, length === undefined ? null : at);
+    if (bytesRead === 0) return;
+    at += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
+}
+
+/** The file has no name once it is open, so not even a killed process leaves it behind. */
+const openSpool = async (dir: string): Promise<FileHandle> => {
+  const path = join(dir, `norikv-import-${randomUUID()}`);
+  const file = await open(path, 'wx+', 0o600);
+  await unlink(path);
+  return file;
+};
+
+/**
+ * The input of an import, which is read twice: to validate it, and to write it. A regular file is read again through
+ * the same descriptor. Stdin and pipes are copied to a temporary file during the first pass.
+ */
+export class ImportInput {
+  /** The length of the first pass so far. */
+  bytes = 0;
+  /** Undefined: stdin. */
+  readonly #file: FileHandle | undefined;
+  readonly #isRegular: boolean;
+  #spool: FileHandle | undefined;
+
+  private constructor(file: FileHandle | undefined, isRegular: boolean) {
+    this.#file = file;
+    this.#isRegular = isRegular;
+  }
+
+  /** @param path `-` for stdin @throws CommandFailure, InputError */
+  static async open(path: string): Promise<ImportInput> {
+    if (path === '-') return new ImportInput(undefined, false);
+    const notFile = (what: string): InputError =>
+      new InputError(
+        `this is ${what}, not a file. For the keys of a backup, use ` +
+          `\`norikv export --from ${quoted(path)} | norikv import -\``,
+      );
+    if (/^s3:\/\//i.test(path)) throw notFile('a URL');
+    const file = await open(path).catch((error: Error) => {
+      throw new CommandFailure('INPUT_UNREADABLE', `Cannot open the input (${error.message}).`);
+    });
+    const stats = await file.stat();
+    if (!stats.isDirectory()) return new ImportInput(file, stats.isFile());
+    await file.close();
+    throw notFile('a directory');
+  }
+
+  /** @param tempDir where to copy input that cannot be read again. Undefined: there will be no second pass. */
+  async *firstPass(tempDir: string | undefined): AsyncGenerator<Uint8Array> {
+    const fail = (error: unknown): never => {
+      throw tempDirFailure(tempDir!, error);
+    };
+    if (tempDir !== undefined && !this.#isRegular) this.#spool = await openSpool(tempDir).catch(fail);
+    const chunks: AsyncIterable<Uint8Array> = this.#file === undefined ? process.stdin : chunksOf(this.#file);
+    for await (const chunk of chunks) {
+      await this.#spool?.appendFile(chunk).catch(fail);
+      this.bytes += chunk.length;
+      yield chunk;
+    }
+  }
+
+  /** Leaves out what was appended to the file after the first pass. */
+  secondPass(): AsyncGenerator<Uint8Array> {
+    return chunksOf((this.#spool ?? this.#file)!, this.bytes);
+  }
+
+  async close(): Promise<void> {
+    await this.#spool?.close();
+    await this.#file?.close();
+  }
+}

@@ -1,0 +1,168 @@
+import { systemClock } from 'nori-io';
+import type { ImportRow } from '../../backup/transfer/import-row.js';
+import { InputError } from '../../backup/transfer/input-error.js';
+import { readRows } from '../../backup/transfer/read-rows.js';
+import { type PutTarget, RowWriter } from '../../backup/transfer/row-writer.js';
+import { ProgressLine } from '../backup/progress.js';
+import { CommandFailure } from '../failure.js';
+import { writeResult } from '../output.js';
+import { type SessionOptions, withClient } from '../session.js';
+import { StopSignal } from '../stop-signal.js';
+import { ImportInput } from './import-input.js';
+import { withOutcome } from './outcome.js';
+
+/** Transient errors end an import when no write has succeeded for so many times `--timeout-ms`. */
+const PATIENCE_TIMEOUTS = 6;
+
+export interface ImportOptions {
+  /** `-` for stdin. */
+  readonly path: string;
+  readonly prefix: string;
+  readonly ifAbsent: boolean;
+  readonly isDryRun: boolean;
+  readonly tempDir: string;
+}
+
+/** After a complete import, the other counts add up to `rows`. */
+interface ImportCounts {
+  readonly rows: number;
+  readonly written: number;
+  readonly existing: number;
+  readonly expired: number;
+  readonly outsidePrefix: number;
+}
+
+/** Selects the rows to write in one pass, and counts the others. */
+class RowFilter {
+  readonly counts = { rows: 0, expired: 0, outsidePrefix: 0 };
+  readonly #prefix: string;
+  readonly #prefixBytes: Buffer;
+
+  constructor(prefix: string) {
+    this.#prefix = prefix;
+    this.#prefixBytes = Buffer.from(prefix);
+  }
+
+  select(rows: readonly ImportRow[]): ImportRow[] {
+    const { counts } = this;
+    const nowMs = systemClock.now();
+    counts.rows += rows.length;
+    return rows.filter(({ key, expiresAtMs }) => {
+      if (!this.#hasPrefix(key)) counts.outsidePrefix++;
+      else if (expiresAtMs !== 0 && expiresAtMs <= nowMs) counts.expired++;
+      else return true;
+      return false;
+    });
+  }
+
+  #hasPrefix(key: string | Buffer): boolean {
+    if (typeof key === 'string') return key.startsWith(this.#prefix);
+    return this.#prefixBytes.equals(key.subarray(0, this.#prefixBytes.length));
+  }
+}
+
+/** Before this call a signal simply ends the process, which has nothing to report or clean up yet. */
+const abortOnStopSignal = (): AbortSignal => {
+  const stop = new AbortController();
+  void new StopSignal().received.then((name) => stop.abort(new CommandFailure('CANCELLED', `Stopped by ${name}.`)));
+  return stop.signal;
+};
+
+/**
+ * One run of `norikv import`.
+ *
+ * 1. Open the input and connect, so that a wrong path or endpoint is reported before a long validation.
+ * 2. Validate every row. A dry run ends here, and does not connect.
+ * 3. Read the input again and write the rows ({@link RowWriter}).
+ *
+ * Every failure says whether anything was written.
+ */
+class Import {
+  readonly #options: ImportOptions;
+  readonly #session: SessionOptions;
+  readonly #progress = new ProgressLine();
+  /** Set when the writes begin. */
+  #written: (() => string) | undefined;
+
+  constructor(options: ImportOptions, session: SessionOptions) {
+    this.#options = options;
+    this.#session = session;
+  }
+
+  async run(): Promise<ImportCounts> {
+    let input: ImportInput | undefined;
+    try {
+      const opened = await ImportInput.open(this.#options.path);
+      input = opened;
+      if (this.#options.isDryRun) return await this.#validate(opened);
+      return await withClient(this.#session, async (db) => this.#write(opened, await this.#validate(opened), db));
+    } catch (error) {
+      throw this.#failure(error);
+    } finally {
+      this.#progress.end();
+      await input?.close();
+    }
+  }
+
+  /** Returns what an import without `ifAbsent` would do now. */
+  async #validate(input: ImportInput): Promise<ImportCounts> {
+    const { prefix, isDryRun, tempDir } = this.#options;
+    const filter = new RowFilter(prefix);
+    let written = 0;
+    this.#progress.update(() => `Validated ${filter.counts.rows} rows`);
+    for await (const rows of readRows(input.firstPass(isDryRun ? undefined : tempDir), systemClock.now())) {
+      written += filter.select(rows).length;
+    }
+    return { ...filter.counts, written, existing: 0 };
+  }
+
+  async #write(input: ImportInput, planned: ImportCounts, target: PutTarget): Promise<ImportCounts> {
+    const { prefix, ifAbsent } = this.#options;
+    const patienceMs = PATIENCE_TIMEOUTS * this.#session.timeoutMs;
+    const writer = new RowWriter({ target, clock: systemClock, ifAbsent, patienceMs, signal: abortOnStopSignal() });
+    const filter = new RowFilter(prefix);
+    const written = (): string => `${writer.counts.written} of ${planned.written} rows`;
+    this.#written = written;
+    this.#progress.update(() => {
+      const { existing } = writer.counts;
+      const retry = writer.lastFailure === undefined ? '' : `; retrying after ${writer.lastFailure.code}`;
+      return `Wrote ${written()}${existing > 0 ? `, skipped ${existing} existing` : ''}${retry}`;
+    });
+    for await (const rows of readRows(input.secondPass(), systemClock.now())) await writer.write(filter.select(rows));
+    await writer.finish();
+    if (filter.counts.rows !== planned.rows) throw new InputError('the file changed during the import');
+    return { ...filter.counts, ...writer.counts };
+  }
+
+  #failure(error: unknown): unknown {
+    const { path } = this.#options;
+    const source = error instanceof InputError ? `${path === '-' ? 'stdin' : path}: ` : '';
+    const outcome =
+      this.#written === undefined
+        ? 'Nothing was written.'
+        : `At least ${this.#written()} were written. It is safe to repeat the import.`;
+    return withOutcome(error, outcome, source);
+  }
+}
+
+export const runImport = async (options: ImportOptions, session: SessionOptions): Promise<void> => {
+  const { rows, written, existing, expired, outsidePrefix } = await new Import(options, session).run();
+  const { isDryRun } = options;
+  const skipped = Object.entries({ existing, expired, 'outside the prefix': outsidePrefix })
+    .filter(([, count]) => count > 0)
+    .map(([why, count]) => `${count} ${why}`);
+  const json = { rows, written, existing, expired, outsidePrefix, dryRun: isDryRun };
+  await writeResult(session.output, {
+    json,
+    table: {
+      ROWS: String(rows),
+      [isDryRun ? 'TO WRITE' : 'WRITTEN']: String(written),
+      EXISTING: String(existing),
+      EXPIRED: String(expired),
+      'OUTSIDE PREFIX': String(outsidePrefix),
+    },
+    plain:
+      `${isDryRun ? 'The input is valid. Would import' : 'Imported'} ${written} of ${rows} row${rows === 1 ? '' : 's'}` +
+      `${skipped.length > 0 ? ` (skipped: ${skipped.join(', ')})` : ''}.`,
+  });
+};

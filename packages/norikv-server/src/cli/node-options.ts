@@ -1,4 +1,4 @@
-// The node flags of `start` and `config print`, generated from `SETTINGS`.
+// The node flags of `start`, `restore` and `config print`, generated from `SETTINGS`.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
@@ -7,10 +7,10 @@ import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.j
 import { decodeText } from '../config/text.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 
-/** Adds `--config` and one flag per setting. */
-export const addSettingOptions = (command: Command): Command => {
+/** Adds `--config` and one flag per setting. @param keys of the settings; default: all */
+export const addSettingOptions = (command: Command, keys?: readonly string[]): Command => {
   command.addOption(new Option('--config <FILE>', 'YAML configuration file (env: NORIKV_CONFIG)'));
-  for (const setting of SETTINGS) {
+  for (const setting of SETTINGS.filter(({ key }) => keys?.includes(key) ?? true)) {
     const value = setting.placeholder === undefined ? '[true|false]' : `<${setting.placeholder}>`;
     const initial = Array.isArray(setting.default) || setting.default === '' ? '' : `, default: ${setting.default}`;
     const about = `${setting.description} (${allowedOf(setting)}${initial}; env: ${environmentOf(setting)})`;

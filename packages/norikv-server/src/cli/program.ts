@@ -12,6 +12,7 @@ import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { putCommand } from './put.js';
+import { restoreCommand } from './restore.js';
 import { scanCommand } from './scan.js';
 import { addSessionOptions } from './session.js';
 import { startCommand } from './start.js';
@@ -41,6 +42,7 @@ export const buildProgram = (): Command => {
     scanCommand(),
     exportCommand(),
     importCommand(),
+    restoreCommand(),
     statusCommand(),
     topCommand(),
     decommissionCommand(),

@@ -8,6 +8,8 @@ import { BackupError } from '../backup-error.js';
  */
 export const asRestoreError = (error: unknown, what: string, signal?: AbortSignal, outcome = ''): unknown => {
   if (error instanceof BackupError || (signal?.aborted === true && error === signal.reason)) return error;
-  const why = (error instanceof Error ? error.message : String(error)).replace(/\.?$/, '.');
+  const { code, message = String(error) } = error as { readonly code?: unknown; readonly message?: string };
+  // The storage's own message promises to resume.
+  const why = code === 'LSM_NO_SPACE' ? 'The disk is full. Free some space.' : message.replace(/\.?$/, '.');
   return new BackupError('RESTORE_FAILED', `${what}: ${why} ${outcome}`.trimEnd(), { cause: error });
 };

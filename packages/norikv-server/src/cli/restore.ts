@@ -1,0 +1,179 @@
+// norikv restore: writes the data directory of a new one-node cluster from a backup.
+import { randomBytes } from 'node:crypto';
+import { Command } from 'commander';
+import type { Backup } from '../backup/repository/backup.js';
+import type { LoadedConfig, SettingSource } from '../config/load.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
+import { toHex } from '../domain/codec/hex.js';
+import { CommandFailure } from './failure.js';
+import { addSettingOptions, loadNodeConfig } from './node-options.js';
+import { writeResult } from './output.js';
+import { outputFormatOf } from './session.js';
+import { StopSignal } from './stop-signal.js';
+import { formatBytes } from './units.js';
+
+interface RestoreFlags extends Readonly<Record<string, unknown>> {
+  readonly at?: string;
+  readonly replace?: boolean;
+}
+
+/** The result, as `-o json` prints it. */
+interface Restored {
+  readonly backup: string;
+  readonly time: string;
+  readonly dataDir: string;
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** Null without `--replace`. */
+  readonly replacesClusterId: string | null;
+  readonly groups: number;
+  readonly backupGroups: number;
+  readonly bytes: number;
+  readonly users: number;
+  readonly startCommand: string;
+}
+
+export const restoreCommand = (): Command =>
+  addSettingOptions(new Command('restore'), ['data-dir', 'node-id'])
+    .description('Write the data directory of a new one-node cluster from a backup')
+    .argument('<DEST>', 'the backups: a directory, or s3://BUCKET/PREFIX')
+    .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
+    .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, but 24 for 1024)")
+    .option('--replace', 'let running Node.js clients of the former cluster accept the new one')
+    .action(async (destination: string, flags: RestoreFlags, command: Command) => {
+      const output = outputFormatOf(command);
+      // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
+      const loaded = await loadNodeConfig({ ...flags, insecure: true });
+      const { restored, ownerNote } = await restore(destination, flags, loaded);
+      const { backup, time, nodeId, clusterId, groups, bytes, users } = restored;
+      await writeResult(output, {
+        json: restored,
+        table: {
+          BACKUP: backup,
+          TIME: time,
+          NODE: nodeId,
+          CLUSTER: clusterId,
+          GROUPS: String(groups),
+          SIZE: formatBytes(bytes),
+          USERS: String(users),
+        },
+        plain: describe(restored, ownerNote),
+      });
+    });
+
+const restore = async (
+  destination: string,
+  flags: RestoreFlags,
+  loaded: LoadedConfig,
+): Promise<{ readonly restored: Restored; readonly ownerNote: string | undefined }> => {
+  const { formatTime, parseAt, selectBackup } = await import('./backup/time.js');
+  if (flags.at !== undefined) parseAt(flags.at);
+  const { nodeFileSystem: fs, systemClock: clock } = await import('nori-io');
+  const { Repository } = await import('../backup/repository/repository.js');
+  const { restoreBackup } = await import('../backup/restore/restore.js');
+  const { successorId } = await import('../domain/cluster/cluster-id.js');
+  const { openDestination } = await import('./backup/destination.js');
+  const { planOwnerChange } = await import('./backup/ownership.js');
+  const { describeTransfer, ProgressLine } = await import('./backup/progress.js');
+
+  const repository = await Repository.open(await openDestination(destination));
+  const reader = await repository.read((await selectBackup(repository, flags.at)).id);
+  const { backup } = reader;
+  const { dataDir, nodeId } = loaded.config;
+  const groupCount = groupCountOf(backup, loaded);
+  const clusterId = flags.replace ? successorId(backup.clusterId, randomBytes) : toHex(randomBytes(16));
+  const owner = await planOwnerChange(dataDir);
+  process.umask(0o077);
+
+  const stop = new AbortController();
+  void new StopSignal().received.then((name) =>
+    stop.abort(new CommandFailure('CANCELLED', `The restore was stopped by ${name}. Nothing was restored.`)),
+  );
+  const line = new ProgressLine();
+  if (groupCount !== backup.groupCount) {
+    line.note(
+      `Changing the number of Raft groups from ${backup.groupCount} to ${groupCount}. ` +
+        `--replication-groups ${backup.groupCount} would keep it.`,
+    );
+  }
+  const startMs = clock.monotonic();
+  const { bytes, users } = await restoreBackup({
+    reader,
+    dataDir,
+    nodeId,
+    groupCount,
+    clusterId,
+    fs,
+    clock,
+    signal: stop.signal,
+    onProgress: ({ doneBytes, totalBytes }) =>
+      line.update(() => `Restoring: ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startMs)}`),
+    beforeCommit: owner?.apply,
+  }).finally(() => line.end());
+
+  const restored: Restored = {
+    backup: backup.id,
+    time: formatTime(backup.timeMs),
+    dataDir,
+    nodeId,
+    clusterId,
+    replacesClusterId: flags.replace ? backup.clusterId : null,
+    groups: groupCount,
+    backupGroups: backup.groupCount,
+    bytes,
+    users,
+    startCommand: startCommandOf(loaded, flags),
+  };
+  return { restored, ownerNote: ownerNoteOf(dataDir, owner?.uid) };
+};
+
+const sourceOf = ({ resolved }: LoadedConfig, key: string): SettingSource['kind'] =>
+  resolved.find(({ setting }) => setting.key === key)!.source.kind;
+
+/**
+ * The configured number of groups, or else the backup's. One group per shard was the only layout of the first release,
+ * so it is rarely a choice, and it makes a cluster much slower to replicate.
+ */
+const groupCountOf = (backup: Backup, loaded: LoadedConfig): number =>
+  sourceOf(loaded, 'replication-groups') === 'default' && backup.groupCount !== SHARD_COUNT
+    ? backup.groupCount
+    : loaded.config.replicationGroups!;
+
+const quoted = (word: string): string => (/^[\w%+,./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+/** Repeats the flags that the node needs to find the directory. */
+const startCommandOf = (loaded: LoadedConfig, flags: RestoreFlags): string => {
+  const { dataDir, nodeId } = loaded.config;
+  const words = [
+    ...(flags.config === undefined ? [] : ['--config', loaded.file!]),
+    ...(sourceOf(loaded, 'data-dir') === 'file' ? [] : ['--data-dir', dataDir]),
+    ...(['flag', 'env'].includes(sourceOf(loaded, 'node-id')) ? ['--node-id', nodeId] : []),
+  ];
+  return ['norikv', 'start', ...words.map(quoted)].join(' ');
+};
+
+const ownerNoteOf = (dataDir: string, uid: number | undefined): string | undefined => {
+  if (uid !== undefined) return `The files belong to user ${uid}, like the directory. Run the node as that user.`;
+  if (process.geteuid?.() !== 0 || process.env.SUDO_USER === undefined) return undefined;
+  return `The files belong to root. For a node that runs as another user: sudo chown -R USER: ${quoted(dataDir)}`;
+};
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+const describe = (restored: Restored, ownerNote: string | undefined): string => {
+  const { backup, time, dataDir, nodeId, clusterId, replacesClusterId, groups, bytes, users } = restored;
+  return [
+    `Restored backup ${backup} of ${time} to ${dataDir}: ` +
+      `${formatBytes(bytes)} in ${counted(groups, 'Raft group')}, and ${counted(users, 'user')}.`,
+    `Node ${nodeId} is the only member of the new cluster ${clusterId}.`,
+    replacesClusterId === null
+      ? 'Node.js clients that are still running refuse a new cluster until they are restarted.'
+      : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
+    users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
+    ownerNote,
+    'Start the node, and then any other nodes with empty data directories:',
+    `  ${restored.startCommand}`,
+  ]
+    .filter((line) => line !== undefined)
+    .join('\n');
+};

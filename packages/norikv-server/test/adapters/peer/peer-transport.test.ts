@@ -25,6 +25,9 @@ interface Endpoint {
 }
 
 const started: Endpoint[] = [];
+/** The peers whose Raft frames every node drops. */
+const excluded = new Set<string>();
+afterEach(() => excluded.clear());
 afterEach(() => Promise.all(started.splice(0).map(({ transport }) => transport.close())));
 
 const optionsOf = (nodeId: string, incarnation: string, connections: Set<string>) => ({
@@ -57,6 +60,7 @@ const startNode = (nodeId: string, handler: PeerHandler = async () => NOTHING, l
       return tcp;
     },
     accepts: () => true,
+    excludes: (peer) => excluded.has(peer),
     handler,
   });
   return start({ transport, tcp, frames: [] as Uint8Array[], connections });
@@ -192,4 +196,18 @@ test('reports a request as lost only if the connection had accepted it', async (
   );
   await caller.transport.close();
   expect(await Promise.all(calls)).toEqual([true, true, true, true, false, false, false, false]);
+});
+
+test('exchanges calls but no Raft frames with a peer while it is excluded', async () => {
+  const [fenced, lost] = [await startNode('fenced'), await startNode('lost')];
+  await link(fenced, lost);
+  excluded.add('lost');
+  expect(fenced.transport.send('lost', 'control', Uint8Array.of(1))).toBe(false);
+  expect(lost.transport.send('fenced', 'control', Uint8Array.of(2))).toBe(true);
+  // The call follows the frame on the same connection.
+  await lost.transport.call('fenced', PEER_METHOD.readClock, NOTHING, TIMEOUT_MS);
+  excluded.clear();
+  fenced.transport.send('lost', 'control', Uint8Array.of(3));
+  lost.transport.send('fenced', 'control', Uint8Array.of(4));
+  await until(() => expect([lost, fenced].map(({ frames }) => frames.map(([first]) => first))).toEqual([[3], [4]]));
 });

@@ -15,7 +15,7 @@ const REPLACE_AFTER_MS = 300_000;
 const MEMBERS = ['n1', 'n2', 'n3', 'n4'];
 
 /** The reconciler of n1, with n2 dead. `setState` changes n2's gossip state and whether it is connected. */
-const start = () => {
+const start = (isFenced = () => false) => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };
   state.apply({ type: 'form', settings, members: MEMBERS }, 1);
@@ -65,6 +65,7 @@ const start = () => {
     groupCount: 1,
     incarnation: 'log',
     replaceAfterMs: REPLACE_AFTER_MS,
+    isFenced,
     mayRegister: () => true,
     onRegistered: () => {},
     onRefused: () => {},
@@ -116,5 +117,14 @@ test('replaces a node in a crash loop as soon as a dead one', async () => {
   }
   await look();
   expect(control.config).toMatchObject({ voters: [1, 3, 4], learners: [2] });
+  reconciler.close();
+});
+
+test('replaces no voter while the node is fenced', async () => {
+  const { reconciler, clock, control, look } = start(() => true);
+  await look();
+  clock.advance(REPLACE_AFTER_MS);
+  await look();
+  expect(control.config).toMatchObject({ voters: [1, 2, 3], learners: [4] });
   reconciler.close();
 });

@@ -42,6 +42,7 @@ const keeperOf = (
   connected: readonly string[],
   log: ControllableLog,
   logger = silentLogger,
+  isFenced = () => false,
 ) => {
   const clock = new VirtualClock();
   const placement = new MetaPlacement(() => state, directory, undefined);
@@ -55,6 +56,7 @@ const keeperOf = (
     state: () => state,
     log,
     replaceAfterMs: 300_000,
+    isFenced,
   });
   return { reconciler, placement, clock };
 };
@@ -163,4 +165,31 @@ test('logs a failed move with the group id and the released `shard` field', asyn
   await new Promise((resolve) => setImmediate(resolve));
   reconciler.close();
   expect(logged).toEqual([{ err: expect.any(Error), group: 1, shard: 0 }]);
+});
+
+test('neither moves nor deletes replicas while the node is fenced', async () => {
+  const state = leavingLeader();
+  const { nodeId } = state.groups[0]!.replicas[0]!;
+  const directory = new ClusterDirectory({ nodeId, descriptor: {} as NodeDescriptor, membership: undefined });
+  const actions = new Set<string>();
+  const control = {
+    leads: true,
+    config: votersOnly([1, 2, 3]),
+    setPeer: () => {},
+    prefer: () => {},
+    add: async () => void actions.add('add'),
+  } as unknown as GroupControl;
+  // The meta state does not list replica 0.
+  const localReplicas = () => [{ group: asGroupId(1), replicaId: 0 }];
+  const log = { ...logOf(control), localReplicas, retire: async () => void actions.add('retire') };
+  let isFenced = true;
+  const { reconciler } = keeperOf(state, directory, [], log, silentLogger, () => isFenced);
+  reconciler.wake();
+  await new Promise((resolve) => setImmediate(resolve));
+  expect([...actions]).toEqual([]);
+  isFenced = false;
+  reconciler.wake();
+  await new Promise((resolve) => setImmediate(resolve));
+  reconciler.close();
+  expect([...actions]).toEqual(['retire', 'add']);
 });

@@ -12,6 +12,7 @@ import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { putCommand } from './put.js';
+import { recoverCommand } from './recover.js';
 import { restoreCommand } from './restore.js';
 import { scanCommand } from './scan.js';
 import { addSessionOptions } from './session.js';
@@ -43,6 +44,7 @@ export const buildProgram = (): Command => {
     exportCommand(),
     importCommand(),
     restoreCommand(),
+    recoverCommand(),
     statusCommand(),
     topCommand(),
     decommissionCommand(),

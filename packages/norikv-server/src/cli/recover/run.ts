@@ -1,0 +1,126 @@
+// Runs `norikv recover`: prints the plan, carries it out, or cancels it.
+import { randomBytes } from 'node:crypto';
+import { systemClock as clock } from 'nori-io';
+import { BackupError } from '../../backup/backup-error.js';
+import { groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
+import { cancelRecovery, previewRecovery, type Recovery, recover } from '../../backup/recover/recover.js';
+import type { Backup } from '../../backup/repository/backup.js';
+import { Repository } from '../../backup/repository/repository.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { sleep } from '../../backup/take/waiting.js';
+import type { BackupSource } from '../../ports/backup.js';
+import { openDestination } from '../backup/destination.js';
+import { describeTransfer, ProgressLine } from '../backup/progress.js';
+import { withBackupSource } from '../backup/remote-source.js';
+import { formatTime } from '../backup/time.js';
+import { openSystemWriter } from '../backup/writer.js';
+import { CommandFailure } from '../failure.js';
+import { quoted, writeJson, writeOut } from '../output.js';
+import type { SessionOptions } from '../session.js';
+import { StopSignal } from '../stop-signal.js';
+import { describeCancellation, describePlan, describeRecovery, planJson, restoreCommandOf } from './report.js';
+
+/** After a signal, the command waits this long for a destination that does not respond. */
+const STOP_TIMEOUT_MS = 8_000;
+
+export interface RecoverRequest {
+  readonly dest: string;
+  readonly lost: readonly string[];
+  /** False: only print the plan. */
+  readonly isConfirmed: boolean;
+  readonly allowEmpty: boolean;
+  /** Quoted for the shell. */
+  readonly connectionFlags: readonly string[];
+}
+
+export const runRecover = async (session: SessionOptions, request: RecoverRequest): Promise<void> => {
+  const store = await openDestination(request.dest);
+  const isJson = session.output === 'json';
+  await withBackupSource(session, async (source) => {
+    const { clusterId } = await source.layout();
+    const latest = await readLatest(store, clusterId);
+    // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.
+    const allowEmpty = request.allowEmpty || !request.isConfirmed;
+    const preview = await previewRecovery({ source, lost: request.lost, allowEmpty, latest });
+    if (!request.isConfirmed) {
+      const nextCommand = confirmingCommandOf(preview, store, request);
+      if (isJson) return writeJson({ ...planJson(preview), backup: null, nextCommand });
+      return writeOut(describePlan(preview, nextCommand));
+    }
+    const { plan, backup } = await carryOut(source, store, clusterId, request);
+    if (!isJson) return writeOut(describeRecovery(plan, backup, store.location));
+    const { id, timeMs, addedBytes } = backup;
+    return writeJson({
+      ...planJson(plan),
+      backup: { id, time: formatTime(timeMs), timeMs, addedBytes },
+      nextCommand: restoreCommandOf(plan, backup, store.location),
+    });
+  });
+};
+
+/** The backup that a writer would continue. Writes nothing to the destination. */
+const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup | undefined> => {
+  const line = new ProgressLine();
+  try {
+    const repository = await Repository.open(store);
+    if (repository.clusterId !== clusterId) {
+      throw new BackupError(
+        'REPOSITORY_FOREIGN',
+        `${store.location} holds backups of cluster ${repository.clusterId}, but the survivors belong to ` +
+          `${clusterId}. Nothing was changed. Check --endpoints, or use another destination.`,
+      );
+    }
+    const last = (await repository.list()).at(-1);
+    if (last !== undefined) return (await repository.read(last.id)).backup;
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    if (error.code === 'BACKUP_CORRUPT') line.note(`The latest backup cannot be used. ${error.message}`);
+    else if (error.code !== 'REPOSITORY_NOT_FOUND') throw error;
+  }
+  line.note(`${store.location} has no backup to fall back on, so all data must come from the survivors.`);
+  return undefined;
+};
+
+const confirmingCommandOf = (plan: RecoveryPlan, store: ObjectStore, { connectionFlags }: RecoverRequest): string =>
+  [
+    ...['norikv recover', quoted(store.location), '--lost', plan.lost.join(), ...connectionFlags],
+    ...(groupsFrom(plan, 'missing').length > 0 ? ['--allow-empty'] : []),
+    '--yes',
+  ].join(' ');
+
+const carryOut = async (
+  source: BackupSource,
+  store: ObjectStore,
+  clusterId: string,
+  { lost, allowEmpty }: RecoverRequest,
+): Promise<Recovery> => {
+  const stop = new AbortController();
+  const { signal } = stop;
+  const timedOut = new StopSignal().received.then(async (name) => {
+    const advice = 'The survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
+    stop.abort(new CommandFailure('CANCELLED', `The recovery was stopped by ${name}. ${advice}`));
+    await sleep(clock, STOP_TIMEOUT_MS);
+    throw signal.reason;
+  });
+  const line = new ProgressLine();
+  const startedMs = clock.monotonic();
+  const onProgress = (doneBytes: number, totalBytes: number | undefined): void =>
+    line.update(() => `Copied ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startedMs)}`);
+  const work = async (): Promise<Recovery> => {
+    // Taking the lock proves that the destination is writable, before any node is fenced.
+    const writer = await openSystemWriter(store, clusterId, signal);
+    try {
+      line.update('Fencing the survivors');
+      return await recover({ source, writer, lost, allowEmpty, clock, randomBytes, onProgress, signal });
+    } finally {
+      // A lock that cannot be deleted expires.
+      await writer.close().catch(() => undefined);
+    }
+  };
+  return Promise.race([work(), timedOut]).finally(() => line.end());
+};
+
+export const runCancel = async (session: SessionOptions): Promise<void> => {
+  const cancellation = await withBackupSource(session, cancelRecovery);
+  await (session.output === 'json' ? writeJson(cancellation) : writeOut(describeCancellation(cancellation)));
+};

@@ -409,6 +409,8 @@ class NodeLifecycle {
       blockCacheBytes,
       tableMemoryBytes: pinnedAllowanceBytes === undefined ? undefined : blockCacheBytes + pinnedAllowanceBytes,
       logSegmentBytes,
+      historyBytes: this.#config.historyBytes,
+      snapshotBytesPerSecond: this.#config.snapshotBytesPerSecond,
       ballastPath: dirs.ballast,
       ballastBytes,
       fsync,

@@ -90,8 +90,8 @@ export interface RaftStorage {
    * Allows the log to drop entries up to `index`, which are durable in the state machine. This is cheap: disk space is
    * reclaimed once no group needs it. The entries are committed, so a delayed write with a lower commit index is stored
    * with this one.
-   * @param wantedFrom replicas that lag or are down need entries from here on. The log should retain them as far as its
-   * size limits allow, or those replicas need snapshots. Default: none are needed
+   * @param wantedFrom pins, or replicas that lag or are down, need entries from here on. The log should retain them as
+   * far as its size limits allow, or those replicas need snapshots. Default: none are needed
    * @param storedTo the state machine's durable index, at least `index`. Entries up to it are kept for other replicas
    * only
    */

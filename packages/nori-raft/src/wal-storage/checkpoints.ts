@@ -3,6 +3,7 @@ import { RaftError } from '../errors.js';
 import type { Entry } from '../types.js';
 import type { AppendQueue } from './append-queue.js';
 import type { GroupMemory, Step } from './group-memory.js';
+import { HistoryWindow } from './history-window.js';
 import type { ResolvedWalOptions } from './options.js';
 import { type HeadWriter, type LogIdentity, recordParts } from './record-format.js';
 import type { FoundSpan } from './recovery.js';
@@ -12,7 +13,7 @@ const CHECKPOINT_SHARE = 1 / 4;
 /** Limit of carried bytes, because a checkpoint is a single record. */
 const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Retention for other replicas may use this fraction of the space available to the log. */
+/** Retention for other replicas and readers may use this fraction of the space available to the log. */
 const KEPT_SHARE = 1 / 4;
 /** Retention also ends at this many entries, each of which takes 32 bytes of memory. */
 const KEPT_ENTRIES_MAX = 2 * 1024 * 1024;
@@ -43,11 +44,12 @@ export interface CheckpointSource {
  * this is half of the bytes written since the last checkpoint. Entries that exceed it, such as the long log of a state
  * machine that never flushes, stay in place and determine the disk usage.
  *
- * Entries retained only for other replicas (../multi/log/log-retention.ts) also pin the log, but they cause no carrying
- * or flushing. When the log grows too long they are dropped, oldest first.
+ * Entries retained only for other replicas (../multi/log/log-retention.ts), for pins or by the {@link HistoryWindow}
+ * also pin the log, but they cause no carrying or flushing. When the log grows too long they are dropped, oldest first.
  */
 export class Checkpoints {
   readonly #source: CheckpointSource;
+  readonly #history: HistoryWindow;
   /** Spans whose checkpoint is durable, ascending. The first is the oldest still needed. */
   #spans: FoundSpan[];
   /** The current span. */
@@ -73,6 +75,13 @@ export class Checkpoints {
     this.#span = this.#spans.at(-1)?.span ?? 0;
     this.#spansMade = this.#span;
     this.#neededFrom = source.wal.start;
+    this.#history = new HistoryWindow(source.options.historyBytes, source.groups);
+    this.#history.advance(this.#spans, source.wal.end);
+  }
+
+  /** The first span whose entries are retained as history. */
+  get historyFrom(): number {
+    return this.#history.from;
   }
 
   get identity(): LogIdentity {
@@ -107,6 +116,7 @@ export class Checkpoints {
     this.#bytesSince += bytes;
     const { segmentBytesMax } = this.#source.options;
     if (this.#bytesSince < Math.max(segmentBytesMax / 4, this.#checkpointBytes / CHECKPOINT_SHARE)) return;
+    this.#history.advance(this.#spans, this.#source.wal.end);
     this.#makeRoom();
     void this.write(this.#carried()).catch(() => undefined);
   }
@@ -131,8 +141,9 @@ export class Checkpoints {
     });
   }
 
-  /** Drops all entries retained only for other replicas. */
+  /** Drops all entries retained only for other replicas and readers. */
   dropKept(): void {
+    this.#history.dropThrough(this.#span);
     for (const group of this.#source.groups.values()) if (group.makeRoom(this.#span)) this.review();
   }
 
@@ -204,7 +215,8 @@ export class Checkpoints {
     const pinning: { readonly group: GroupMemory; readonly span: number }[] = [];
     for (const group of groups.values()) {
       const span = group.neededSpan;
-      if (span === undefined) continue;
+      // Carrying entries out of the history would free nothing.
+      if (span === undefined || span >= this.#history.from) continue;
       const position = this.#positionOf(span);
       if (position !== undefined && end - position > options.pinnedBytesMax) pinning.push({ group, span });
     }
@@ -226,12 +238,13 @@ export class Checkpoints {
     return carried;
   }
 
-  /** Drops entries retained for other replicas while the log exceeds its limits. */
+  /** Drops entries retained for other replicas and readers while the log exceeds its limits. */
   #makeRoom(): void {
     const { wal, options, groups } = this.#source;
     const bytesMax = Math.min(options.keptBytesMax, this.#spaceBytes * KEPT_SHARE);
     for (const { span, position } of this.#spans) {
       if (wal.end - position <= bytesMax && this.#entryCount <= KEPT_ENTRIES_MAX) break;
+      this.#history.dropThrough(span);
       for (const group of groups.values()) group.makeRoom(span);
     }
     options.fs.freeBytes(options.dir).then(

@@ -64,7 +64,7 @@ export class GroupMemory implements GroupLog {
   readonly #readLog: ReadLog;
   /** Entries up to here are applied and durable. */
   #released = 0;
-  /** Entries up to here are durable in the state machine, and are retained only for other replicas. */
+  /** Entries up to here are durable in the state machine, and are retained only for other replicas and readers. */
   #storedTo = 0;
   /** Entries up to here may be dropped when the log needs space. */
   #spareTo = 0;
@@ -182,6 +182,14 @@ export class GroupMemory implements GroupLog {
     return spanStarts[at + 1];
   }
 
+  /** The first entry that was written in `span` or later; the index after the last entry if there is none. */
+  firstIndexFrom(span: number): number {
+    const spanStarts = this.#spanStarts;
+    let at = 0;
+    while (at < spanStarts.length && spanStarts[at + 1]! < span) at += 2;
+    return at < spanStarts.length ? Math.max(spanStarts[at]!, this.firstIndex()) : this.lastIndex() + 1;
+  }
+
   /** @throws RaftError as {@link GroupMemory.entries} */
   allEntries(): readonly Entry[] {
     return this.#read(this.firstIndex(), this.lastIndex() + 1, Number.POSITIVE_INFINITY);
@@ -247,14 +255,10 @@ export class GroupMemory implements GroupLog {
   }
 
   /**
-   * Drops the entries written up to the end of `span` that only other replicas need. Returns whether any were dropped.
+   * Drops the entries written up to the end of `span` that this replica does not need. Returns whether any were dropped.
    */
   makeRoom(span: number): boolean {
-    const spanStarts = this.#spanStarts;
-    let at = 0;
-    while (at < spanStarts.length && spanStarts[at + 1]! <= span) at += 2;
-    const end = at < spanStarts.length ? spanStarts[at]! - 1 : this.lastIndex();
-    return this.#drop(Math.min(end, this.#spareTo));
+    return this.#drop(Math.min(this.firstIndexFrom(span + 1) - 1, this.#spareTo));
   }
 
   /**

@@ -38,10 +38,16 @@ export interface WalStorageOptions {
    */
   readonly pinnedBytesMax?: number;
   /**
-   * How long the log may grow, in bytes, for replicas that lag or are down. Beyond this, or beyond a quarter of the
-   * disk space available to the log, entries that only they need are dropped, oldest first. Default 4 GiB.
+   * How long the log may grow, in bytes, for replicas that lag or are down, for pins and for the history. Beyond this,
+   * or beyond a quarter of the disk space available to the log, entries that only they need are dropped, oldest first.
+   * Default 4 GiB.
    */
   readonly keptBytesMax?: number;
+  /**
+   * The entries in this many of the log's newest bytes stay readable after they are compacted, also across restarts.
+   * The history is shorter if its entries average less than 512 bytes, and `keptBytesMax` comes first. Default 0.
+   */
+  readonly historyBytes?: number;
   /** Whether to lock the directory with a `LOCK` file. Default true; pass false if the caller holds its own lock. */
   readonly lock?: boolean;
 }
@@ -64,15 +70,17 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
     durability: options.durability ?? 'sync',
     pinnedBytesMax: options.pinnedBytesMax ?? 2 * segmentBytesMax,
     keptBytesMax: options.keptBytesMax ?? 4096 * MIB,
+    historyBytes: options.historyBytes ?? 0,
     lock: options.lock ?? true,
   };
-  const { nodeId, clusterId, random, durability, pinnedBytesMax, keptBytesMax } = resolved;
+  const { nodeId, clusterId, random, durability, pinnedBytesMax, keptBytesMax, historyBytes } = resolved;
   if (typeof nodeId !== 'string' || nodeId === '') refuse('nodeId must be a non-empty string');
   if (typeof clusterId !== 'string') refuse('clusterId must be a string');
   if (typeof random !== 'function') refuse('random must be a function that returns a number in [0, 1)');
   if (!['sync', 'batch', 'os'].includes(durability)) refuse('durability must be "sync", "batch" or "os"');
   if (!(pinnedBytesMax >= 0)) refuse(`pinnedBytesMax must be at least 0, not ${pinnedBytesMax}`);
   if (!(keptBytesMax >= 0)) refuse(`keptBytesMax must be at least 0, not ${keptBytesMax}`);
+  if (!(historyBytes >= 0)) refuse(`historyBytes must be at least 0, not ${historyBytes}`);
   return Object.freeze(resolved);
 }
 

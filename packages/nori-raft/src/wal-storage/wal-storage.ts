@@ -17,6 +17,8 @@ import { asRaftError, misuse, noSpace, unknownGroup } from './storage-error.js';
 const RECORD_BYTES_MAX = 2 ** 30;
 /** Attempts of `verify`, which restarts when the log is truncated concurrently. */
 const VERIFY_ATTEMPTS_MAX = 5;
+/** A log with history is mostly applied, so opening it keeps at most twice this much committed data in memory. */
+const HISTORY_RELEASE_BYTES = 4 * 1024 * 1024;
 
 /** Sizes and counters of a {@link WalStorage}. */
 export interface WalStorageStats {
@@ -25,7 +27,7 @@ export interface WalStorageStats {
   readonly bytes: number;
   /**
    * The part of `bytes` from the oldest entry that its state machine has not made durable. The rest is retained for
-   * other replicas.
+   * other replicas and readers.
    */
   readonly neededBytes: number;
   /** Additional disk space: preallocation, and files kept for reuse as segments. */
@@ -126,7 +128,7 @@ export class WalStorage implements RaftStorage {
   static async open(options: WalStorageOptions): Promise<WalStorage> {
     const resolved = resolveWalOptions(options);
     const { dir, fs, clock, meter, segmentBytesMax, lock, nodeId, clusterId } = resolved;
-    const recovery = new Recovery({ nodeId, clusterId }, segmentBytesMax);
+    const recovery = new Recovery({ nodeId, clusterId }, releaseIntervalBytes(resolved));
     try {
       const wal = await Wal.open({
         dir,
@@ -270,15 +272,17 @@ export class WalStorage implements RaftStorage {
 
   /**
    * See {@link RaftStorage.compact}. Only entries that are durable in this log are dropped, even if `index` is beyond
-   * them. Does nothing for a removed group.
+   * them. Those within `historyBytes` are dropped by a later call. Does nothing for a removed group.
    * @throws RaftError `RAFT_UNKNOWN_GROUP`
    */
   compact(groupId: number, index: number, wantedFrom: number = index + 1, storedTo: number = index): void {
     if (this.#tombstones.has(groupId)) return;
-    if (this.#group(groupId).compact(index, wantedFrom, storedTo)) this.#checkpoints.review();
+    const group = this.#group(groupId);
+    const keptFrom = Math.min(wantedFrom, group.firstIndexFrom(this.#checkpoints.historyFrom));
+    if (group.compact(index, keptFrom, storedTo)) this.#checkpoints.review();
   }
 
-  /** Drops all entries retained only for other replicas. Call it when the disk is full. */
+  /** Drops all entries retained only for other replicas, for pins and as history. Call it when the disk is full. */
   dropKept(): void {
     this.#checkpoints.dropKept();
   }
@@ -315,9 +319,9 @@ export class WalStorage implements RaftStorage {
    * @throws RaftError `RAFT_CORRUPT_STATE`, `RAFT_STORAGE_FAILED`
    */
   async verify(): Promise<WalStorageVerification> {
-    const { dir, fs, nodeId, segmentBytesMax } = this.#options;
+    const { dir, fs, nodeId } = this.#options;
     for (let attempt = 1; ; attempt++) {
-      const recovery = new Recovery({ nodeId, clusterId: '' }, segmentBytesMax);
+      const recovery = new Recovery({ nodeId, clusterId: '' }, releaseIntervalBytes(this.#options));
       try {
         const { segments, records, bytes } = await readLog({
           dir,
@@ -417,6 +421,10 @@ export class WalStorage implements RaftStorage {
 /** A write may list a group without any change for it. */
 function isEmpty({ hardState, snapshot, entries }: GroupWrite): boolean {
   return hardState === undefined && snapshot === undefined && entries.length === 0;
+}
+
+function releaseIntervalBytes({ segmentBytesMax, historyBytes }: ResolvedWalOptions): number {
+  return historyBytes === 0 ? segmentBytesMax : Math.min(segmentBytesMax, HISTORY_RELEASE_BYTES);
 }
 
 function isNumber(value: number, min: number): boolean {

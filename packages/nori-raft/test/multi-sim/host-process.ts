@@ -82,12 +82,13 @@ export class HostProcess {
       pinnedBytesMax,
       keepLogMs,
       keptBytesMax,
+      historyBytes,
       durability,
       heartbeatMs,
       electionTimeoutMs,
       maxClockDrift,
     } = config;
-    const files = { dir: '/raft', fs, segmentBytesMax, pinnedBytesMax, keptBytesMax, durability };
+    const files = { dir: '/raft', fs, segmentBytesMax, pinnedBytesMax, keptBytesMax, historyBytes, durability };
     const wal = await WalStorage.open({ ...files, nodeId: name, clusterId: 'sim', clock, random });
     if (!this.alive) return;
     sim.stats.opens++;
@@ -260,6 +261,7 @@ export class HostProcess {
     for (const hosted of this.#hosted.values()) {
       hosted.observe();
       hosted.checkStaleness();
+      if (this.machine.sim.config.historyBytes > 0) hosted.followLog();
       trace.add(hosted.core.term);
       trace.add(hosted.core.commitIndex);
     }

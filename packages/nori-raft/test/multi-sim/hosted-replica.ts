@@ -1,5 +1,5 @@
 // A running replica as the invariants see it. Each call of its core is observed.
-import type { Entry, RaftCore, RaftGroup, Ready } from '../../src/index.js';
+import type { Entry, LogPin, RaftCore, RaftGroup, Ready } from '../../src/index.js';
 import type { GroupDriver } from '../../src/multi/group-driver.js';
 import type { LeaseClock } from '../../src/multi/lease/lease-clock.js';
 import type { GroupLog } from '../../src/multi/ports.js';
@@ -12,6 +12,8 @@ import type { MapMachine } from './map-machine.js';
 
 /** Followers with at most this staleness count as fresh in the statistics. */
 const FRESH_MS = 1000;
+/** How often the reader of a replica's log continues. */
+const FOLLOW_INTERVAL_MS = 700;
 
 export class HostedReplica implements ObservedReplica {
   readonly core: RaftCore;
@@ -20,6 +22,8 @@ export class HostedReplica implements ObservedReplica {
   readonly storage: ObservedReplica['storage'];
   readonly #replica: SimReplica;
   readonly #lease: LeaseClock;
+  #pin: LogPin | undefined;
+  #nextFollowMs = 0;
 
   constructor(
     replica: SimReplica,
@@ -70,6 +74,29 @@ export class HostedReplica implements ObservedReplica {
     if (this.#replica.isLost || !group.lacks(this.appliedIndex, asOfMs)) return;
     const problem = `is ${stalenessMs} ms behind by its own account, and has applied ${this.appliedIndex} only`;
     sim.fail('staler', `Group ${group.id}: replica ${this.#replica.id} ${problem}.`, machine.number);
+  }
+
+  /** Reads all retained entries as a backup would, compares the applied ones, and moves its pin past them. */
+  followLog(): void {
+    const { group, machine } = this.#replica;
+    const { sim } = machine;
+    if (sim.nowMs < this.#nextFollowMs) return;
+    this.#nextFollowMs = sim.nowMs + FOLLOW_INTERVAL_MS;
+    const { history } = this.group;
+    const { appliedIndex } = this;
+    if (this.#pin?.isActive !== true) this.#pin = history.pin(appliedIndex + 1);
+    const compare = (entries: readonly Entry[] = []): void => {
+      for (const { term, index, data } of entries) {
+        const written = this.log.entries[index - this.log.baseIndex - 1];
+        if (index > appliedIndex || written === undefined) continue;
+        sim.stats.historyEntries++;
+        if (written.term === term && Buffer.compare(written.data, data) === 0) continue;
+        sim.fail('history', `Group ${group.id}: replica ${this.#replica.id} misreads entry ${index}.`, machine.number);
+      }
+      this.#pin!.advance(appliedIndex + 1);
+    };
+    // A read fails if the disk does.
+    history.read(this.storage.image.baseIndex + 1, history.last.index, 2 ** 20).then(compare, () => {});
   }
 
   /** A process that dies mid-call still finishes the call, but that has no visible effect. */

@@ -22,6 +22,8 @@ export interface MultiConfig {
   /** Log retention for absent nodes. */
   readonly keepLogMs: number;
   readonly keptBytesMax: number;
+  /** Above 0, each replica also has a reader that pins and follows its log. */
+  readonly historyBytes: number;
   readonly peerInflightBytesMax: number;
   readonly snapshotLagBytes: number;
   readonly durability: 'sync' | 'batch';
@@ -131,7 +133,9 @@ export interface MultiPlan {
 
 export function makeMultiPlan(seed: number): MultiPlan {
   const rng = new Rng(seed);
-  const config = { ...makeConfig(rng.fork()), ...makeKeeping(new Rng(seed + 2 ** 40)) };
+  // No recorded seed of a mutant ends in 9.
+  const historyBytes = seed % 10 === 9 ? 16_384 : 0;
+  const config = { ...makeConfig(rng.fork()), ...makeKeeping(new Rng(seed + 2 ** 40)), historyBytes };
   return {
     noise: seed,
     config,
@@ -152,7 +156,7 @@ function makeKeeping(rng: Rng): Pick<MultiConfig, Keeping> {
   };
 }
 
-function makeConfig(rng: Rng): Omit<MultiConfig, Keeping> {
+function makeConfig(rng: Rng): Omit<MultiConfig, Keeping | 'historyBytes'> {
   const isSmall = rng.chance(0.4);
   const segmentBytesMax = rng.pick([4096, 8192, 8192, 16_384]);
   const electionTimeoutMs = rng.pick([500, 500, 1000]);

@@ -35,6 +35,8 @@ export interface MultiStats {
   completed: Record<MultiReadKind | 'write', number>;
   /** How often a follower was known to be fresh. */
   freshFollowers: number;
+  /** Entries read through `RaftGroup.history` and compared. */
+  historyEntries: number;
   recoveryMs: number;
   checkerSteps: number;
 }
@@ -70,6 +72,7 @@ export function emptyMultiStats(): MultiStats {
     givenUp: 0,
     completed: { lease: 0, index: 0, follower: 0, log: 0, write: 0 },
     freshFollowers: 0,
+    historyEntries: 0,
     recoveryMs: 0,
     checkerSteps: 0,
   };

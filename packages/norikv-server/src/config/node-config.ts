@@ -80,6 +80,10 @@ export interface NodeConfig {
   /** Once the indexes and filters of tables take more than this, the block cache shrinks. Default: it never does. */
   readonly pinnedAllowanceBytes?: number;
   readonly logSegmentBytes: number;
+  /** How much of the newest log stays readable after it is flushed, for incremental backups. Default: 0. */
+  readonly historyBytes?: number;
+  /** Rate limit for all Raft snapshots that the node sends to other nodes. Default: 32 MiB. */
+  readonly snapshotBytesPerSecond?: number;
   /** Disk space that is reserved, and released when the disk is full. 0 disables the ballast. */
   readonly ballastBytes: number;
   readonly fsync: FsyncPolicy;

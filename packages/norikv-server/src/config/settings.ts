@@ -243,6 +243,17 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Size of a write-ahead log segment',
   },
   {
+    key: 'history-mb',
+    field: 'historyBytes',
+    kind: { type: 'integer', min: 0, max: 4096, scale: MIB },
+    default: 256,
+    unit: 'MiB',
+    placeholder: 'N',
+    description:
+      'Newest part of the write-ahead log that is kept for incremental backups, at most 1/4 of the free space; ' +
+      '0 disables it',
+  },
+  {
     key: 'ballast-mb',
     field: 'ballastBytes',
     kind: { type: 'integer', min: 0, max: 65_536, scale: MIB },
@@ -279,6 +290,15 @@ export const SETTINGS: readonly Setting[] = [
     description:
       'Percentage of the earlier write rate that is still admitted while a lagging node catches up; ' +
       '100 disables write pacing',
+  },
+  {
+    key: 'snapshot-mb-per-s',
+    field: 'snapshotBytesPerSecond',
+    kind: { type: 'integer', min: 1, max: 4096, scale: MIB },
+    default: 32,
+    unit: 'MiB/s',
+    placeholder: 'N',
+    description: 'Rate limit for all snapshots that this node sends to new or lagging replicas',
   },
   {
     key: 'max-clock-skew-ms',

@@ -103,7 +103,7 @@ export interface StoreStateMachine extends ReplicatedStateMachine {
 export interface LogStats {
   readonly segments: number;
   readonly bytes: number;
-  /** The bytes that are not in tables yet. The rest is retained for other nodes. */
+  /** The bytes that are not in tables yet. The rest is retained for other nodes and for backups. */
   readonly neededBytes: number;
 }
 

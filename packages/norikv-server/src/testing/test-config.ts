@@ -44,6 +44,7 @@ export const testConfig = (
     memtableBytes: Math.min(plan.memtableBytes, 16 * MIB),
     blockCacheBytes: Math.min(plan.blockCacheBytes, 16 * MIB),
     logSegmentBytes: 16 * MIB,
+    historyBytes: 16 * MIB,
     ballastBytes: 0,
     // Unsynced data survives the end of a thread, as it survives the end of a process.
     fsync: 'os',

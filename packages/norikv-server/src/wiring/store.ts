@@ -30,6 +30,10 @@ export interface StoreSettings {
   /** Limit for the block cache and the pinned indexes and filters together. Default: none. */
   readonly tableMemoryBytes?: number | undefined;
   readonly logSegmentBytes: number;
+  /** How much of the newest log stays readable after it is flushed. Default: 0. */
+  readonly historyBytes?: number | undefined;
+  /** Rate limit for all Raft snapshots that this node sends. Default: 32 MiB. */
+  readonly snapshotBytesPerSecond?: number | undefined;
   readonly ballastPath: string;
   /** 0: none. */
   readonly ballastBytes: number;
@@ -94,6 +98,7 @@ export const openStore = async (
     meter,
     segmentBytesMax: settings.logSegmentBytes,
     pinnedBytesMax: LOG_BYTES_MAX,
+    historyBytes: settings.historyBytes ?? 0,
     durability: settings.fsync === 'always' ? 'sync' : settings.fsync,
     lock: false,
   });
@@ -109,6 +114,7 @@ export const openStore = async (
     meter,
     logger,
     pacingFloorPercent: settings.pacingFloorPercent,
+    snapshotBytesPerSecond: settings.snapshotBytesPerSecond,
     meta: cluster.meta,
     onLeadersChanged: cluster.onLeadersChanged,
     keepLogMs: cluster.keepLogMs,

@@ -102,7 +102,8 @@ test('a node that was down for longer than the log is retained catches up from a
   timeout: 400_000,
 }, async () => {
   // The log is retained for a node that is down for only one second.
-  const args = ['--memtable-mb', '4', '--log-segment-mb', '4', '--replace-after-s', '1', ...NO_BALLAST];
+  const shortLog = ['--memtable-mb', '4', '--log-segment-mb', '4', '--history-mb', '0'];
+  const args = [...shortLog, '--replace-after-s', '1', ...NO_BALLAST];
   const one = (cluster = await ServerCluster.start({ nodes: 3, args }));
   const client = await one.client();
   // The hash tag sends all writes to one group.

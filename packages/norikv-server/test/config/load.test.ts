@@ -131,6 +131,8 @@ describe('values', () => {
       memtableBytes: 16 * 1024 * 1024,
       blockCacheBytes: 2 * 1024 * 1024,
       logSegmentBytes: 128 * 1024 * 1024,
+      historyBytes: 256 * 1024 * 1024,
+      snapshotBytesPerSecond: 32 * 1024 * 1024,
       ballastBytes: 64 * 1024 * 1024,
       drainTimeoutMs: 0,
       allowedHosts: ['kv.example', '::1'],

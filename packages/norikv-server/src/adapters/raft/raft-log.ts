@@ -54,6 +54,8 @@ export interface RaftLogDependencies {
   readonly logger: Logger;
   /** Share of the earlier write rate that pacing always admits. Default: 25. */
   readonly pacingFloorPercent?: number | undefined;
+  /** Rate limit for all outgoing snapshots together. Default: nori-raft's. */
+  readonly snapshotBytesPerSecond?: number | undefined;
   /** How long the log is retained for unreachable nodes. Default: not at all. */
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
@@ -140,7 +142,7 @@ export class RaftLog implements ReplicatedLog {
   async start(store: StoreStateMachine): Promise<ReplayReport> {
     this.#store = store;
     this.#deps.storage.onRefusal = () => this.#refusalChanged();
-    const { nodeId, clock, storage, transport, random, keepLogMs = 0 } = this.#deps;
+    const { nodeId, clock, storage, transport, random, keepLogMs = 0, snapshotBytesPerSecond } = this.#deps;
     // Finish deletions that a crash interrupted. Peers can request a new replica as soon as the transport starts.
     const active = new Set(store.activeGroups());
     for (const { group, removed } of branded(storage.storedGroups)) {
@@ -154,6 +156,7 @@ export class RaftLog implements ReplicatedLog {
       random,
       heartbeatMs: HEARTBEAT_MS,
       snapshotsMax: SNAPSHOTS_MAX,
+      ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       entryBytesMax: ENTRY_BYTES_MAX,
       keepLogMs,
       meter: this.#deps.meter,
@@ -172,6 +175,8 @@ export class RaftLog implements ReplicatedLog {
       if (removed) continue;
       groups.add(group);
       const applied = this.machineOf(group).position(group)?.index ?? 0;
+      // Drops nothing. Until the log knows what is flushed, it would count its whole history as needed.
+      storage.compact(group, 0, 1, this.machineOf(group).durableIndex(group));
       entriesReplayed += Math.max(0, storage.log(group).lastIndex() - applied);
     }
     await Promise.all([...groups].map((group) => this.#openReplica(group)));

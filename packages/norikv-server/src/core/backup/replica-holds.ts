@@ -183,7 +183,7 @@ export class ReplicaHolds implements ReplicaAccess {
     let isFull = false;
     for (const range of ranges) {
       const slice: LogSlice = isFull ? NO_ENTRIES : await this.#readLog(range, limit - bytes);
-      const added = slice.kind === 'entries' ? bytesOf(slice.entries) : 0;
+      const added: number = slice.kind === 'entries' ? bytesOf(slice.entries) : 0;
       // Only the first entry of a response may exceed the limit.
       const fits: boolean = bytes === 0 || bytes + added <= limit;
       slices.push(fits ? slice : NO_ENTRIES);

@@ -33,7 +33,7 @@ import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
 
 /**
  * When this much of the log is not in tables yet, the store flushes however small the memtable is. A single group may
- * also keep this much from being truncated. Log that is retained for unreachable nodes does not count.
+ * also keep this much from being truncated. Log that is retained for other nodes or backups does not count.
  */
 export const LOG_BYTES_MAX = 1024 * 1024 * 1024;
 const MAINTENANCE_INTERVAL_MS = 1_000;

@@ -76,7 +76,7 @@ describe('the restored directory', () => {
     };
     const plain = await metaAfterRestore();
     expect(plain.level).toBe(3);
-    expect(plain.groups.map(({ replicas }) => replicas)).toEqual(Array(3).fill([{ replicaId: 1, nodeId: 'n1' }]));
+    expect(plain.groups.map(({ replicas }) => replicas)).toEqual(new Array(3).fill([{ replicaId: 1, nodeId: 'n1' }]));
 
     const change = { kind: 'add', name: 'app', isAdmin: true, grants: [], tokens: [] } as const;
     source.users = source.users.apply({ expectedRevision: 0, changeId: 7, change }) as UserTable;
@@ -98,7 +98,7 @@ describe('the restored directory', () => {
       await restore(fs, source.reader(), { groupCount, clock: { ...systemClock, now: () => nowMs } });
       await using restored = await openRestored(fs);
       const positions = [...restored.machines.values()].map((each) => [each.term, each.index > 0, each.config]);
-      expect(positions).toEqual(Array(groupCount).fill([term, true, undefined]));
+      expect(positions).toEqual(new Array(groupCount).fill([term, true, undefined]));
     }
   });
 

@@ -1,6 +1,8 @@
 // The commands of norikv. Each loads its heavy dependencies (the SDK, the node) only when it runs.
 import { Command } from 'commander';
 import { version } from '../../package.json';
+import { verifyCommand } from './backup/verify.js';
+import { backupCommand } from './backup.js';
 import { benchCommand } from './bench.js';
 import { certCommand } from './cert.js';
 import { clusterCommand } from './cluster.js';
@@ -43,6 +45,8 @@ export const buildProgram = (): Command => {
     scanCommand(),
     exportCommand(),
     importCommand(),
+    backupCommand(),
+    verifyCommand(),
     restoreCommand(),
     recoverCommand(),
     statusCommand(),
@@ -59,7 +63,8 @@ export const buildProgram = (): Command => {
     command
       .exitOverride()
       .showSuggestionAfterError(true)
-      .configureHelp({ showGlobalOptions: command !== program })
+      // The options of `backup` do not apply to its subcommands.
+      .configureHelp({ showGlobalOptions: command !== program, visibleGlobalOptions: () => [...program.options] })
       .configureOutput({ writeErr: () => undefined }),
   );
   return program;

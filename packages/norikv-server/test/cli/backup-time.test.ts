@@ -38,7 +38,7 @@ describe('parseAt', () => {
   });
 
   test('accepts IDs, leap days and leap seconds', () => {
-    expect(['b17', ' B17\n', 'b017'].map(parseAt)).toEqual(Array(3).fill({ id: 'b17' }));
+    expect(['b17', ' B17\n', 'b017'].map(parseAt)).toEqual(new Array(3).fill({ id: 'b17' }));
     expect(parseAt('2028-02-29 00:00Z')).toEqual({ timeMs: Date.UTC(2028, 1, 29) });
     expect(parseAt('2016-12-31T23:59:60Z')).toEqual({ timeMs: Date.UTC(2017, 0, 1) - 1 });
   });

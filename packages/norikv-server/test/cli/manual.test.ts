@@ -10,11 +10,12 @@ const MANUAL = readFileSync(new URL('../../../../docs/cli.md', import.meta.url),
 const SETTING_FLAGS = new Set(SETTINGS.map(flagOf));
 const program = buildProgram();
 
-const leavesOf = (command: Command, name: string): [string, Command][] =>
-  command.commands.length === 0
-    ? [[name, command]]
-    : command.commands.flatMap((child) => leavesOf(child, `${name} ${child.name()}`));
-const commands = leavesOf(program, 'norikv');
+/** Leaves out the commands that only group others. */
+const runnableOf = (command: Command, name: string): [string, Command][] => {
+  const children = command.commands.flatMap((child) => runnableOf(child, `${name} ${child.name()}`));
+  return children.length === 0 || command.registeredArguments.length > 0 ? [[name, command], ...children] : children;
+};
+const commands = runnableOf(program, 'norikv');
 
 const rowsOf = (command: Command): string[] => {
   const takesSettings = command.options.some(({ long }) => long === '--node-id');

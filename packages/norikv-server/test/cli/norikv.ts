@@ -15,7 +15,8 @@ const environment = (extra: Readonly<Record<string, string>>): NodeJS.ProcessEnv
   ...extra,
 });
 
-const launch = (
+/** Starts a command. The caller must end it. */
+export const launch = (
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
   by: readonly string[] = [],

@@ -231,8 +231,8 @@ describe('failures', () => {
         else if (rng.chance(0.02)) node.sessions.clear();
         else if (rng.chance(0.03)) cluster.compact([node]);
         else if (rng.chance(0.05)) node.state = rng.pick(['up', 'up', 'down'] as const);
-        else if (rng.chance(0.05)) node.lag = rng.pick([0, 0, 2]);
-        else if (rng.chance(0.03)) throw new NodeError('UNAVAILABLE', 'Connection reset.');
+        else if (rng.chance(0.06)) node.lag = rng.pick([0, 0, 2]);
+        else if (rng.chance(0.04)) throw new NodeError('UNAVAILABLE', 'Connection reset.');
       };
       const acknowledged = cluster.logs.get(GROUP_1)!.length;
       const { backup, reasons } = await take({ ...SLOW, isFull: rng.chance(0.2) });

@@ -92,6 +92,7 @@ class Writer implements BackupWriter {
   #latest: BackupState | undefined;
   /** The last manifest that may exist, readable or not. */
   #last: Pick<ListedBackup, 'sequence' | 'timeMs'>;
+  #isLatestDamaged: boolean;
   #draft: Draft | undefined;
   /** Resolves when the uploads of abandoned drafts, and the write of a manifest, have ended. */
   #settled: Promise<unknown> = Promise.resolve();
@@ -102,6 +103,7 @@ class Writer implements BackupWriter {
     this.#dependencies = dependencies;
     this.#latest = latest;
     this.#last = last ?? { sequence: 0, timeMs: 0 };
+    this.#isLatestDamaged = latest === undefined && last !== undefined;
   }
 
   get latest(): Backup | undefined {
@@ -134,6 +136,10 @@ class Writer implements BackupWriter {
   async prune(beforeMs: number, options?: { readonly isDryRun: boolean }): Promise<PruneReport> {
     const { store, lease } = this.#dependencies;
     const isKept = ({ timeMs, name }: ListedBackup): boolean => timeMs >= beforeMs || name === this.#latest?.name;
+    if (this.#isLatestDamaged) {
+      const message = `The latest backup is damaged, so nothing was deleted from ${store.location}. Take a backup first.`;
+      throw new BackupError('BACKUP_CORRUPT', message);
+    }
     if (options?.isDryRun === true) return reportOf(await planPrune(store, isKept));
     this.#assertIdle();
     this.#abandonDraft();
@@ -183,6 +189,7 @@ class Writer implements BackupWriter {
     this.#last = listed;
     await store.put(listed.name, bytes);
     this.#latest = state;
+    this.#isLatestDamaged = false;
     return state;
   }
 }

@@ -58,7 +58,7 @@ export class DirectoryStore implements ObjectStore {
       }
     } catch (error) {
       if (hasCode(error, 'IO_NOT_FOUND')) return undefined;
-      throw destinationError(error);
+      throw await this.#explain(error);
     }
   }
 
@@ -72,13 +72,21 @@ export class DirectoryStore implements ObjectStore {
       await this.#fs.unlink(path);
       await this.#fs.syncDir(parentOf(path));
     } catch (error) {
-      if (!hasCode(error, 'IO_NOT_FOUND')) throw destinationError(error);
+      if (!hasCode(error, 'IO_NOT_FOUND')) throw await this.#explain(error);
     }
   }
 
   async removeLeftovers(): Promise<void> {
+    const directories = new Set<string>();
     for await (const { name } of this.#files('')) {
+      directories.add(parentOf(this.#pathOf(name)));
       if (TEMPORARY.test(name) && !this.#writing.has(this.#pathOf(name))) await this.delete(name);
+    }
+    try {
+      // A killed process may have renamed a file without syncing. The caller is about to rely on that file.
+      for (const dir of directories) await this.#fs.syncDir(dir);
+    } catch (error) {
+      throw await this.#explain(error);
     }
   }
 
@@ -98,7 +106,7 @@ export class DirectoryStore implements ObjectStore {
         }
       }
     } catch (error) {
-      if (!hasCode(error, 'IO_NOT_FOUND')) throw destinationError(error);
+      if (!hasCode(error, 'IO_NOT_FOUND')) throw await this.#explain(error);
     }
   }
 
@@ -117,7 +125,7 @@ export class DirectoryStore implements ObjectStore {
       }
       await this.#fs.syncDir(parentOf(path));
     } catch (error) {
-      throw destinationError(error);
+      throw await this.#explain(error);
     }
   }
 
@@ -153,6 +161,13 @@ export class DirectoryStore implements ObjectStore {
     await syncParents(this.#fs, dir);
     this.#directories.add(dir);
   }
+
+  async #explain(error: unknown): Promise<unknown> {
+    if (!(error instanceof IoError)) return error;
+    const isFile = (await this.#fs.stat(this.location).catch(() => undefined))?.kind === 'file';
+    const message = isFile ? `${this.location} is not a directory. Backups are kept in one.` : `${error.message}.`;
+    return new BackupError(CODES[error.code] ?? 'DESTINATION_UNAVAILABLE', message, { cause: error });
+  }
 }
 
 const hasCode = (error: unknown, code: IoErrorCode): boolean => error instanceof IoError && error.code === code;
@@ -161,8 +176,3 @@ const CODES: Partial<Record<IoErrorCode, BackupErrorCode>> = {
   IO_NO_SPACE: 'DESTINATION_FULL',
   IO_PERMISSION: 'DESTINATION_DENIED',
 };
-
-const destinationError = (error: unknown): unknown =>
-  error instanceof IoError
-    ? new BackupError(CODES[error.code] ?? 'DESTINATION_UNAVAILABLE', `${error.message}.`, { cause: error })
-    : error;

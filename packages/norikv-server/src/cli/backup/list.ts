@@ -48,9 +48,8 @@ export const formatListing = (backups: readonly BackupSummary[], showsAll: boole
   const runs: { readonly members: BackupSummary[]; readonly gapMs: number | undefined }[] = [];
   for (const [at, backup] of backups.entries()) {
     const gapMs = showsAll ? undefined : gapBefore(backups, at);
-    const run = runs.at(-1)?.members;
-    const joins = isCondensed && gapMs === undefined && backup.kind === 'incremental' && run?.[0]!.kind === backup.kind;
-    if (joins) run.push(backup);
+    const isInRun = backup.kind === 'incremental' && backups[at - 1]?.kind === 'incremental';
+    if (isCondensed && isInRun && gapMs === undefined) runs.at(-1)!.members.push(backup);
     else runs.push({ members: [backup], gapMs });
   }
   const rows = runs.flatMap(({ members, gapMs }) => [

@@ -473,3 +473,21 @@ test('ingestion works while a fully flushed WAL is being trimmed', async () => {
   await db.close();
   expect(meter.events.filter(({ type }) => type === 'lsm.background_error')).toEqual([]);
 });
+
+test('an export with sync: false writes the same tables without any sync', async () => {
+  const fs = await prepared();
+  const db = await open(fs);
+  await db.put('key', 'value');
+  await db.flush();
+  const syncsOf = async (dir: string, sync: boolean): Promise<[syncs: number, bytes: number]> => {
+    let syncs = 0;
+    fs.onOperation = ({ kind }) => void (syncs += /sync/i.test(kind) ? 1 : 0);
+    const { bytes } = await db.exportTables(dir, { sync });
+    return [syncs, bytes];
+  };
+  const [syncs, bytes] = await syncsOf('/durable', true);
+  expect(syncs).toBeGreaterThan(1);
+  expect(await syncsOf('/temporary', false)).toEqual([0, bytes]);
+  expect((await refusal(db.exportTables('/other', { sync: 'no' as never }))).code).toBe('LSM_INVALID_ARGUMENT');
+  await db.close();
+});

@@ -501,9 +501,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       const { absentNodes, clock, options } = this.#host;
       const keptFrom =
         this.#retentionWindow?.wantedFrom(this.#core, this.#peers, absentNodes, clock.nowMs()) ?? stored + 1;
-      const wantedFrom = Math.min(keptFrom, this.#retention.wantedFrom(this.#core.progress, first, stored));
-      const pinnedFrom = this.#history?.pinnedFrom ?? wantedFrom;
-      options.storage.compact(this.groupId, stored, Math.min(wantedFrom, pinnedFrom), stored);
+      const pinnedFrom = this.#history?.pinnedFrom ?? keptFrom;
+      const wantedFrom = Math.min(keptFrom, pinnedFrom, this.#retention.wantedFrom(this.#core.progress, first, stored));
+      options.storage.compact(this.groupId, stored, wantedFrom, stored);
     } catch (error) {
       this.fail(error);
     }

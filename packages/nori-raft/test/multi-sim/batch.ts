@@ -62,7 +62,7 @@ function expectCoverage(results: readonly MultiRunResult[]): void {
   for (const [name, least] of Object.entries(LEAST)) {
     expect(sum(name) / results.length, `${name} a seed, over ${results.length} seeds`).toBeGreaterThan(least);
   }
-  for (const name of ['refusals', 'noSpace', 'damagesFound', 'resurrectionsTried'])
+  for (const name of ['refusals', 'noSpace', 'damagesFound', 'resurrectionsTried', 'historyEntries'])
     expect(sum(name), name).toBeGreaterThan(0);
   // Few outcomes may be unknown, because each weakens the linearizability check.
   expect(sum('unknown') / sum('write')).toBeLessThan(0.2);

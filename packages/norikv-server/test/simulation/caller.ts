@@ -1,5 +1,6 @@
 // A simulated client: issues operations, records its history, and checks versions and expiry.
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
+import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { CLIENTS_PER_SHARD_MAX } from '../../src/domain/dedup/dedup-table.js';
 import { keyViolation } from './event-log.js';
 import {
@@ -35,6 +36,21 @@ const RESULTS: Readonly<Record<Request['kind'], readonly Result['kind'][]>> = {
 const CLOCK_STEP_MS = 1;
 
 export type HistoryOperation = Operation<RegisterInput, RegisterOutput>;
+
+/** A put or delete, whatever its outcome. */
+export interface RecordedWrite {
+  readonly key: string;
+  readonly group: GroupId;
+  /** Undefined for a delete. */
+  readonly value: string | undefined;
+  readonly hasTtl: boolean;
+  readonly callAt: number;
+  readonly returnAt: number;
+  /** Set if it was acknowledged. */
+  readonly version: Version | undefined;
+  /** It was not acknowledged, but may have been applied. */
+  readonly isUnknown: boolean;
+}
 
 /** `sdk`: norikv-client; `plain`: single calls to the leader; `forwarded`: single calls to any node. */
 export type CallerKind = 'sdk' | 'plain' | 'forwarded';
@@ -196,10 +212,27 @@ export class Caller {
   /** Some requests get a short timeout, which leaves their outcome unknown, and some are not retried. */
   async send(request: Request): Promise<Result> {
     const ms = this.#rng.chance(0.2) ? this.#rng.range(500, 2000) : TIMEOUT_MS;
+    const callAt = this.nowMs();
     const result = await this.#requester.send(request, { ms, noRetries: this.#rng.chance(0.2) });
+    if (this.#shared.profile.takesBackups) this.#recordWrite(request, result, callAt);
     const { kind } = result;
     if (kind === 'failed' || kind === 'unknown' || RESULTS[request.kind].includes(kind)) return result;
     throw keyViolation(request.key, `A ${request.kind} of ${request.key} got the response to another request: ${kind}`);
+  }
+
+  #recordWrite(request: Request, result: Result, callAt: number): void {
+    if (request.kind !== 'put' && request.kind !== 'delete') return;
+    const { key } = request;
+    this.#shared.writes.push({
+      key,
+      group: this.#shared.router.groupOf(new TextEncoder().encode(key)),
+      value: request.kind === 'put' ? request.value : undefined,
+      hasTtl: request.kind === 'put' && (request.ttlMs ?? 0) > 0,
+      callAt,
+      returnAt: this.nowMs(),
+      version: result.kind === 'written' ? result.version : undefined,
+      isUnknown: result.kind === 'unknown',
+    });
   }
 
   /** For a cluster without faults. @throws Error when the request keeps failing */

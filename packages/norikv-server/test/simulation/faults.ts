@@ -1,5 +1,6 @@
 // The faults that the simulation injects. Each draws its parameters from its own seed.
 import type { Rng } from 'nori-testkit';
+import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import type { Caller } from './caller.js';
 import { shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
@@ -355,6 +356,7 @@ export const FAULTS = {
   bootedWithoutAgreement,
   lateDuplicate,
   readsAtDeposedLeader,
+  cutsAtDeposedLeader,
   requestsStalled,
   responsesHeld,
   slowFlushes,
@@ -363,6 +365,7 @@ export const FAULTS = {
   coldKeysContended,
   clientReset,
   peerLinkHeld,
+  linksStutter,
   peersReset,
   partitioned,
   quorumLost,

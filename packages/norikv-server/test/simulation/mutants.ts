@@ -295,8 +295,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'The log keeps all that a slow follower lacks, beyond its size limits.',
     raft(
       'multi/group-driver',
-      'compact(this.groupId, stored, wantedFrom, stored);',
-      'compact(this.groupId, Math.max(first - 1, Math.min(stored, this.#core.lowestMatch)), wantedFrom, stored);',
+      'compact(this.groupId, stored, ',
+      'compact(this.groupId, Math.max(first - 1, Math.min(stored, this.#core.lowestMatch)), ',
     ),
   ),
   mutant(
@@ -346,5 +346,40 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'users',
     'A refresh of the users succeeds on a node that is behind.',
     patch('core/users/user-replica', 'await log.readBarrier(META_GROUP);', ''),
+  ),
+  mutant(
+    'cut-without-a-pause',
+    'backups',
+    'The leaders keep proposing during a cut, so its positions are from different instants.',
+    patch('core/backup/cut-participant', 'resume: this.#store.pauseProposals()', 'resume: () => {}'),
+    patch('core/backup/cut-participant', ' && end.index === index', ''),
+  ),
+  mutant(
+    'cut-after-an-expired-pause',
+    'backups',
+    'A leader confirms a cut although its pause has expired and its log has grown.',
+    patch('core/backup/cut-participant', ' && end.index === index', ''),
+  ),
+  mutant(
+    'cut-by-a-deposed-leader',
+    'backupsOfOneGroup',
+    'A leader confirms a cut without a lease or a quorum in its term.',
+    patch('core/backup/cut-participant', 'if (!hasLease(end.group)) await this.#log.readBarrier(end.group);', ''),
+  ),
+  mutant(
+    'restored-in-an-old-term',
+    'backups',
+    'A restore keeps the terms of the cut, so versions that were issued after the cut can recur.',
+    patch('backup/restore/restore', 'machine.term = term;', 'machine.term = Math.max(machine.term, 1);'),
+  ),
+  mutant(
+    'recovered-without-the-tail',
+    'recovery',
+    'A recovery omits the entries that a survivor has not applied, although a lost leader has acknowledged them.',
+    patch(
+      'core/backup/replica-holds',
+      '        last,\n',
+      'last: applied === undefined ? last : { term: applied.term, index: applied.index },',
+    ),
   ),
 ];

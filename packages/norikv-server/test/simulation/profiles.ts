@@ -6,7 +6,7 @@ import type { FaultName } from './faults.js';
 import type { Scenario } from './slow-follower.js';
 
 /** The workload that a caller runs in a loop. */
-export type Job = 'write' | 'watch' | 'scan' | 'batch';
+export type Job = 'write' | 'watch' | 'scan' | 'batch' | 'chain';
 
 export interface Profile {
   /** Cluster sizes to choose from. Default: 3. */
@@ -30,6 +30,10 @@ export interface Profile {
   readonly hasSlowReads?: boolean;
   /** Admins change users meanwhile, and a node may need an upgrade first. */
   readonly changesUsers?: boolean;
+  /** Backups and cuts are taken meanwhile. Their oracles know only the writes of the jobs `write` and `chain`. */
+  readonly takesBackups?: boolean;
+  /** In the end a quorum is lost for good, and the survivors are recovered. */
+  readonly losesQuorum?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -61,6 +65,19 @@ const WRITERS: readonly CallerKind[] = ['sdk', 'plain', 'forwarded', 'plain', 's
 const PLAIN: readonly CallerKind[] = ['plain', 'plain', 'forwarded', 'plain', 'plain', 'plain'];
 const FEW: readonly CallerKind[] = ['sdk', 'forwarded', 'plain'];
 const EVERYTHING: Profile['callers'] = { write: WRITERS, watch: ['plain', 'forwarded', 'plain'], batch: ['forwarded'] };
+
+const BACKUP_FAULTS: readonly FaultName[] = [
+  ...(['killed', 'powerLost', 'allRestarted', 'stopped', 'partitioned', 'peerLinkHeld', 'peersReset'] as const),
+  ...(['flushed', 'slowFlushes', 'slowDisk', 'slowLink', 'clockJumps', 'cutsAtDeposedLeader'] as const),
+];
+const BACKUPS = {
+  nodes: [3, 3, 5],
+  groups: 24,
+  faults: [BACKUP_FAULTS, ['linksStutter', 'linksStutter', 'paused', 'jitter']],
+  callers: { write: FEW, chain: ['plain', 'forwarded'] },
+  insertsKeys: true,
+  takesBackups: true,
+} satisfies Profile;
 
 export const PROFILES = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
@@ -134,6 +151,11 @@ export const PROFILES = {
     callers: { write: ['forwarded'] },
     changesUsers: true,
   },
+  backups: BACKUPS,
+  backupsPerShard: { ...BACKUPS, groups: SHARD_COUNT },
+  // A deposed leader then needs no other node to complete a cut.
+  backupsOfOneGroup: { ...BACKUPS, groups: 1, faults: [['cutsAtDeposedLeader'], BACKUP_FAULTS] },
+  recovery: { ...BACKUPS, faults: [BACKUP_FAULTS], losesQuorum: true },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
@@ -151,7 +173,8 @@ const ROTATION: readonly ProfileName[] = [
   'slowFollower',
   ...COMMON,
   'returningFollower',
-  ...COMMON.map((name) => (name === 'mixed' ? 'users' : name)),
+  ...(['users', 'backups', 'recovery', 'groupPerShard', 'forwarding', 'crashes', 'membership', 'failover'] as const),
+  ...(['retries', 'clockDrift', 'fiveNodes', 'users', 'backupsOfOneGroup', 'backupsPerShard', 'largeValues'] as const),
   'rebuiltFollower',
   'slowReads',
   'slowReadsAndMoves',

@@ -11,14 +11,17 @@ import { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { Router } from '../../src/core/service/router.js';
 import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
+import type { BackupSource } from '../../src/ports/backup.js';
 import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/ports/kv.js';
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import { createAccess } from '../../src/wiring/listeners.js';
 import type { NodeHost } from '../../src/wiring/node-host.js';
+import type { RecordedWrite } from './caller.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
 import type { Profile } from './profiles.js';
@@ -36,6 +39,9 @@ const CONCURRENT_READS = 8;
 /** Between two health checks, as in a real process. */
 const HEALTH_INTERVAL_MS = 2000;
 const KIB = 1024;
+/** Each process draws one, so that a log reaches back to the previous backup on some replicas and not on others. */
+const HISTORY_BYTES = [0, 0, 64 * KIB, 4096 * KIB];
+export const DATA_DIR = '/data/node';
 const PORTS = { rpc: 7447, peer: 7448, gossip: 7946, http: 8080 };
 
 /** The state that all nodes and callers of a run share. */
@@ -45,9 +51,12 @@ export interface SharedState {
   readonly net: VirtualNet;
   readonly endpoints: GossipEndpoints;
   readonly hasher: KeyHasher;
+  readonly router: Router;
   readonly profile: Profile;
   /** The version that callers have seen of each value, by its label. */
   readonly versions: Map<string, string>;
+  /** Recorded only in profiles that take backups. */
+  readonly writes: RecordedWrite[];
   /** The initial members. */
   readonly founders: readonly string[];
   /** The number of Raft groups. */
@@ -67,10 +76,11 @@ export const clientAddress = (nodeId: string): string => `${nodeId}:${PORTS.rpc}
 /** `join` lists the initial members for an initial member, and the current members for a later node. */
 const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: SharedState): NodeConfig => {
   const isFounder = founders.includes(nodeId);
+  const others = nodeIds.filter((id) => id !== nodeId);
   const at = (port: number) => ({ host: nodeId, port });
   return {
     nodeId,
-    dataDir: '/data/node',
+    dataDir: DATA_DIR,
     rpcAddr: at(PORTS.rpc),
     peerAddr: at(PORTS.peer),
     gossipAddr: at(PORTS.gossip),
@@ -78,7 +88,7 @@ const configOf = (nodeId: string, { founders, groups, nodeIds, profile }: Shared
     rpcAdvertise: '',
     peerAdvertise: '',
     httpAdvertise: '',
-    join: (isFounder ? founders : nodeIds.filter((id) => id !== nodeId)).map((id) => `${id}:${PORTS.gossip}`),
+    join: (isFounder && founders.length > 1 ? founders : others).map((id) => `${id}:${PORTS.gossip}`),
     expect: isFounder ? founders.length : 1,
     insecure: true,
     logLevel: 'silent',
@@ -108,6 +118,7 @@ interface NodeProcess {
   forwarder: KvOperations | undefined;
   running: RunningNode | undefined;
   users?: NodeUsers;
+  backup?: BackupSource;
   registry?: MetricRegistry;
   transport?: TcpTransport;
 }
@@ -134,12 +145,13 @@ export class SimulatedNode {
   /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
-  constructor(nodeId: string, shared: SharedState, rng: Rng) {
+  /** @param fs its disk. Default: an empty one */
+  constructor(nodeId: string, shared: SharedState, rng: Rng, fs?: MemoryFileSystem) {
     this.nodeId = nodeId;
     this.#shared = shared;
     this.#rng = rng;
     this.featureLevel = shared.profile.changesUsers ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
-    this.#fs = new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
+    this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 
   get isUp(): boolean {
@@ -158,6 +170,15 @@ export class SimulatedNode {
 
   get users(): NodeUsers | undefined {
     return this.#current?.users;
+  }
+
+  get backup(): BackupSource | undefined {
+    return this.#current?.backup;
+  }
+
+  /** Resolves when the current process ends, or at once if there is none. */
+  get ended(): Promise<void> {
+    return this.#current?.ended ?? Promise.resolve();
   }
 
   /** Runs `fn` in the process, if there is one. */
@@ -188,7 +209,9 @@ export class SimulatedNode {
       return executor.run(task);
     };
     const { logger } = this.#shared;
-    const serving = startNodeOn(this.#host(current), configOf(this.nodeId, this.#shared), {
+    const historyBytes = this.#shared.profile.takesBackups ? this.#rng.pick(HISTORY_BYTES) : 0;
+    const config = { ...configOf(this.nodeId, this.#shared), historyBytes };
+    const serving = startNodeOn(this.#host(current), config, {
       logger: logger ?? silentLogger,
       fs,
       clock,
@@ -264,6 +287,7 @@ export class SimulatedNode {
         current.node = node;
         current.forwarder = forwarder;
         current.users = users;
+        current.backup = deps.backup;
         this.onUsers?.(users);
         return {
           rpcAddress: formatAddress(address),

@@ -2,13 +2,17 @@
 // whole run.
 import { checkLinearizability, Rng, registerMap, VirtualClock } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
+import { Router } from '../../src/core/service/router.js';
+import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Logger } from '../../src/ports/logger.js';
+import { Backups, writeChainLink } from './backups.js';
 import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
+import { loseQuorumAndRecover } from './recovery.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
 import { type SharedState, SimulatedNode } from './simulated-node.js';
 import { runScenario, SIZE_DIVISOR } from './slow-follower.js';
@@ -59,6 +63,7 @@ const divideSizes = (divisor: number): void => {
  * 2. Run the callers' workloads and the plan's fault sequences concurrently.
  * 3. Heal: release the links, and resume or restart every node.
  * 4. Read every key, wait for the replicas to converge, and check the history for linearizability.
+ * 5. Check the backups, if the profile takes any. One that loses its quorum is recovered instead of step 4.
  *
  * All randomness comes from the plan's seeds. Adding, removing or reordering a draw changes what every seed does.
  */
@@ -74,9 +79,11 @@ export class Simulation {
   readonly writers: readonly Caller[];
   /** The keys whose history is checked, by shard. */
   readonly families: readonly (readonly string[])[];
+  readonly shared: SharedState;
+  /** Undefined unless the profile takes backups. */
+  readonly backups: Backups | undefined;
   readonly #plan: Plan;
   readonly #net: VirtualNet;
-  readonly #shared: SharedState;
   readonly #log: EventLog;
   #expiringKeys = 0;
   #joined: number;
@@ -102,14 +109,16 @@ export class Simulation {
     this.#net = new VirtualNet(this.wires, sizeDivisor);
     this.#log = log;
     const sim = this;
-    this.#shared = {
+    this.shared = {
       clock: this.clock,
       wires: this.wires,
       net: this.#net,
       endpoints: new Map(),
       hasher,
+      router: new Router(hasher, evenRanges(SHARD_COUNT, this.groups)),
       profile: this.profile,
       versions: new Map(),
+      writes: [],
       founders,
       groups: this.groups,
       clocks: new ClockSpread(),
@@ -119,15 +128,16 @@ export class Simulation {
       nodeOf: (nodeId) => this.nodes.find((node) => node.nodeId === nodeId),
       ...(logger === undefined ? {} : { logger }),
     };
-    this.nodes = founders.map((nodeId) => new SimulatedNode(nodeId, this.#shared, this.rng.fork()));
+    this.nodes = founders.map((nodeId) => new SimulatedNode(nodeId, this.shared, this.rng.fork()));
     this.callers = plan.callers.map(
-      ({ number, kind }) => new Caller(number, kind, this.#shared, new Rng(plan.seed * 100 + number)),
+      ({ number, kind }) => new Caller(number, kind, this.shared, new Rng(plan.seed * 100 + number)),
     );
     const writers = this.callers.filter((_, i) => plan.callers[i]!.job === 'write');
     this.writers = writers.length > 0 ? writers : this.callers;
     this.families = Array.from({ length: SHARDS }, (_, shard) =>
       Array.from({ length: KEYS_PER_SHARD }, (_, i) => `{s${shard}}${i}`),
     );
+    this.backups = this.profile.takesBackups ? new Backups(this, this.rng.fork()) : undefined;
   }
 
   get isOver(): boolean {
@@ -136,7 +146,7 @@ export class Simulation {
 
   /** A caller beside those of the plan. Its history is checked with theirs. */
   newCaller(kind: Exclude<CallerKind, 'sdk'>): Caller {
-    const caller = new Caller(EXTRA_CALLERS_FROM + this.#extraCallers.length, kind, this.#shared, this.rng.fork());
+    const caller = new Caller(EXTRA_CALLERS_FROM + this.#extraCallers.length, kind, this.shared, this.rng.fork());
     this.#extraCallers.push(caller);
     return caller;
   }
@@ -200,7 +210,7 @@ export class Simulation {
 
   /** Starts a new node that joins the cluster. */
   async join(featureLevel?: number): Promise<SimulatedNode> {
-    const node = new SimulatedNode(`n${++this.#joined}`, this.#shared, this.rng.fork());
+    const node = new SimulatedNode(`n${++this.#joined}`, this.shared, this.rng.fork());
     node.featureLevel = featureLevel ?? node.featureLevel;
     this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
@@ -248,19 +258,32 @@ export class Simulation {
     );
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (userChanges !== undefined) this.background(userChanges.run());
+    const backups = this.backups?.run();
+    if (backups !== undefined) this.background(backups);
     if (scenario !== undefined) faults.push(runScenario(scenario, this, rng));
     await Promise.race([Promise.all([this.pause(forMs), ...faults]), workloads]);
     await this.#heal();
     await Promise.race([this.pause(2000), workloads]);
+    let checkRecovery: (() => Promise<void>) | undefined;
+    if (this.profile.losesQuorum) {
+      this.backups!.stop();
+      await backups;
+      checkRecovery = await loseQuorumAndRecover(this, this.backups!.archive, rng);
+    }
     this.#isOver = true;
     await Promise.all([workloads, ...this.#background]);
     this.#checkNodes();
+    if (checkRecovery !== undefined) {
+      this.#checkHistory();
+      return checkRecovery();
+    }
     await this.#readEverything();
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
     await checkLongLivedKeys?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
     await userChanges?.check();
     this.#checkHistory();
+    await this.backups?.check();
   }
 
   get history(): HistoryOperation[] {
@@ -277,6 +300,7 @@ export class Simulation {
     for (let round = 1; !this.#isOver; round++) {
       if (job === 'write') await this.#call(caller, rng);
       else if (job === 'watch') await this.#watch(caller, rng);
+      else if (job === 'chain') await writeChainLink(this, caller, rng, round);
       else if (job === 'batch') await scanDuringBatch(this, caller, rng, round);
       else await this.#scan(caller, rng);
     }

@@ -1,0 +1,133 @@
+// A backup repository on an in-memory disk, and the checks of what it restores.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { inlineExecutor } from 'nori-lsm';
+import type { Rng } from 'nori-testkit';
+import type { KeyRow } from '../../src/backup/key-row.js';
+import type { BackupReader, BackupWriter } from '../../src/backup/repository/backup.js';
+import { Repository } from '../../src/backup/repository/repository.js';
+import { openWriter } from '../../src/backup/repository/writer.js';
+import { readKeys } from '../../src/backup/restore/read-keys.js';
+import { restoreBackup } from '../../src/backup/restore/restore.js';
+import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
+import { toHex } from '../../src/domain/codec/hex.js';
+import type { KvNode } from '../../src/ports/kv.js';
+import { checkRows, type Expectation, isAcknowledged } from './backup-oracles.js';
+import { PlainRequester, TIMEOUT_MS } from './requesters.js';
+import { DATA_DIR, type SharedState, SimulatedNode } from './simulated-node.js';
+import type { Simulation } from './simulation.js';
+
+const RESTORED_NODE = 'r1';
+const NO_BYTES = new Uint8Array(0);
+/** The keys that are written again on a restored node. */
+const REWRITTEN_KEYS = 16;
+
+export class BackupArchive {
+  /** As hex. Set it once the cluster has formed. */
+  clusterId = '';
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
+  readonly #store = new DirectoryStore(new MemoryFileSystem(), '/backups');
+
+  constructor(sim: Simulation, rng: Rng) {
+    this.#sim = sim;
+    this.#rng = rng;
+  }
+
+  /** Holds the repository's lock for one command. */
+  async write<T>(command: (writer: BackupWriter) => Promise<T>): Promise<T> {
+    const writer = await openWriter(this.#store, {
+      clusterId: this.clusterId,
+      clock: this.#sim.clock,
+      randomBytes: (length) => this.#rng.bytes(length),
+      holder: { host: 'operator', pid: 1, isAlive: () => true },
+    });
+    try {
+      return await command(writer);
+    } finally {
+      await writer.close();
+    }
+  }
+
+  async #read(id: string): Promise<BackupReader> {
+    return (await Repository.open(this.#store)).read(id);
+  }
+
+  /** Replays a backup as `norikv export --from` does. @throws Error if its keys are not as expected */
+  async checkKeys(id: string, expectation: Expectation): Promise<void> {
+    const fs = new MemoryFileSystem();
+    await fs.mkdir('/tmp');
+    const options = { prefix: NO_BYTES, tempDir: '/tmp', fs, clock: this.#sim.clock, executor: inlineExecutor(fs) };
+    const rows: KeyRow[] = [];
+    for await (const batch of readKeys({ reader: await this.#read(id), ...options })) rows.push(...batch);
+    checkRows(rows, expectation);
+  }
+
+  /**
+   * Restores a backup, often into another number of groups, and starts a node on it.
+   * @throws Error if its keys are not as expected, or it may issue a version that the original cluster has issued
+   */
+  async checkRestore(id: string, expectation: Expectation): Promise<void> {
+    const [sim, rng] = [this.#sim, this.#rng];
+    const groups = rng.chance(0.5) ? sim.groups : rng.pick([5, 24]);
+    sim.log(`${expectation.name} is restored into ${groups} groups`);
+    const fs = new MemoryFileSystem();
+    await restoreBackup({
+      reader: await this.#read(id),
+      dataDir: DATA_DIR,
+      nodeId: RESTORED_NODE,
+      groupCount: groups,
+      clusterId: toHex(rng.bytes(16)),
+      fs,
+      clock: sim.clock,
+      executor: inlineExecutor(fs),
+    });
+    const shared: SharedState = {
+      ...sim.shared,
+      groups,
+      endpoints: new Map(),
+      founders: [RESTORED_NODE],
+      nodeIds: [RESTORED_NODE],
+      nodeOf: () => node,
+    };
+    // A restore that has returned is durable.
+    const node = new SimulatedNode(RESTORED_NODE, shared, rng.fork(), fs.crash(rng));
+    try {
+      await node.start();
+      if (node.failure !== undefined) throw new Error(`The restored node exited: ${node.failure.message}`);
+      checkRows(await this.#scanAll(node.service!), expectation);
+      await this.#checkNewVersions(shared);
+    } finally {
+      node.kill(false);
+    }
+  }
+
+  async #scanAll(node: KvNode): Promise<KeyRow[]> {
+    const rows: KeyRow[] = [];
+    let token: Uint8Array = NO_BYTES;
+    do {
+      const page = await node.scan({
+        ...{ prefix: NO_BYTES, start: undefined, startExclusive: false, end: undefined, endInclusive: false },
+        ...{ consistency: 'linearizable', maxStalenessMs: 0, reverse: false, limit: 0, token, withExpiry: true },
+        deadlineMs: this.#sim.clock.monotonic() + TIMEOUT_MS,
+        signal: undefined,
+      });
+      for (const entry of page.entries) rows.push({ ...entry, expiresAtMs: entry.expiresAtMs ?? 0 });
+      token = page.nextToken;
+    } while (token.length > 0);
+    return rows;
+  }
+
+  /** Only a higher term rules out that later writes reach a version that was issued after the cut. */
+  async #checkNewVersions(shared: SharedState): Promise<void> {
+    const process = { name: 'operator', run: (fn: () => void) => fn(), hasEnded: false };
+    const requester = new PlainRequester(shared, process, this.#rng.fork(), false);
+    const earlier = shared.writes.filter(isAcknowledged).sort((a, b) => b.version.term - a.version.term);
+    for (const key of [...new Set(earlier.map((write) => write.key))].slice(0, REWRITTEN_KEYS)) {
+      const result = await requester.send({ kind: 'put', key, value: '' }, { ms: TIMEOUT_MS, noRetries: false });
+      if (result.kind !== 'written') throw new Error(`A put of ${key} on the restored node ends as ${result.kind}`);
+      const { term } = earlier.find((write) => write.key === key)!.version;
+      if (result.version.term > term) continue;
+      throw new Error(`The restored node writes ${key} in term ${result.version.term}, but it had term ${term} before`);
+    }
+  }
+}

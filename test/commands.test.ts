@@ -1,6 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
 // nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy, and those for a secure cluster by
-// test/security-page.test.ts.
+// test/security-page.test.ts and test/backup-page.test.ts.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,9 +11,9 @@ import { type RunningNode, startNode } from './running-node.js';
 import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
-const SECURITY_PAGE = 'docs/operations/security.md';
+const SECURE_PAGES = ['docs/operations/security.md', 'docs/operations/backup.md'];
 const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter(
-  (path) => path.endsWith('.md') && path !== SECURITY_PAGE,
+  (path) => path.endsWith('.md') && !SECURE_PAGES.includes(path),
 );
 
 /** Requests to a node, and the variable assignments that they use. */

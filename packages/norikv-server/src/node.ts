@@ -324,12 +324,14 @@ class NodeLifecycle {
     this.#security?.credentials.close();
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
-    await this.#backups?.close();
+    // This may wait for the disk, which must not delay the leadership transfers.
+    const backupsClosed = this.#backups?.close();
     // Before the drain, so that the listeners can still redirect clients to the new leaders.
     const transfers = await opened.log.transferLeaderships();
     if (transfers.handedOver > 0) this.#logger.info({ ...transfers }, 'Transferred leadership to other nodes');
     await this.#listeners.drain(drainTimeoutMs);
     await cluster.leave();
+    await backupsClosed;
     const timeoutMs = Math.max(0, untilMs - this.#clock.monotonic());
     const unflushed = await opened.store.close({ flush: true, timeoutMs });
     if (unflushed !== undefined) {

@@ -74,7 +74,8 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
     close: async () => {
       service.close();
       participant.close();
-      await Promise.all([holds.close(), lastBackup.close()]);
+      holds.close();
+      await lastBackup.close();
     },
   };
 };

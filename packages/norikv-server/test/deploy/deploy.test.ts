@@ -2,7 +2,7 @@
 // container engine is not always available, so containers run as plain processes.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { platform } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,6 +16,8 @@ import { ENTRY, withDirectory } from '../cli/norikv.js';
 import { type Container, type Environment, readCompose, readImage, runContainer } from './containers.js';
 
 const UNIT = fileURLToPath(new URL('../../../../deploy/norikv.service', import.meta.url));
+const BACKUP_UNIT = join(dirname(UNIT), 'norikv-backup.service');
+const BACKUP_TIMER = join(dirname(UNIT), 'norikv-backup.timer');
 const TIMEOUT_MS = 60_000;
 /** Variables of the client commands, which are not node settings. */
 const OTHER_VARIABLES = ['NORIKV_ENDPOINTS'];
@@ -29,24 +31,25 @@ afterEach(() => {
 const OPTIONS = memoryOptions([]);
 const { GLIBC_TUNABLES } = memoryEnvironment<Record<string, string>>({});
 
-describe.skipIf(platform() !== 'linux')('norikv.service', () => {
-  const unit = readFileSync(UNIT, 'utf8');
-  const valuesOf = (name: string): string[] =>
-    [...unit.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, v]) => v!);
+describe.skipIf(platform() !== 'linux')('the systemd units', () => {
+  const valuesOf = (name: string, unit = UNIT): string[] =>
+    [...readFileSync(unit, 'utf8').matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, v]) => v!);
 
   const lacksSystemd = platform() !== 'linux' || lacking(runs('systemd-analyze', '--version'), 'install systemd');
-  test.skipIf(lacksSystemd)('passes systemd-analyze verify', () => {
-    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', UNIT], { encoding: 'utf8' });
+  test.skipIf(lacksSystemd)('pass systemd-analyze verify', () => {
+    const { status, stdout, stderr } = spawnSync('systemd-analyze', ['verify', UNIT, BACKUP_UNIT, BACKUP_TIMER], {
+      encoding: 'utf8',
+    });
     expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' });
   });
 
-  test('restarts a node after every exit code except those that need an operator', () => {
+  test('restart a node after every exit code except those that need an operator', () => {
     const codes = new Set([EXIT.usage, ...Object.values(STARTUP_EXIT).filter((code) => code !== EXIT.failed)]);
     expect(valuesOf('RestartPreventExitStatus')).toEqual([[...codes].sort().join(' ')]);
     expect(valuesOf('Restart')).toEqual(['on-failure']);
   });
 
-  test('starts a node, with the memory settings of the command', { timeout: TIMEOUT_MS }, async () => {
+  test('start a node with the memory settings of the command, and back it up', { timeout: TIMEOUT_MS }, async () => {
     await withDirectory(async (dir) => {
       const [, script] = /^\/bin\/sh -c '(.*)'$/.exec(valuesOf('ExecStart')[0]!)!;
       mkdirSync(join(dir, 'bin'));
@@ -67,6 +70,20 @@ describe.skipIf(platform() !== 'linux')('norikv.service', () => {
         const args = readFileSync(`/proc/${child.pid}/cmdline`, 'utf8').split('\0');
         expect(args).toEqual(expect.arrayContaining([...OPTIONS]));
         expect(value).toBe(GLIBC_TUNABLES);
+        const env = {
+          PATH,
+          ...Object.fromEntries(valuesOf('Environment', BACKUP_UNIT).map((each) => each.split('='))),
+          DEST: join(dir, 'nightly backups'),
+          NORIKV_ENDPOINTS: /rpc=(\S+)/.exec(String(line))![1],
+        };
+        for (const step of valuesOf('ExecStart', BACKUP_UNIT)) {
+          const { status, stderr } = spawnSync('/bin/sh', ['-c', step.replaceAll('$$', '$')], {
+            env,
+            encoding: 'utf8',
+          });
+          expect(status, stderr).toBe(0);
+        }
+        expect(readdirSync(env.DEST)).not.toEqual([]);
         child.kill('SIGTERM');
         expect(await once(child, 'exit')).toEqual([0, null]);
       } finally {

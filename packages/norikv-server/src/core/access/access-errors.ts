@@ -33,6 +33,13 @@ export const USERS_UNCONFIRMED = new NodeError(
   { retryAfterMs: RETRY_AFTER_MS },
 );
 
+export const BACKUP_USERS_UNCONFIRMED = new NodeError(
+  'UNAVAILABLE',
+  'The node cannot check the token: it is starting, or cannot reach a majority of the cluster. ' +
+    'The request was not applied. Retry later, or use the root token, which needs no quorum.',
+  { retryAfterMs: RETRY_AFTER_MS },
+);
+
 export const TOKEN_JUST_LEARNED = new NodeError(
   'UNAVAILABLE',
   'The node has only now caught up with the token. The request was not applied. Retry it.',

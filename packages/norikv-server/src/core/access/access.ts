@@ -4,6 +4,7 @@ import type { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { UserDirectory } from '../../ports/users.js';
 import {
+  BACKUP_USERS_UNCONFIRMED,
   INVALID_TOKEN,
   NO_TOKEN,
   TLS_REQUIRED,
@@ -194,7 +195,9 @@ export class Access {
 
   /** The error for a token that the local users cannot settle. The directory limits the requests to the leader. */
   async #explain(guard: Guard, origin: Origin, endpoint: Endpoint): Promise<NodeError> {
-    if (!(await this.#policy.directory.refresh())) return USERS_UNCONFIRMED;
+    if (!(await this.#policy.directory.refresh())) {
+      return endpoint.need === 'backup' ? BACKUP_USERS_UNCONFIRMED : USERS_UNCONFIRMED;
+    }
     if (guard.account !== undefined) return TOKEN_JUST_LEARNED;
     return this.#refuse(origin, endpoint, 'unauthenticated', INVALID_TOKEN).error;
   }

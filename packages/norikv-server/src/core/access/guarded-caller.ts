@@ -20,7 +20,7 @@ import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../store/respond.js';
-import { USERS_UNCONFIRMED } from './access-errors.js';
+import { BACKUP_USERS_UNCONFIRMED, USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';
 
@@ -141,7 +141,11 @@ const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => 
       survey: () => unlogged(() => member.survey()),
       setFence: (fence) => {
         const logged = fence ? { ...fields('fence'), lost: fence.lost.filter(isMember) } : fields('lift fence');
-        return guard.asConfirmedAdmin(logged, () => member.setFence(fence));
+        return guard
+          .asConfirmedAdmin(logged, () => member.setFence(fence))
+          .catch((error: unknown) => {
+            throw error === USERS_UNCONFIRMED ? BACKUP_USERS_UNCONFIRMED : error;
+          });
       },
       hold: (session, requests) =>
         guard.asAdmin({ ...fields('backup hold'), groups: requests.length }, () => member.hold(session, requests)),

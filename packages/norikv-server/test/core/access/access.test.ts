@@ -333,6 +333,17 @@ describe('the audit log', () => {
 });
 
 describe('backups', () => {
+  test('refer an admin to the root token while there is no quorum', async () => {
+    const { users, admit, callerOf } = setUp('require');
+    const admin = users.add('ops', { isAdmin: true, grants: [] });
+    users.hasQuorum = false;
+    const fencing = callerOf(admin, 'backup').backup.node('n1').setFence({ lost: [] });
+    await expect(fencing).rejects.toThrow('use the root token');
+    users.isCaughtUp = false;
+    expect((await (admit(admin, 'backup') as Refusal).error).message).toContain('use the root token');
+    expect(admit(ROOT_TOKEN, 'backup')).not.toBeInstanceOf(Refusal);
+  });
+
   test.each(['off', 'permissive'] as const)(
     'do not give the users to anyone but an admin under auth=%s',
     async (mode) => {

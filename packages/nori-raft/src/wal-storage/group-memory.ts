@@ -254,9 +254,7 @@ export class GroupMemory implements GroupLog {
     return this.#drop(Math.min(index, wantedFrom - 1));
   }
 
-  /**
-   * Drops the entries written up to the end of `span` that this replica does not need. Returns whether any were dropped.
-   */
+  /** Drops the entries through `span` that this replica does not need. Returns whether any were dropped. */
   makeRoom(span: number): boolean {
     return this.#drop(Math.min(this.firstIndexFrom(span + 1) - 1, this.#spareTo));
   }

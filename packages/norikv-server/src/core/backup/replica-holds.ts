@@ -57,7 +57,7 @@ export interface ReplicaHoldsDependencies {
 /**
  * Serves the snapshots and logs of this node's replicas to backups. It needs no leader and no quorum.
  *
- *  1. `hold` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions of keys.
+ *  1. `hold` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions.
  *  2. One flush moves the data of all those snapshots into tables.
  *  3. `readSnapshot` exports a few megabytes of tables at a time, on nori-lsm's low-priority export thread.
  *  4. `readLogs` reads a few entries per event loop iteration, and advances the pins.

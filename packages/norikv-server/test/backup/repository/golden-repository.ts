@@ -1,0 +1,92 @@
+// Creates, packs and unpacks golden repositories. `norikv backup` wrote each from a secured cluster of three nodes.
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { nodeFileSystem } from 'nori-io';
+import { NoriClient } from 'norikv-client';
+import { expect } from 'vitest';
+import { hashToken } from '../../../src/adapters/users/tokens.js';
+import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
+import { openSystemWriter } from '../../../src/cli/backup/writer.js';
+import { startTestCluster } from '../../../src/testing.js';
+import { norikv, withDirectory } from '../../cli/norikv.js';
+import { collect } from './archive.js';
+
+const YEARS_100_MS = 100 * 365 * 86_400_000;
+
+export interface Golden {
+  /** Base64, by name. */
+  readonly files: Readonly<Record<string, string>>;
+  /** What the cluster exported at each backup, by ID. */
+  readonly rows: Readonly<Record<string, readonly string[]>>;
+  /** Of the user `shop`, who was added after the first backup. */
+  readonly tokenHash: string;
+}
+
+/** The rows of `norikv export`, sorted. */
+export const exported = async (args: readonly string[], env: Record<string, string> = {}): Promise<string[]> => {
+  const { code, text, stderr } = await norikv(['export', ...args], { env });
+  expect(code, stderr).toBe(0);
+  return text.trimEnd().split('\n').sort();
+};
+
+const writeRound = async (client: NoriClient, round: number): Promise<void> => {
+  for (let i = 5 * round; i < 5 * round + 20; i++) await client.put(`key ${i}`, `round ${round}`);
+  await client.put(Uint8Array.of(0, 0xff, round), Uint8Array.of(0x80, 0, round));
+  await client.put(`empty ${round}`, '');
+  await client.put(`for long ${round}`, 'expires', { ttlMs: YEARS_100_MS });
+  await client.put(`not for long ${round}`, 'expires', { ttlMs: 1 });
+  await client.delete(`key ${round}`);
+};
+
+/** Commits empty backups up to the end of the first block, so that the next one has a base and an index object. */
+const fillBlock = async (store: DirectoryStore): Promise<void> => {
+  const writer = await openSystemWriter(store);
+  while (writer.latest!.id !== 'b127') await writer.begin().commit(writer.latest!);
+  await writer.close();
+};
+
+export const makeGolden = (path: string): Promise<void> =>
+  withDirectory(async (dir) => {
+    const cluster = await startTestCluster({ nodes: 3, secure: true });
+    const client = await NoriClient.connect(cluster.clientOptions);
+    const env = {
+      NORIKV_ENDPOINTS: cluster.endpoints.join(),
+      NORIKV_CERTS_DIR: cluster.certsDir!,
+      NORIKV_TOKEN: cluster.rootToken!,
+    };
+    const store = new DirectoryStore(nodeFileSystem, dir);
+    const rows: Record<string, string[]> = {};
+    const backUp = async (id: string, round: number): Promise<void> => {
+      await writeRound(client, round);
+      const { code, stderr } = await norikv(['backup', dir], { env });
+      expect(code, stderr).toBe(0);
+      rows[id] = await exported([], env);
+    };
+    try {
+      await backUp('b1', 0);
+      const token = (await norikv(['user', 'add', 'shop', '--write', 'shop:'], { env })).text.trim();
+      await backUp('b2', 1);
+      await fillBlock(store);
+      await backUp('b128', 2);
+      const files: Record<string, string> = {};
+      for (const { name } of await collect(store.list(''))) {
+        const sequence = /^backups\/0*(\d+)/.exec(name)?.[1];
+        const isFiller = sequence !== undefined && !(`b${sequence}` in rows);
+        if (!isFiller) files[name] = Buffer.from((await store.get(name))!).toString('base64');
+      }
+      const golden: Golden = { files, rows, tokenHash: hashToken(token) };
+      await mkdir(dirname(path), { recursive: true });
+      await writeFile(path, brotliCompressSync(JSON.stringify(golden)));
+    } finally {
+      await client.close();
+      await cluster.close();
+    }
+  });
+
+export const unpackGolden = async (path: string, dir: string): Promise<Golden> => {
+  const golden = JSON.parse(brotliDecompressSync(await readFile(path)).toString()) as Golden;
+  const store = new DirectoryStore(nodeFileSystem, dir);
+  for (const [name, base64] of Object.entries(golden.files)) await store.put(name, Buffer.from(base64, 'base64'));
+  return golden;
+};

@@ -1,0 +1,65 @@
+// Repositories of each format verify and restore. NORI_UPDATE_GOLDEN=backups-N writes a missing one; existing files are
+// never changed.
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { nodeFileSystem, systemClock } from 'nori-io';
+import { expect, test } from 'vitest';
+import { Repository } from '../../../src/backup/repository/repository.js';
+import { readKeys } from '../../../src/backup/restore/read-keys.js';
+import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
+import { verifyRepository } from '../../../src/backup/verify.js';
+import { UserTable } from '../../../src/domain/users/user-table.js';
+import { norikv, withDirectory } from '../../cli/norikv.js';
+import { launchNode } from '../../end-to-end/launch.js';
+import { collect } from './archive.js';
+import { exported, makeGolden, unpackGolden } from './golden-repository.js';
+
+const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
+
+const set = process.env.NORI_UPDATE_GOLDEN;
+if (set?.startsWith('backups-') === true && !existsSync(join(FOLDER, `${set}.br`))) {
+  await makeGolden(join(FOLDER, `${set}.br`));
+}
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
+
+/** An exported row, with its key and value as hex. */
+const decodeRow = (line: string): unknown[] => {
+  const row = JSON.parse(line);
+  const field = (name: string): string => hex(Buffer.from(row[name] ?? Buffer.from(row[`${name}Base64`], 'base64')));
+  return [field('key'), field('value'), row.version.term, row.version.index, row.expiresAtMs ?? 0];
+};
+
+test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', { timeout: 120_000 }, (name) =>
+  withDirectory(async (dir) => {
+    const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
+    const golden = await unpackGolden(join(FOLDER, name), store.location);
+    const backups = ['full', 'incremental', 'incremental'].map((kind) => ({ kind, isWhole: true }));
+    expect(await verifyRepository(store)).toMatchObject({ backups, damage: [] });
+
+    const repository = await Repository.open(store);
+    for (const [id, lines] of Object.entries(golden.rows)) {
+      const reader = await repository.read(id);
+      const batches = readKeys({ reader, prefix: undefined, tempDir: dir, fs: nodeFileSystem, clock: systemClock });
+      const rows = (await collect(batches))
+        .flat()
+        .map(({ key, value, version, expiresAtMs }) => [
+          hex(key),
+          hex(value),
+          version.term,
+          version.index,
+          expiresAtMs,
+        ]);
+      expect(rows.sort(), id).toEqual(lines.map(decodeRow).sort());
+      const user = UserTable.decode(reader.backup.users).userOfToken(golden.tokenHash);
+      expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
+    }
+
+    const restored = await norikv(['restore', store.location, '--data-dir', join(dir, 'data'), '--node-id', 'n1']);
+    expect([restored.code, restored.text], restored.stderr).toEqual([0, expect.stringContaining('1 user')]);
+    const node = await launchNode(join(dir, 'data'), ['--node-id', 'n1']);
+    const lines = await exported(['--endpoints', node.rpc]).finally(() => node.kill());
+    expect(lines.map(decodeRow)).toEqual(Object.values(golden.rows).at(-1)!.map(decodeRow));
+  }),
+);

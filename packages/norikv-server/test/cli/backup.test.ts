@@ -16,8 +16,6 @@ import { launch, NodeProcess, norikv } from './norikv.js';
 const KEYS = 600;
 const VALUE_BYTES = 2000;
 const PATIENT = { timeout: 60_000, interval: 50 };
-/** A full backup takes four seconds at this rate. */
-const SLOWLY = ['--full', '--max-mb-per-s', '0.3'];
 
 interface Printed {
   readonly id: string;
@@ -60,11 +58,11 @@ const startBackup = (...flags: string[]) => {
   };
 };
 
-/** Starts a slow backup, and resolves when it reads snapshots from n2. */
-const startSlowBackup = async () => {
+/** Starts a full backup, and resolves when it reads snapshots from n2. The data is a little over 1 MiB. */
+const startSlowBackup = async (mbPerS: string) => {
   const served = () => cluster.metric(2, 'norikv_backup_served_bytes_total{of="snapshot"}');
   const before = await served();
-  const backup = startBackup(...SLOWLY);
+  const backup = startBackup('--full', '--max-mb-per-s', mbPerS);
   await expect.poll(served, PATIENT).toBeGreaterThan(before);
   return backup;
 };
@@ -127,10 +125,10 @@ test('the first backup is full, and the second adds only what has changed', asyn
 
 test('a killed or interrupted command adds no backup, and does not block the next', async () => {
   for (const [signal, code] of [
-    ['SIGKILL', null],
     ['SIGINT', 1],
+    ['SIGKILL', null],
   ] as const) {
-    const { child, exit, stderr } = await startSlowBackup();
+    const { child, exit, stderr } = await startSlowBackup('0.01');
     child.kill(signal);
     expect(await exit).toBe(code);
     if (code !== null) expect(stderr()).toContain('norikv: INTERRUPTED: Stopped by SIGINT.');
@@ -151,12 +149,15 @@ test.skipIf(skipping(!isMounted, 'run as root on Linux, to mount a tmpfs'))(
 );
 
 test('a node that dies in the middle is replaced by other replicas, and the cut moves on', async () => {
-  const backup = await startSlowBackup();
+  const backup = await startSlowBackup('0.2');
+  backup.child.kill('SIGSTOP');
   await cluster.kill(2);
   await put('after the first cut');
+  backup.child.kill('SIGCONT');
   expect(await backup.exit, backup.stderr()).toBe(0);
   expect(backup.stderr()).toMatch(/^Retrying: .*n2/m);
   expect(backup.printed()).toMatchObject([{ id: 'b3', kind: 'full' }]);
+  expect(valuesOf((await norikv(['export', '--from', dest, '--temp-dir', dir])).text)).toEqual(written);
 });
 
 test('an unreachable cluster creates nothing', async () => {

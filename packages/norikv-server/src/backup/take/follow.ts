@@ -65,7 +65,7 @@ class Follower {
     try {
       for (let failures = 0; ; ) {
         const startedMs = clock.monotonic();
-        failures = (await this.#attempt()) ? 0 : failures + 1;
+        failures = (await this.#attempt(startedMs)) ? 0 : failures + 1;
         const periodMs = failures === 0 ? intervalMs : Math.min(RETRY_MAX_MS, intervalMs * 2 ** (failures - 1));
         await sleep(clock, Math.max(0, startedMs + periodMs - clock.monotonic()), signal);
       }
@@ -77,17 +77,17 @@ class Follower {
   }
 
   /** Returns false if an outage prevented the backup. */
-  async #attempt(): Promise<boolean> {
+  async #attempt(startedMs: number): Promise<boolean> {
     const { clock, writer, keepMs, onEvent, signal } = this.#options;
     try {
-      await this.#takeCut();
+      await this.#takeCut(startedMs);
       if (keepMs !== undefined && clock.monotonic() >= this.#pruneAtMs) {
         this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
         onEvent({ kind: 'pruned', report: await abortable(pruneOlder(writer, keepMs), signal) });
       }
     } catch (error) {
       if (!(error instanceof BackupError && OUTAGE_CODES.has(error.code))) throw error;
-      this.#reportFailure(error, 0);
+      this.#reportFailure(error, startedMs);
       await freeSpaceAfter(error, writer, keepMs);
       return false;
     }
@@ -98,13 +98,16 @@ class Follower {
     return true;
   }
 
-  async #takeCut(): Promise<void> {
-    const { writer, intervalMs, bytesPerSecond, isFull, onEvent } = this.#options;
+  async #takeCut(startedMs: number): Promise<void> {
+    const { writer, clock, intervalMs, bytesPerSecond, isFull, onEvent } = this.#options;
+    const isFirst = this.#latestRun === undefined;
     const run = new BackupRun(
       {
         ...this.#options,
-        isFull: isFull && this.#latestRun === undefined,
-        onRetry: (error, stalledMs) => stalledMs >= OUTAGE_MS && this.#reportFailure(error, stalledMs),
+        isFull: isFull && isFirst,
+        onRetry: (error) => {
+          if (clock.monotonic() - startedMs >= OUTAGE_MS) this.#reportFailure(error, startedMs);
+        },
       },
       // Optional snapshots get half of the interval, so that the next cut is on time.
       ((bytesPerSecond || ASSUMED_BYTES_PER_SECOND) * intervalMs) / 2000,
@@ -112,7 +115,7 @@ class Follower {
     let obsolete: BackupRun | undefined = run;
     try {
       const cut = await run.copy();
-      if (!run.hasSnapshots && isRedundant(cut, writer.latest!)) await run.record(cut);
+      if (!isFirst && !run.hasSnapshots && isRedundant(cut, writer.latest!)) await run.record(cut);
       else onEvent({ kind: 'backup', taken: await run.commit(cut) });
       [obsolete, this.#latestRun] = [this.#latestRun, run];
     } finally {
@@ -120,9 +123,9 @@ class Follower {
     }
   }
 
-  #reportFailure(error: Error, stalledMs: number): void {
+  #reportFailure(error: Error, sinceMs: number): void {
     if (this.#failingSinceMs !== undefined) return;
-    this.#failingSinceMs = this.#options.clock.monotonic() - stalledMs;
+    this.#failingSinceMs = sinceMs;
     this.#options.onEvent({ kind: 'failing', error });
   }
 }

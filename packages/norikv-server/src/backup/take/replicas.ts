@@ -10,7 +10,7 @@ const STRAGGLER_MS = 2000;
 /** Nodes respond at different moments, so healthy replicas of a busy group differ by some entries. */
 const LAG_ENTRIES_MAX = 1000;
 
-interface Replica extends ReplicaSurvey {
+export interface Replica extends ReplicaSurvey {
   readonly nodeId: string;
 }
 

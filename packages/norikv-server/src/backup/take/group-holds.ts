@@ -1,0 +1,204 @@
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { Cut, HoldResult, LogPosition } from '../../ports/backup.js';
+import type { Backup, BackupDraft } from '../repository/backup.js';
+import { isTransient, type ReadSession } from './read-session.js';
+import { type Replica, ReplicaChooser } from './replicas.js';
+import type { SnapshotReason } from './snapshot-policy.js';
+
+type OpenSnapshot = Extract<HoldResult, { kind: 'snapshot' }>;
+
+interface Hold {
+  readonly nodeId: string;
+  /** Set until the snapshot is stored. */
+  readonly snapshot?: OpenSnapshot;
+}
+
+export interface GroupHoldsOptions {
+  readonly session: ReadSession;
+  readonly draft: BackupDraft;
+  readonly groups: readonly GroupId[];
+  /** The backup that the draft continues, if any. */
+  readonly previous: Backup | undefined;
+  /** The groups that get a snapshot whatever the replicas retain. */
+  readonly snapshots: ReadonlyMap<GroupId, SnapshotReason>;
+}
+
+/**
+ * Tracks which replica each group of a backup is read from, and whether the group still needs a snapshot.
+ *
+ * A group that has a snapshot in the draft is held after the end of its log there. The replica confirms that its own
+ * log continues that position. If no replica reaches back to it, the group needs a snapshot again. If any log
+ * contradicts it, the cluster has another history than the draft, and every group does.
+ */
+export class GroupHolds {
+  readonly #session: ReadSession;
+  readonly #draft: BackupDraft;
+  readonly #groups: readonly GroupId[];
+  #previous: Backup | undefined;
+  #reasons: Map<GroupId, SnapshotReason>;
+  /** The groups whose snapshots are still to be stored. */
+  #missing: Set<GroupId>;
+  readonly #holds = new Map<GroupId, Hold>();
+  /** How often each node has failed during this backup. */
+  readonly #failures = new Map<string, number>();
+  /** The last failed call of the latest `acquire`. */
+  #holdError: NodeError | undefined;
+
+  constructor({ session, draft, groups, previous, snapshots }: GroupHoldsOptions) {
+    this.#session = session;
+    this.#draft = draft;
+    this.#groups = groups;
+    this.#previous = previous;
+    this.#reasons = new Map(snapshots);
+    this.#missing = new Set(snapshots.keys());
+  }
+
+  /** The groups that have or need a new snapshot. */
+  get reasons(): ReadonlyMap<GroupId, SnapshotReason> {
+    return this.#reasons;
+  }
+
+  get missingSnapshots(): number {
+    return this.#missing.size;
+  }
+
+  /** The group's snapshot, if it is open and not yet stored. */
+  snapshotOf(group: GroupId): OpenSnapshot | undefined {
+    return this.#holds.get(group)?.snapshot;
+  }
+
+  byNode(): Map<string, GroupId[]> {
+    const byNode = new Map<string, GroupId[]>();
+    for (const [group, { nodeId }] of this.#holds) {
+      if (!byNode.has(nodeId)) byNode.set(nodeId, []);
+      byNode.get(nodeId)!.push(group);
+    }
+    return byNode;
+  }
+
+  /** Holds as many groups as it can. Open snapshots stay where they are, and logs are held again. */
+  async acquire(replicas: readonly Replica[]): Promise<void> {
+    this.#holdError = undefined;
+    await this.#holdLogs(new ReplicaChooser(replicas, this.#failures));
+    await this.#hold(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
+      if (result.kind === 'snapshot') this.#draft.restart(group, result.position);
+    });
+  }
+
+  /**
+   * Checks that every group is held, and that the cut continues the draft. Only a cut tells a log that was rolled back
+   * from replicas that lag.
+   * @throws NodeError, after which the caller may acquire again
+   */
+  async check({ positions }: Cut): Promise<void> {
+    for (const group of this.#groups) {
+      const isInDraft = this.#holds.has(group) || !this.#missing.has(group);
+      const earlier = [
+        this.#previous?.groups.get(group)?.position,
+        isInDraft ? this.#draft.position(group) : undefined,
+      ];
+      if (earlier.every((position) => position === undefined || canFollow(position, positions.get(group)!))) continue;
+      await this.#startOver();
+      throw new NodeError('UNAVAILABLE', `The log of Raft group ${group} was rolled back.`);
+    }
+    const unheld = this.#groups.find((group) => !this.#holds.has(group));
+    if (unheld === undefined) return;
+    throw (
+      this.#holdError ?? new NodeError('UNAVAILABLE', `No up-to-date replica of Raft group ${unheld} is reachable.`)
+    );
+  }
+
+  markSnapshotStored(group: GroupId): void {
+    this.#holds.set(group, { nodeId: this.#holds.get(group)!.nodeId });
+    this.#missing.delete(group);
+  }
+
+  /** Gives up the holds on a node that has failed. The next `acquire` prefers other nodes. */
+  async abandon(nodeId: string): Promise<void> {
+    this.#countFailure(nodeId);
+    await this.#drop(nodeId, this.byNode().get(nodeId) ?? []);
+  }
+
+  async #holdLogs(chooser: ReplicaChooser): Promise<void> {
+    const groups = this.#groups.filter((group) => !this.#missing.has(group));
+    for (const group of groups) this.#holds.delete(group);
+    const compacted = new Set<GroupId>();
+    let hasDiverged = false;
+    await this.#hold(chooser, groups, (group, result) => {
+      if (result.kind === 'log') hasDiverged ||= this.#isOtherEntry(group, result.checksum);
+      else if (result.kind === 'refused' && result.reason === 'diverged') hasDiverged = true;
+      else if (result.kind === 'refused' && result.reason === 'compacted') compacted.add(group);
+    });
+    if (hasDiverged) return this.#startOver();
+    for (const group of compacted) {
+      if (this.#holds.has(group)) continue;
+      this.#missing.add(group);
+      if (!this.#reasons.has(group)) this.#reasons.set(group, 'compacted');
+    }
+  }
+
+  /** A cluster that was rolled back can reach the same term and index again, with other data. */
+  #isOtherEntry(group: GroupId, checksum: number | undefined): boolean {
+    const archived = this.#previous?.groups.get(group);
+    if (archived?.checksum === undefined || checksum === undefined) return false;
+    return archived.position.index === this.#draft.position(group)?.index && archived.checksum !== checksum;
+  }
+
+  /** Tries one replica after another for each group that has no hold, with one call per node and attempt. */
+  async #hold(
+    chooser: ReplicaChooser,
+    groups: readonly GroupId[],
+    onResult: (group: GroupId, result: HoldResult) => void,
+  ): Promise<void> {
+    const failed = new Set<string>();
+    const holdOn = async (nodeId: string, assigned: readonly GroupId[]): Promise<void> => {
+      if (failed.has(nodeId)) return;
+      const requests = assigned.map((group) => ({
+        group,
+        after: this.#missing.has(group) ? undefined : this.#draft.position(group),
+      }));
+      const results = await this.#session.hold(nodeId, requests).catch((error: unknown) => {
+        if (!isTransient(error)) throw error;
+        failed.add(nodeId);
+        this.#holdError = error;
+        this.#countFailure(nodeId);
+        return [];
+      });
+      for (const [at, result] of results.entries()) {
+        const group = assigned[at]!;
+        if (result.kind === 'log') this.#holds.set(group, { nodeId });
+        if (result.kind === 'snapshot') this.#holds.set(group, { nodeId, snapshot: result });
+        onResult(group, result);
+      }
+    };
+    for (;;) {
+      const assigned = chooser.assign(groups.filter((group) => !this.#holds.has(group)));
+      if (assigned.size === 0) return;
+      await Promise.all(Array.from(assigned, ([nodeId, each]) => holdOn(nodeId, each)));
+    }
+  }
+
+  async #startOver(): Promise<void> {
+    this.#previous = undefined;
+    this.#reasons = new Map(this.#groups.map((group) => [group, 'diverged']));
+    this.#missing = new Set(this.#groups);
+    await Promise.all(Array.from(this.byNode(), ([nodeId, groups]) => this.#drop(nodeId, groups)));
+  }
+
+  async #drop(nodeId: string, groups: readonly GroupId[]): Promise<void> {
+    const open = groups.filter((group) => this.snapshotOf(group) !== undefined);
+    for (const group of groups) this.#holds.delete(group);
+    if (open.length > 0) await this.#session.closeSnapshots(nodeId, open);
+  }
+
+  #countFailure(nodeId: string): void {
+    this.#failures.set(nodeId, (this.#failures.get(nodeId) ?? 0) + 1);
+  }
+}
+
+/** Whether one log can contain both positions, in this order. */
+const canFollow = (earlier: LogPosition, later: LogPosition): boolean =>
+  earlier.index === later.index
+    ? earlier.term === later.term
+    : earlier.index < later.index && earlier.term <= later.term;

@@ -51,7 +51,7 @@ export class Backups {
 
   async #backUpRepeatedly(rng: Rng): Promise<void> {
     for (let count = 1; count < BACKUPS_MAX && !this.#isOver; count++) {
-      await this.#sim.pause(rng.range(0, 2000));
+      await this.#sim.pause(rng.range(0, this.#sim.profile.changesMembers ? 5000 : 2000));
       if (rng.chance(0.2)) await this.#interrupt(rng);
       await this.#backUp(rng);
     }

@@ -155,6 +155,7 @@ export const PROFILES = {
   backupsPerShard: { ...BACKUPS, groups: SHARD_COUNT },
   // A deposed leader then needs no other node to complete a cut.
   backupsOfOneGroup: { ...BACKUPS, groups: 1, faults: [['cutsAtDeposedLeader'], BACKUP_FAULTS] },
+  backupsAndMoves: { ...BACKUPS, nodes: [3], faults: [BACKUP_FAULTS], changesMembers: true },
   recovery: { ...BACKUPS, faults: [BACKUP_FAULTS], losesQuorum: true },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
@@ -173,7 +174,7 @@ const ROTATION: readonly ProfileName[] = [
   'slowFollower',
   ...COMMON,
   'returningFollower',
-  ...(['users', 'backups', 'recovery', 'groupPerShard', 'forwarding', 'crashes', 'membership', 'failover'] as const),
+  ...(['users', 'backups', 'recovery', 'backupsAndMoves', 'forwarding', 'crashes', 'membership', 'failover'] as const),
   ...(['retries', 'clockDrift', 'fiveNodes', 'users', 'backupsOfOneGroup', 'backupsPerShard', 'largeValues'] as const),
   'rebuiltFollower',
   'slowReads',

@@ -13,8 +13,8 @@ const SELECTED = seedsOf(env.NORI_WORLD_PROFILE?.split(','), FIRST, Number(env.N
 const isAmongFirstTwoOfProfile = (seed: number): boolean =>
   SELECTED.filter((other) => other < seed && profileOf(other) === profileOf(seed)).length < 2;
 const IS_DEFAULT = (env.NORI_WORLD_SEEDS ?? env.NORI_SEED ?? env.NORI_WORLD_PROFILE) === undefined;
-/** One seed of this profile costs as much as those of the other backup profiles together. */
-const isCostly = (seed: number): boolean => profileOf(seed) === 'backupsPerShard';
+/** One seed of these profiles costs about as much as those of the other backup profiles together. */
+const isCostly = (seed: number): boolean => ['backupsPerShard', 'backupsAndMoves'].includes(profileOf(seed));
 const SEEDS = IS_DEFAULT ? SELECTED.filter((seed) => isAmongFirstTwoOfProfile(seed) && !isCostly(seed)) : SELECTED;
 
 test(`a cluster keeps its guarantees under injected faults (${SEEDS.length} seeds from ${FIRST})`, {

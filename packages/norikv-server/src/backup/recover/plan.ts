@@ -8,7 +8,7 @@ import { type ClusterSurvey, checkLost, fencedOf, newestOf, refuse } from './sur
 /** Where a group's data comes from. */
 export type Origin =
   /** The most up-to-date surviving log, through its `last` entry, whether or not that is known to be committed. */
-  | { readonly kind: 'replica'; readonly nodeId: string; readonly last: LogPosition; readonly snapshotBytes: number }
+  | { readonly kind: 'replica'; readonly nodeId: string; readonly last: LogPosition }
   /** The repository's latest backup, which is ahead of all survivors. */
   | { readonly kind: 'backup' }
   /** Nowhere: its surviving initial replicas have never been started. Only a quorum of them proves it empty. */
@@ -117,10 +117,7 @@ const originOf = ({ survivors, replicas, initialHosts, archived }: GroupFacts): 
   if (archived !== undefined && (best === undefined || compareLogs(archived, best[1].last) > 0)) {
     return { kind: 'backup' };
   }
-  if (best !== undefined) {
-    const [nodeId, { last, snapshotBytes }] = best;
-    return { kind: 'replica', nodeId, last, snapshotBytes };
-  }
+  if (best !== undefined) return { kind: 'replica', nodeId: best[0], last: best[1].last };
   // A replica that was added later proves nothing: it is empty until it gets a snapshot. Only a started group can move.
   const isUnused = !initialHosts.includes('') && initialHosts.some((nodeId) => survivors.has(nodeId));
   return { kind: isUnused ? 'unused' : 'missing' };

@@ -48,7 +48,9 @@ const warningsOf = (plan: RecoveryPlan): string[] => {
     );
   }
   if (groupsFrom(plan, 'backup').length > 0) {
-    warnings.push(`The groups from backup ${latest!.id} lack all writes after ${formatTime(latest!.timeMs)}.`);
+    // An earlier recovery has taken such groups from a backup before it, so its own time says nothing about them.
+    const age = latest!.kind === 'recovery' ? 'the backup that it was based on' : formatTime(latest!.timeMs);
+    warnings.push(`The groups from backup ${latest!.id} lack all writes after ${age}.`);
   }
   if (groups.some(({ origin, hasQuorum }) => origin.kind === 'unused' && !hasQuorum)) {
     warnings.push('The groups that are empty on the survivors were never used, or only while those were cut off.');
@@ -77,15 +79,11 @@ const describe = (plan: RecoveryPlan): string => {
 
 /** @param command the command line that carries the plan out */
 export const describePlan = (plan: RecoveryPlan, command: string): string => {
-  const bytes = plan.groups.reduce(
-    (sum, { origin }) => sum + (origin.kind === 'replica' ? origin.snapshotBytes : 0),
-    0,
-  );
   const fenced = plan.fenced.join(', ');
   return [
     describe(plan),
     `This is only the plan: nothing was changed. If you can bring back ${plan.lost.join(', ')} with the data, do that.`,
-    `Otherwise this stops all writes and stores the surviving data (about ${formatBytes(bytes)}) for norikv restore:`,
+    'Otherwise this command stops all writes, and stores the surviving data as a backup for norikv restore:',
     `  ${command}`,
     ...(fenced === ''
       ? []

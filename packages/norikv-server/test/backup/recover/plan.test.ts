@@ -83,6 +83,8 @@ test('uses the latest backup where it is ahead of the survivors', () => {
   expect(outline(plan)).toEqual(['lost a', 'lost backup', 'lost backup', 'lost backup', 'lost backup']);
   checkNothingMissing(plan);
   expect(describePlan(plan, '')).toContain('The groups from backup b3 lack all writes after 2026-03-01T00:00:00.000Z');
+  const repeated = { ...plan, latest: { ...plan.latest!, kind: 'recovery' } } as const;
+  expect(describePlan(repeated, '')).not.toContain('2026-03-01');
 });
 
 test('follows the newest meta state, and takes the users with the highest revision', () => {

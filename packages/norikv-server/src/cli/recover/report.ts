@@ -99,7 +99,7 @@ export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, dest
   const { nodeId } = plan.layout;
   return [
     describe(plan),
-    `Stored backup ${backup.id} (${formatBytes(backup.addedBytes)}). The survivors refuse writes from now on. To finish:`,
+    `Stored backup ${backup.id} (${formatBytes(backup.addedBytes)}). The survivors now refuse writes. To finish:`,
     `1. Stop ${plan.survivors.join(', ')}, and make sure that ${plan.lost.join(', ')} cannot start again.`,
     '   Keep the old data directories until you have checked the restored cluster.',
     `2. On the machine of ${nodeId}, restore into a new, empty directory:`,

@@ -99,7 +99,7 @@ export class Lease {
     if (!this.#isTrusted()) await this.#renewal;
     for (let attempt = 1; !this.#isTrusted(); attempt++) {
       if (attempt > ATTEMPTS_MAX) {
-        const message = `${this.#store.location} responds too slowly to keep its lock. Completed backups are unaffected.`;
+        const message = `${this.#store.location} responds too slowly to keep its lock. No backup was damaged.`;
         throw new BackupError('DESTINATION_UNAVAILABLE', message);
       }
       await this.#renew();
@@ -243,6 +243,6 @@ const nameOf = (record: LeaseRecord | undefined): string =>
 const locked = (store: ObjectStore, record: LeaseRecord | undefined): BackupError =>
   new BackupError(
     'REPOSITORY_LOCKED',
-    `${store.location} is locked by ${nameOf(record)}. Nothing was changed. Wait for that command to end, or stop it. ` +
-      `If it was killed, its lock expires within ${EXPIRY_MS / 1000} s.`,
+    `${store.location} is locked by ${nameOf(record)}. Nothing was changed. ` +
+      `Wait for that command to end, or stop it. If it was killed, its lock expires within ${EXPIRY_MS / 1000} s.`,
   );

@@ -25,8 +25,13 @@ export interface PrunePlan extends PruneReport {
 /**
  * Step 1. It changes nothing and needs no lock.
  * @param isKept selects the oldest backup to keep. Later ones, and the latest, are kept too.
+ * @param lease ends the step early once it is no longer held
  */
-export const planPrune = async (store: ObjectStore, isKept: (backup: ListedBackup) => boolean): Promise<PrunePlan> => {
+export const planPrune = async (
+  store: ObjectStore,
+  isKept: (backup: ListedBackup) => boolean,
+  lease?: Lease,
+): Promise<PrunePlan> => {
   const unneeded = await listObjects(store);
   const listing = await listBackups(store);
   const keptFrom = listing.findIndex((backup, at) => isKept(backup) || at === listing.length - 1);
@@ -35,6 +40,7 @@ export const planPrune = async (store: ObjectStore, isKept: (backup: ListedBacku
   const removed = new Set(manifests.map(({ name }) => name));
   const rebased: BackupState[] = [];
   for await (const { listed, parent, state, changes } of walkBackups(store, kept, listing)) {
+    lease?.assertHeld();
     if (state instanceof DamageError) throw unreadable(store, listed, state);
     if (parent !== undefined && removed.has(parent.name)) rebased.push(state);
     for (const { snapshot, log, followed, damage } of changes.values()) {
@@ -55,7 +61,7 @@ export const prune = async (
   lease: Lease,
   isKept: (backup: ListedBackup) => boolean,
 ): Promise<PruneReport> => {
-  const plan = await planPrune(store, isKept);
+  const plan = await planPrune(store, isKept, lease);
   await lease.confirm();
   await store.removeLeftovers();
   try {
@@ -104,5 +110,6 @@ const unreadable = (store: ObjectStore, { id }: ListedBackup, { file, problem }:
   new BackupError(
     'BACKUP_CORRUPT',
     `Cannot tell which objects backup ${id} needs, because ${file} in ${store.location} ${problem}. Nothing was ` +
-      `deleted. Take a full backup, and prune again with a limit that removes ${id}; \`norikv verify\` shows the damage.`,
+      `deleted. Take a full backup, and prune again with a limit that removes ${id}. ` +
+      '`norikv verify` shows all damage.',
   );

@@ -137,7 +137,7 @@ class Writer implements BackupWriter {
     const { store, lease } = this.#dependencies;
     const isKept = ({ timeMs, name }: ListedBackup): boolean => timeMs >= beforeMs || name === this.#latest?.name;
     if (this.#isLatestDamaged) {
-      const message = `The latest backup is damaged, so nothing was deleted from ${store.location}. Take a backup first.`;
+      const message = `The latest backup in ${store.location} is damaged. Nothing was deleted. Take a backup first.`;
       throw new BackupError('BACKUP_CORRUPT', message);
     }
     if (options?.isDryRun === true) return reportOf(await planPrune(store, isKept));
@@ -147,7 +147,7 @@ class Writer implements BackupWriter {
     return this.#exclusively('prune', () => uploads.then(() => prune(store, lease, isKept)));
   }
 
-  /** A running prune stops at its next deletion. */
+  /** A running prune stops at its next step. */
   async close(): Promise<void> {
     const { lease } = this.#dependencies;
     this.#abandonDraft();

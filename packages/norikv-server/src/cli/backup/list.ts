@@ -11,7 +11,8 @@ import { formatTime } from './time.js';
 const ROWS_MAX = 40;
 /** A pause is a gap if it is this many times the usual interval, and at least `GAP_MIN_MS`. */
 const GAP_FACTOR = 3;
-const GAP_MIN_MS = 60_000;
+/** `--follow` stores one backup a minute for an idle cluster. */
+const GAP_MIN_MS = 120_000;
 /** The usual interval is the median of this many before or after a pause. */
 const NEIGHBOURS = 5;
 

@@ -105,7 +105,7 @@ test('a prune keeps the older backups while an object of the latest is missing',
   );
   await archive.store.delete(`objects/${objects[0][1]}`);
   const writer = await archive.open();
-  await expect(writer.prune(Number.POSITIVE_INFINITY)).rejects.toThrow(/latest backup is damaged/);
+  await expect(writer.prune(Number.POSITIVE_INFINITY)).rejects.toThrow(/latest backup in .* is damaged/);
   await archive.check('b5');
   expect(await archive.backUp(writer)).toMatchObject({ kind: 'full' });
   expect(await writer.prune(Number.POSITIVE_INFINITY)).toMatchObject({ removedBackups: 6 });

@@ -105,6 +105,17 @@ test('a prune that sleeps and loses its lock stops deleting', async () => {
   expect(await archive.checkAll()).toEqual(['b1', 'b2', 'b4']);
 });
 
+test('closing a writer stops its prune before the lock is released', async () => {
+  const archive = new Archive();
+  const writer = await archive.open();
+  for (let i = 0; i < 3; i++) await archive.backUp(writer);
+  const pruning = outcomeOf(writer.prune(Number.POSITIVE_INFINITY));
+  expect(() => writer.begin()).toThrow('busy with a prune');
+  await writer.close();
+  expect(await pruning).toMatchObject(LOCKED);
+  expect(await archive.checkAll()).toEqual(['b1', 'b2', 'b3']);
+});
+
 test('a writer that could not renew carries on if nobody has taken over', async () => {
   const archive = new Archive();
   const writer = await archive.open();

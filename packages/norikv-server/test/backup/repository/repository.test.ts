@@ -129,7 +129,7 @@ describe('cost', () => {
     expect(totalBytes(archive.store.takeReads('objects/'))).toBe(8 * snapshot.length);
   });
 
-  test('a long series grows linearly, opens with one block of manifests, and is pruned past an idle group', async () => {
+  test('a long series grows linearly, opens with one block, and is pruned past an idle group', async () => {
     const archive = new Archive();
     let writer = await archive.open();
     const added: number[] = [];

@@ -32,7 +32,8 @@ export const loseQuorumAndRecover = async (
   lose(sim, last!);
 
   await sim.pause(rng.range(0, 3000));
-  const restart = rng.chance(0.5) ? restartSurvivor(sim, rng.fork()) : undefined;
+  // A survivor may lose power once the copying has begun.
+  let restart = rng.chance(0.5) ? undefined : Promise.resolve();
   const { plan, backup } = await retry(sim, () =>
     archive.write((writer) =>
       recover({
@@ -42,6 +43,9 @@ export const loseQuorumAndRecover = async (
         allowEmpty: true,
         clock: sim.clock,
         randomBytes: (length) => rng.bytes(length),
+        onProgress: () => {
+          restart ??= restartSurvivor(sim, rng.fork());
+        },
       }),
     ),
   );
@@ -82,7 +86,7 @@ const nextAcknowledgement = async (sim: Simulation): Promise<void> => {
 };
 
 const restartSurvivor = async (sim: Simulation, rng: Rng): Promise<void> => {
-  await sim.pause(rng.range(0, 500));
+  await sim.pause(rng.range(0, 100));
   const node = rng.pick(sim.nodes);
   sim.log(`${node.nodeId} loses power`);
   node.kill(true);

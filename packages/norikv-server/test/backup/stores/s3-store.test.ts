@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Clock, systemClock } from 'nori-io';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parseS3Settings } from '../../../src/backup/stores/s3-settings.js';
 import { S3Store, type S3StoreOptions } from '../../../src/backup/stores/s3-store.js';
+import { NodeProcess, norikv, withDirectory } from '../../cli/norikv.js';
 import { type Fault, startFaultyProxy } from './faulty-proxy.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from './seaweedfs.js';
 
@@ -188,4 +191,44 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     const { store } = await open({ variables: { AWS_ENDPOINT_URL_S3: server.endpoint.replace('http', 'https') } });
     await expect(store.get('a')).rejects.toThrow(/use http:\/\/ in AWS_ENDPOINT_URL/);
   });
+
+  test('the commands back up, verify, prune and restore over TLS, through server errors', () =>
+    withDirectory(async (dir) => {
+      const certs = join(dir, 'certs');
+      await norikv(['cert', 'init', '--certs-dir', certs]);
+      await norikv(['cert', 'node', 's3', '127.0.0.1', '--certs-dir', certs]);
+      const [key, cert] = ['tls.key', 'tls.crt'].map((name) => readFileSync(join(certs, 's3', name), 'utf8'));
+      const proxy = await startFaultyProxy(server.endpoint, { key: key!, cert: cert! });
+      onTestFinished(proxy.close);
+      const dest = `s3://${BUCKET}/commands`;
+      const untrusted = await norikv(['verify', dest], { env: variablesFor(proxy.endpoint) });
+      expect([untrusted.code, untrusted.stderr]).toEqual([1, expect.stringContaining('Set AWS_CA_BUNDLE')]);
+
+      const env = { ...variablesFor(proxy.endpoint), AWS_CA_BUNDLE: join(certs, 'ca.crt') };
+      const run = async (...args: string[]) => {
+        proxy.faults.push('pass', s3Error(503, 'SlowDown'), 'pass', 'lose-response', 'pass', 'reset');
+        const { code, text, stderr } = await norikv(args, { env });
+        proxy.faults.length = 0;
+        expect(code, stderr).toBe(0);
+        return text;
+      };
+      const source = await NodeProcess.start(join(dir, 'source'), ['--ballast-mb', '0']);
+      try {
+        for (const value of ['first', 'second']) {
+          await run('put', 'key', value, '--endpoints', source.rpc);
+          await run('backup', dest, '--endpoints', source.rpc);
+        }
+      } finally {
+        await source.end('SIGKILL');
+      }
+      expect(await run('backup', 'prune', dest, '--keep-days', '0', '-o', 'json')).toMatch(/"removedBackups":\s*1/);
+      expect(await run('verify', dest)).toContain('Whole: b2');
+      await run('restore', dest, '--data-dir', join(dir, 'restored'));
+      const restored = await NodeProcess.start(join(dir, 'restored'), ['--ballast-mb', '0']);
+      try {
+        expect(await run('get', 'key', '--endpoints', restored.rpc)).toMatch(/^second/);
+      } finally {
+        await restored.end('SIGKILL');
+      }
+    }));
 });

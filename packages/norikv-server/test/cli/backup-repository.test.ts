@@ -45,7 +45,7 @@ describe('a listing', () => {
   });
 });
 
-test('verify names a damaged file and the backups that are still whole, and exits with 1', { timeout: 60_000 }, () =>
+test('verify names a damaged file and the backups that are still whole, and exits with 1', () =>
   withDirectory(async (dir) => {
     await unpackGolden(GOLDEN, dir);
     const store = new RecordingStore(nodeFileSystem, dir);
@@ -62,10 +62,9 @@ test('verify names a damaged file and the backups that are still whole, and exit
     expect(all.text).toContain(`${name} does not match its checksum. This breaks b2.\n`);
     expect(all.text).toContain('Whole: b1, b128\nBroken: b2\n');
     expect([one.code, JSON.parse(one.text)]).toMatchObject([0, { backups: [{ id: 'b1', whole: true }], damage: [] }]);
-  }),
-);
+  }));
 
-test('prune names the holder of the lock, which a dry run and a listing do not need', { timeout: 60_000 }, () =>
+test('prune names the holder of the lock, which a dry run and a listing do not need', () =>
   withDirectory(async (dir) => {
     await unpackGolden(GOLDEN, dir);
     const store = new RecordingStore(nodeFileSystem, dir);
@@ -86,5 +85,4 @@ test('prune names the holder of the lock, which a dry run and a listing do not n
     expect(JSON.parse((await norikv(prune)).text)).toMatchObject({ removedBackups, dryRun: false });
     expect(await store.all('backups/')).toHaveLength(3 - removedBackups);
     expect(await store.all('locks/')).toEqual([]);
-  }),
-);
+  }));

@@ -66,7 +66,7 @@ const changesOf = async (
   const changes = new Map<GroupId, GroupChange>();
   for (const [id, chain] of await resolveChains(store, known, (group) => previous?.groups.get(group)?.index?.serial)) {
     const before = previous!.groups.get(id)!;
-    if (continues(chain, before)) {
+    if (hasSameSnapshot(known.get(id)!, before) && continues(chain, before)) {
       changes.set(id, { ...chain, snapshot: [], log: chain.log.slice(before.log.length), isFromStart: false });
     } else if (chain.index === undefined) changes.set(id, { ...chain, isFromStart: true });
     else fresh.set(id, known.get(id)!);
@@ -74,6 +74,11 @@ const changesOf = async (
   for (const [id, chain] of await resolveChains(store, fresh)) changes.set(id, { ...chain, isFromStart: true });
   return changes;
 };
+
+const hasSameSnapshot = (a: GroupState, b: GroupState): boolean =>
+  a.snapshotPosition.term === b.snapshotPosition.term &&
+  a.snapshotPosition.index === b.snapshotPosition.index &&
+  a.snapshotBytes === b.snapshotBytes;
 
 const continues = (chain: ResolvedChain, before: GroupState): boolean =>
   chain.index?.sha256 === before.index?.sha256 &&
@@ -84,5 +89,8 @@ const continues = (chain: ResolvedChain, before: GroupState): boolean =>
 const startsWith = (pieces: readonly Piece[], start: readonly Piece[]): boolean =>
   start.every((a, at) => {
     const b = pieces[at];
-    return a === b || (a.object.sha256 === b?.object.sha256 && a.offset === b.offset && a.bytes === b.bytes);
+    if (a === b) return true;
+    return (
+      a.object.sha256 === b?.object.sha256 && a.offset === b.offset && a.bytes === b.bytes && a.checksum === b.checksum
+    );
   });

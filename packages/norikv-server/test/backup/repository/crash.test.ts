@@ -75,13 +75,15 @@ describe.each(Object.entries(SCENARIOS))(`%s (NORI_SEED=${seed})`, (_, { start, 
     const promised: string[] = [];
     const outcomes: { readonly fs: MemoryFileSystem; readonly promised: string[] }[] = [];
     const rng = new Rng(seed);
-    const capture = (): void => {
-      for (const fs of [archive.fs.kill(), archive.fs.crash(rng)]) outcomes.push({ fs, promised: [...promised] });
+    const capture = (fs: MemoryFileSystem): void => void outcomes.push({ fs, promised: [...promised] });
+    archive.fs.onOperation = ({ kind }) => {
+      capture(archive.fs.crash(rng));
+      // A sync does not change what a killed process leaves.
+      if (kind !== 'datasync' && kind !== 'sync-dir') capture(archive.fs.kill());
     };
-    archive.fs.onOperation = capture;
     await run(archive, promised);
-    capture();
-    expect(outcomes.length).toBeGreaterThan(60);
+    capture(archive.fs.crash(rng));
+    expect(outcomes.length).toBeGreaterThan(40);
     for (const outcome of outcomes) await expectSound(archive.on(outcome.fs), outcome.promised);
   });
 

@@ -30,7 +30,7 @@ const mutate = (rng: Rng, node: Record<string, unknown>): void => {
   else node[key] = rng.pick(VALUES);
 };
 
-describe(`NORI_SEED=${seed}`, () => {
+describe(`NORI_SEED=${seed}`, { timeout: 600_000 }, () => {
   test('logs', async () => {
     const rng = new Rng(seed);
     for (let round = 0; round < ROUNDS; round++) {

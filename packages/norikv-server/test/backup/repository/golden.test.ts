@@ -31,7 +31,7 @@ const decodeRow = (line: string): unknown[] => {
   return [field('key'), field('value'), row.version.term, row.version.index, row.expiresAtMs ?? 0];
 };
 
-test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', { timeout: 120_000 }, (name) =>
+test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', (name) =>
   withDirectory(async (dir) => {
     const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
     const golden = await unpackGolden(join(FOLDER, name), store.location);

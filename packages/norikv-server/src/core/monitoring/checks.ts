@@ -42,7 +42,9 @@ const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
       criticalAfterMs: state === 'left' ? replaceAfterMs : SUSPECT_CRITICAL_MS,
       message:
         state === 'left' ? `Node ${nodeId} was stopped and has not restarted.` : `Node ${nodeId} is unreachable.`,
-      advice: 'Check the process and its host, and restart the node. If the node is permanently lost, decommission it.',
+      advice:
+        'Check the process and its host, and restart the node. If the node is permanently lost, decommission it. ' +
+        'If a quorum is lost with it, run norikv recover instead.',
     }));
 
 const isAlive = ({ nodes }: HealthInput, id: string): boolean =>

@@ -23,8 +23,9 @@ export class Slab {
 
   /** Encodes `text` as UTF-8. */
   encode(text: string): Uint8Array {
-    // One UTF-16 code unit needs at most three bytes.
-    const lengthMax = text.length * 3;
+    if (text.length > SHARED_BYTES_MAX) return encoder.encode(text);
+    // One UTF-16 code unit needs at most three bytes. Count them only if that bound is too large.
+    const lengthMax = text.length * 3 <= SHARED_BYTES_MAX ? text.length * 3 : Buffer.byteLength(text);
     if (lengthMax > SHARED_BYTES_MAX) return encoder.encode(text);
     if (this.#used + lengthMax > this.#bytes.length) this.#renew();
     const { written } = encoder.encodeInto(text, this.#bytes.subarray(this.#used));

@@ -231,7 +231,7 @@ describe('slabs', () => {
 
   test('encode strings of any size', () => {
     const slab = new Slab();
-    for (const length of [0, 1, 682, 683, 700, LIMITS.valueBytesMax]) {
+    for (const length of [0, 1, 682, 683, 700, 1024, 1025, 2049, LIMITS.valueBytesMax]) {
       expect(slab.encode('é'.repeat(length))).toHaveLength(length * 2);
     }
     expect(slab.encode('\ud800')).toEqual(Uint8Array.of(0xef, 0xbf, 0xbd));

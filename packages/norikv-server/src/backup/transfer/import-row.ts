@@ -78,7 +78,9 @@ const readBytes = (
   return bytes;
 };
 
-const readExpiry = (given: JsonValue, nowMs: number, at: TextPosition): number => {
+/** Accepts digits in a string, which is how protobuf's JSON and some databases write a 64-bit integer. */
+const readExpiry = (field: JsonValue, nowMs: number, at: TextPosition): number => {
+  const given = typeof field === 'string' && /^\d+$/.test(field) ? Number(field) : field;
   if (given === null || given === 0) return 0;
   if (typeof given === 'number' && given >= EXPIRY_MS_MIN && given <= nowMs + TTL_MS_MAX) return Math.ceil(given);
   let what = kindOf(given);

@@ -1,4 +1,4 @@
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
 import { InputError } from './input-error.js';
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
@@ -44,6 +44,7 @@ const completeUtf8Length = (bytes: Buffer): number => {
 };
 
 const decodeUtf8 = (bytes: Buffer): DecodedText => {
+  if (isAscii(bytes)) return { text: bytes.toString('latin1') };
   const text = bytes.toString('utf8');
   if (isUtf8(bytes)) return { text };
   // Decoding has replaced the invalid bytes, so encoding again differs there.

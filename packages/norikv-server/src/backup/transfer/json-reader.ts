@@ -25,15 +25,29 @@ const CTRL_Z = 0x1a;
 
 /** Characters that stand for themselves in a string: all but control characters, quotes and backslashes. */
 const PLAIN = /[ !#-[\]-\uffff]*/y;
+const NO_CONTROLS = /^[ -\uffff]*$/;
 /** The repetition is bounded because each one takes stack space. */
 const ESCAPED = /(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[ !#-[\]-\uffff]*){1,1000}/y;
 const PARTIAL_ESCAPE = /\\(?:u[\da-fA-F]{0,3})?$/y;
+/** What precedes and follows the value in most rows of an export. */
+const EXPORTED_HEAD = /\{"key":"([ !#-[\]-\uffff]*)","value(Base64)?":(?=")/y;
+const EXPORTED_TAIL = /(?:,"version":\{"term":[1-9]\d*,"index":[1-9]\d*\})?(?:,"expiresAtMs":([1-9]\d*))?\}/y;
 const WORD = /[\w+.-]*/y;
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const LITERALS: ReadonlyMap<string, JsonValue> = new Map([
   ['true', true],
   ['false', false],
   ['null', null],
+]);
+
+const MIXED_ENCODINGS = 'The input is binary or damaged, or it mixes UTF-8 and UTF-16';
+/** What an unexpected character suggests. U+227B is the UTF-8 of `{"`, read as UTF-16. */
+const CAUSES: ReadonlyMap<string | undefined, string> = new Map([
+  ['\0', MIXED_ENCODINGS],
+  ['\u227b', MIXED_ENCODINGS],
+  ['/', 'JSON has no comments'],
+  ['#', 'JSON has no comments'],
+  ['`', 'Remove the Markdown fences'],
 ]);
 
 /** Thrown inside the reader when it reaches the end of the text that it has so far. */
@@ -45,7 +59,7 @@ const END_OF_TEXT = Symbol('end of text');
  * not reliably locate an error.
  *
  * 1. Between rows, skip white space, commas, byte order marks, Ctrl-Z and the brackets of arrays.
- * 2. Parse one row as strict JSON, by recursive descent.
+ * 2. Parse one row as strict JSON, by recursive descent. A row in the layout of an export takes a shortcut.
  * 3. If the text ends inside the row, return to the row's start. Try again once the buffered text has doubled, which
  *    keeps the total work linear.
  *
@@ -109,7 +123,7 @@ export class JsonReader {
       const position = this.#position();
       let row: JsonObject;
       try {
-        row = this.#object(1);
+        row = this.#exportedRow() ?? this.#object(1);
       } catch (error) {
         if (error === END_OF_TEXT) this.#at = this.#text.length;
         this.#checkLength(offset, position);
@@ -184,6 +198,23 @@ export class JsonReader {
     return true;
   }
 
+  /** Reads a row like `#object`, but several times faster and without `version`. Undefined: it has another layout. */
+  #exportedRow(): JsonObject | undefined {
+    const start = this.#at;
+    EXPORTED_HEAD.lastIndex = start;
+    const head = EXPORTED_HEAD.exec(this.#text);
+    if (head === null) return undefined;
+    this.#at = EXPORTED_HEAD.lastIndex;
+    const value = this.#string();
+    EXPORTED_TAIL.lastIndex = this.#at;
+    const tail = EXPORTED_TAIL.exec(this.#text);
+    this.#at = tail === null ? start : EXPORTED_TAIL.lastIndex;
+    if (tail === null) return undefined;
+    const fields = new Map<string, JsonValue>();
+    fields.set('key', head[1]!).set(head[2] === undefined ? 'value' : 'valueBase64', value);
+    return tail[1] === undefined ? fields : fields.set('expiresAtMs', Number(tail[1]));
+  }
+
   #value(depth: number): JsonValue {
     const code = this.#peek();
     if (code === QUOTE) return this.#string();
@@ -197,7 +228,11 @@ export class JsonReader {
     this.#at++;
     if (this.#take(CLOSE_OBJECT)) return fields;
     do {
-      if (this.#peek() !== QUOTE) throw this.#unexpected('a field name in double quotes');
+      const code = this.#peek();
+      if (code !== QUOTE) {
+        const hint = code === CLOSE_OBJECT ? 'Remove the comma before it' : undefined;
+        throw this.#unexpected('a field name in double quotes', hint);
+      }
       const name = this.#string();
       if (fields.has(name)) throw new InputError(`the field ${shown(name)} is repeated`, this.#position());
       if (!this.#take(COLON)) throw this.#unexpected('":"');
@@ -220,8 +255,14 @@ export class JsonReader {
   #string(): string {
     const text = this.#text;
     const start = this.#at++;
+    const end = text.indexOf('"', this.#at);
+    const content = text.slice(this.#at, end);
+    // For a long string, these three searches take half the time of PLAIN.
+    if (end >= 0 && !content.includes('\\') && NO_CONTROLS.test(content)) {
+      this.#at = end + 1;
+      return content;
+    }
     this.#skip(PLAIN);
-    if (text.charCodeAt(this.#at) === QUOTE) return text.slice(start + 1, this.#at++);
     while (this.#skip(ESCAPED));
     const code = text.charCodeAt(this.#at);
     if (code === QUOTE) return JSON.parse(text.slice(start, ++this.#at));
@@ -241,14 +282,13 @@ export class JsonReader {
     const value = NUMBER.test(word) ? Number(word) : LITERALS.get(word);
     if (value !== undefined) return value;
     this.#at = start;
-    throw this.#unexpected('a number, or a string in double quotes');
+    const hint = /^(?:NaN|-?Infinity)$/.test(word) ? `JSON has no ${word}; write null` : undefined;
+    throw this.#unexpected('a number, or a string in double quotes', hint);
   }
 
   #unexpected(expected: string, hint?: string): InputError {
     const found = this.#text[this.#at];
-    // U+227B is the UTF-8 for `{"` read as UTF-16.
-    const cause =
-      found === '\0' || found === '\u227b' ? 'The input is binary or damaged, or it mixes UTF-8 and UTF-16' : hint;
+    const cause = CAUSES.get(found) ?? hint;
     const problem = `invalid JSON: expected ${expected}, but found ${shown(found)}`;
     return new InputError(cause === undefined ? problem : `${problem}. ${cause}`, this.#position());
   }

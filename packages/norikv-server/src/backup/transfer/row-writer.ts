@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { ImportRow } from './import-row.js';
 
 /** The window: enough rows to fill a cluster's proposal batches, and a bound on memory for large values. */
-const ROWS_MAX = 2048;
+const ROWS_MAX = 4096;
 const BYTES_MAX = 8 * 1024 * 1024;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 2000;

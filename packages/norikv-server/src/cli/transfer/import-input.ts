@@ -6,20 +6,24 @@ import { CommandFailure } from '../failure.js';
 import { quoted } from '../output.js';
 import { tempDirFailure } from './temp-dir.js';
 
-const CHUNK_BYTES = 256 * 1024;
+const READ_BYTES = 1024 * 1024;
+/** Small enough that the text and the rows of a chunk die young. */
+const CHUNK_BYTES = 32 * 1024;
 
 /**
  * Reads without read-ahead, because a pending read of a pipe would keep the process from exiting.
  * @param length reads so many bytes from the start. Default: from the current position to the end.
  */
 async function* chunksOf(file: FileHandle, length?: number): AsyncGenerator<Uint8Array> {
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  const buffer = Buffer.allocUnsafe(READ_BYTES);
   for (let at = 0; at !== length; ) {
-    const wanted = Math.min(CHUNK_BYTES, (length ?? Number.POSITIVE_INFINITY) - at);
+    const wanted = Math.min(READ_BYTES, (length ?? Number.POSITIVE_INFINITY) - at);
     const { bytesRead } = await file.read(buffer, 0, wanted, length === undefined ? null : at);
     if (bytesRead === 0) return;
     at += bytesRead;
-    yield buffer.subarray(0, bytesRead);
+    for (let start = 0; start < bytesRead; start += CHUNK_BYTES) {
+      yield buffer.subarray(start, Math.min(start + CHUNK_BYTES, bytesRead));
+    }
   }
 }
 

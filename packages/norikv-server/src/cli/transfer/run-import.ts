@@ -147,6 +147,8 @@ class Import {
 
 export const runImport = async (options: ImportOptions, session: SessionOptions): Promise<void> => {
   const { rows, written, existing, expired, outsidePrefix } = await new Import(options, session).run();
+  if (rows === 0)
+    process.stderr.write('WARNING: The input has no rows. If an export wrote it, check that it succeeded.\n');
   const { isDryRun } = options;
   const skipped = Object.entries({ existing, expired, 'outside the prefix': outsidePrefix })
     .filter(([, count]) => count > 0)

@@ -165,6 +165,7 @@ test.each([
   ['{"keyBase64":"YQ","value":"","expiresAtMs":0}', { key: 'a', expiresAtMs: 0 }],
   ['{"key":"a","valueBase64":"_-8=\\n"}', { value: Buffer.of(0xff, 0xef) }],
   ['{"key":"a","value":"","expiresAtMs":1.8000000000005e12,"version":"1.2"}', { expiresAtMs: NOW_MS + 1 }],
+  ['{"key":"a","value":"","expiresAtMs":"1800000000000"}', { expiresAtMs: NOW_MS }],
 ])('accepts %s', async (text, row) => {
   expect(await read([Buffer.from(text)])).toMatchObject([row]);
 });
@@ -177,6 +178,9 @@ test.each([
   ['{"key":"a","value":"\t"}', 'must be written as "\\t"'],
   ['{\r\n  "key": "a"\r\n  "value": "1"\r\n}', 'line 5, column 3: invalid JSON: expected "," or "}"'],
   ['key,value', 'not CSV'],
+  ['// note', 'JSON has no comments'],
+  ['{"key":"a","value":"1",}', 'Remove the comma'],
+  ['{"key":"a","value":"1","expiresAtMs":NaN}', 'JSON has no NaN'],
   ['\0\0', 'binary or damaged'],
   [`{"version":${'['.repeat(99)}`, 'nested more than 32 deep'],
   ['{"key":"a","key":"b","value":"1"}', 'the field "key" is repeated'],

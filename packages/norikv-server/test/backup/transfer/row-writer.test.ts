@@ -76,7 +76,7 @@ test.each([false, true])(`duplicates keep their order under faults, ifAbsent %s 
 });
 
 test.each([
-  [5000, 'v', 2048],
+  [5000, 'v', 4096],
   [30, 'x'.repeat(1024 * 1024), 8],
 ])('limits the puts in flight, for %i rows', async (count, value, inFlightMax) => {
   const clock = new VirtualClock();

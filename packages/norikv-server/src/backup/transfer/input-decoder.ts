@@ -53,8 +53,8 @@ const decodeUtf8 = (bytes: Buffer): DecodedText => {
   while (at < bytes.length && bytes[at] === encoded[at]) at++;
   at = completeUtf8Length(encoded.subarray(0, at));
   const problem =
-    `byte 0x${bytes.toString('hex', at, at + 1)} is not valid UTF-8. If the file is in Latin-1, Windows-1252 or a mix ` +
-    'of encodings, convert it to UTF-8. Binary data belongs in keyBase64 or valueBase64';
+    `byte 0x${bytes.toString('hex', at, at + 1)} is not valid UTF-8. If the file is in Latin-1, Windows-1252 or a ` +
+    'mix of encodings, convert it to UTF-8. Binary data belongs in keyBase64 or valueBase64';
   return { text: bytes.toString('utf8', 0, at), problem };
 };
 

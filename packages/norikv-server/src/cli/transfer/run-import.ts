@@ -164,7 +164,7 @@ export const runImport = async (options: ImportOptions, session: SessionOptions)
       'OUTSIDE PREFIX': String(outsidePrefix),
     },
     plain:
-      `${isDryRun ? 'The input is valid. Would import' : 'Imported'} ${written} of ${rows} row${rows === 1 ? '' : 's'}` +
-      `${skipped.length > 0 ? ` (skipped: ${skipped.join(', ')})` : ''}.`,
+      `${isDryRun ? 'The input is valid. Would import' : 'Imported'} ${written} of ${rows} ` +
+      `${rows === 1 ? 'row' : 'rows'}${skipped.length > 0 ? ` (skipped: ${skipped.join(', ')})` : ''}.`,
   });
 };

@@ -1,4 +1,4 @@
-// The --temp-dir option of `export` and `import`. Temporary files hold keys and values, so only the owner may read them.
+// The --temp-dir option of `export` and `import`. Temporary files hold keys and values, so they are owner-only.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ export const parseTempDir = (given: string | undefined): string =>
 export const tempDirFailure = (parent: string, error: unknown): CommandFailure =>
   new CommandFailure(
     'TEMP_DIR_FAILED',
-    `Cannot write temporary files in ${parent} (${(error as Error).message}). Choose another directory with --temp-dir.`,
+    `Cannot write temporary files in ${parent} (${(error as Error).message}). Use --temp-dir to move them.`,
   );
 
 /** Runs `use` with a new directory of mode 0700, and removes it afterwards, also if `process.exit` ends the command. */

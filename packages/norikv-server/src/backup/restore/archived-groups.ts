@@ -4,6 +4,9 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup } from '../repository/backup.js';
 
+/** Each table costs a sync, however small it is, so that many small groups are best read concurrently. */
+const BATCH_GROUPS_MAX = 128;
+
 /** @throws BackupError if this version might misread the backup's entries or applied states */
 export const checkFeatureLevel = ({ id, featureLevel }: Backup): void => {
   if (featureLevel <= FEATURE_LEVEL) return;
@@ -34,7 +37,7 @@ export const inBatches = (backup: Backup, groups: readonly GroupId[], bytesMax: 
   let batchBytes = Number.POSITIVE_INFINITY;
   for (const group of groups) {
     const bytes = archivedBytes(backup, [group]);
-    if (batchBytes + bytes > bytesMax) {
+    if (batchBytes + bytes > bytesMax || batches.at(-1)?.length === BATCH_GROUPS_MAX) {
       batches.push([]);
       batchBytes = 0;
     }

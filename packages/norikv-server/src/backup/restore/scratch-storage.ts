@@ -1,6 +1,6 @@
 // A node's storage as a restore uses it: without a log, with little memory, and with unpaced background work.
 import type { Clock, FileSystem } from 'nori-io';
-import type { TaskExecutor } from 'nori-lsm';
+import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
@@ -13,7 +13,7 @@ const BLOCK_CACHE_BYTES = 4 * 1024 * 1024;
 export interface RestoreEnvironment {
   readonly fs: FileSystem;
   readonly clock: Clock;
-  /** Default: nori-lsm's own. */
+  /** Default: this thread, which has no requests to serve. Worker threads would add a heap each. */
   readonly executor?: TaskExecutor | undefined;
   /** An abort rejects with the signal's reason, after the files are removed. */
   readonly signal?: AbortSignal | undefined;
@@ -46,7 +46,7 @@ export const openScratchStorage = (
       blockCacheBytes: BLOCK_CACHE_BYTES,
       paceBackground: false,
       diskReads: 'sync',
-      ...(executor === undefined ? {} : { executor }),
+      executor: executor ?? inlineExecutor(fs, { clock }),
     },
     {
       groupTimeMs,

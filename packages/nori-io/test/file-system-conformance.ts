@@ -177,6 +177,18 @@ export function fileSystemConformance(name: string, make: () => Promise<Playgrou
       await expect(fs.syncDir(`${dir}/none`)).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
     });
 
+    test('rmdir removes only an empty directory', async () => {
+      const dir = fresh();
+      await fs.mkdir(dir);
+      await put(`${dir}/a`, 'a');
+      await expect(fs.rmdir!(dir)).rejects.toMatchObject({ code: 'IO_FAILED' });
+      await expect(fs.rmdir!(`${dir}/a`)).rejects.toMatchObject({ code: 'IO_WRONG_KIND' });
+      await fs.unlink(`${dir}/a`);
+      await fs.rmdir!(dir);
+      expect(await fs.stat(dir)).toBeUndefined();
+      await expect(fs.rmdir!(dir)).rejects.toMatchObject({ code: 'IO_NOT_FOUND' });
+    });
+
     test('an open file outlives its name', async () => {
       const path = fresh();
       await put(path, 'still here');

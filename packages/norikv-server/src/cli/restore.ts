@@ -69,6 +69,7 @@ const restore = async (
   const { formatTime, parseAt, selectBackup } = await import('./backup/time.js');
   if (flags.at !== undefined) parseAt(flags.at);
   const { nodeFileSystem: fs, systemClock: clock } = await import('nori-io');
+  const { limitGarbage } = await import('../adapters/process/garbage-limit.js');
   const { Repository } = await import('../backup/repository/repository.js');
   const { restoreBackup } = await import('../backup/restore/restore.js');
   const { successorId } = await import('../domain/cluster/cluster-id.js');
@@ -84,6 +85,7 @@ const restore = async (
   const clusterId = flags.replace ? successorId(backup.clusterId, randomBytes) : toHex(randomBytes(16));
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);
+  limitGarbage();
 
   const stop = new AbortController();
   void new StopSignal().received.then((name) =>

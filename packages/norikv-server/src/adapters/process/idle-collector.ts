@@ -12,7 +12,7 @@ const BUSY_SHARE_MAX = 0.1;
 const QUIET_CHECKS = 3;
 
 /** Obtains V8's `gc` function, which Node.js exposes only through this flag. */
-const garbageCollector = (): (() => void) => {
+export const garbageCollector = (): (() => void) => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   setFlagsFromString('--no-expose-gc');

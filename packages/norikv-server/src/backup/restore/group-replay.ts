@@ -14,8 +14,8 @@ import { inBatches } from './archived-groups.js';
 import { LiveKeys } from './live-keys.js';
 import { moveTablesInto, openScratchStorage, type RestoreEnvironment, type StorageDirs } from './scratch-storage.js';
 
-/** Enough to overlap downloading, writing and syncing. */
-const CONCURRENT_SNAPSHOTS = 3;
+/** One is written while the other is synced or ingested. The reader downloads ahead for both. */
+const CONCURRENT_SNAPSHOTS = 2;
 /** Small groups share an ingestion, because each one syncs the directory and the manifest. */
 const INGESTION_BYTES = 16 * 1024 * 1024;
 

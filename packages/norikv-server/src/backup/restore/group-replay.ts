@@ -61,8 +61,8 @@ export class GroupReplay {
     try {
       await replay.#installSnapshots(archived, dirs.incoming);
       await replay.#applyEntries(archived);
-      // Whatever depends on several groups, such as the outcome of a prepared transaction, must be settled here. Callers
-      // that replay a few groups at a time do so in descending order for that reason.
+      // Whatever depends on several groups, such as the outcome of a prepared transaction, must be settled here.
+      // Callers that replay a few groups at a time do so in descending order for that reason.
       return replay;
     } catch (error) {
       await replay.storage.close().catch(() => {});

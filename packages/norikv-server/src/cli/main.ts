@@ -4,6 +4,13 @@ import { describeFailure, EXIT, type ExitCode, usageFailure } from './failure.js
 import { endOnBrokenPipe, flushOut } from './output.js';
 import { buildProgram } from './program.js';
 
+/** By command: what an extra argument was probably meant to be. */
+const EXCESS_ADVICE: Readonly<Record<string, string>> = {
+  restore: 'Give the directory with --data-dir, and put a time with spaces in quotes.',
+  export: 'Give a backup with --from, put a time with spaces in quotes, and redirect the output to a file.',
+  recover: 'Name the lost nodes with commas, as in --lost db2,db3.',
+};
+
 /** Converts a parse error of Commander to a usage error. */
 const describeParseError = (error: CommanderError): { exitCode: ExitCode; line: string } => {
   if (error.code === 'commander.help') {
@@ -14,7 +21,8 @@ const describeParseError = (error: CommanderError): { exitCode: ExitCode; line: 
     const message = '--token is not an option, because other users could see it; use --token-file or NORIKV_TOKEN';
     return describeFailure(usageFailure(message));
   }
-  return describeFailure(usageFailure(error.message.replace(/^error: /, '')));
+  const advice = EXCESS_ADVICE[/^error: too many arguments for '(\w+)'/.exec(error.message)?.[1] ?? ''] ?? '';
+  return describeFailure(usageFailure(`${error.message.replace(/^error: /, '')} ${advice}`));
 };
 
 const run = async (): Promise<ExitCode> => {

@@ -244,5 +244,6 @@ const locked = (store: ObjectStore, record: LeaseRecord | undefined): BackupErro
   new BackupError(
     'REPOSITORY_LOCKED',
     `${store.location} is locked by ${nameOf(record)}. Nothing was changed. ` +
-      `Wait for that command to end, or stop it. If it was killed, its lock expires within ${EXPIRY_MS / 1000} s.`,
+      'Wait for that command to end, or stop it; `norikv backup --follow` holds the lock as long as it runs. ' +
+      `If the command was killed, its lock expires within ${EXPIRY_MS / 1000} s.`,
   );

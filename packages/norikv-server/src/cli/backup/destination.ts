@@ -10,7 +10,13 @@ import { usageFailure } from '../failure.js';
 const URL_LIKE = /^(?:[a-z][a-z0-9+.-]+:\/|s3(?::|;|\/\/))/i;
 
 /** Reads and creates nothing at the destination. @throws CommandFailure or ConfigError */
-export const openDestination = async (text: string): Promise<ObjectStore> => {
+export const openDestination = (text: string): Promise<ObjectStore> => open(text);
+
+/** Like {@link openDestination}, for a command that adds a backup: refuses a path inside a node's data directory. */
+export const openDestinationToWrite = async (text: string): Promise<ObjectStore> =>
+  open(text, (await import('./data-dir-check.js')).checkOutsideDataDir);
+
+const open = async (text: string, checkDir?: (dir: string) => Promise<void>): Promise<ObjectStore> => {
   const given = trimmed(text);
   if (/^s3:\/\//i.test(given)) return openS3(given);
   const dir = parsePath('DEST', /^file:\/\/\//i.test(given) ? fileURLToPath(given) : text);
@@ -19,6 +25,7 @@ export const openDestination = async (text: string): Promise<ObjectStore> => {
     const start = dir === '-' ? dir : `${URL_LIKE.exec(dir)![0]}...`;
     throw usageFailure(`DEST: ${shown(start)} is not allowed; allowed: a directory or s3://BUCKET/PREFIX`);
   }
+  await checkDir?.(dir);
   const [{ nodeFileSystem }, { DirectoryStore }] = await Promise.all([
     import('nori-io'),
     import('../../backup/stores/directory-store.js'),

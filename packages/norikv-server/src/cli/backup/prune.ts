@@ -61,7 +61,7 @@ const prune = async (store: ObjectStore, beforeMs: number): Promise<PruneReport>
   });
   const writer = await openSystemWriter(store, undefined, stop.signal).catch((error: unknown) => {
     if (!(error instanceof BackupError && error.code === 'REPOSITORY_LOCKED')) throw error;
-    const advice = '`norikv backup --follow` holds the lock as long as it runs; give it --keep-days, and it prunes.';
+    const advice = 'With --keep-days, `norikv backup --follow` also prunes.';
     throw new BackupError(error.code, `${error.message} ${advice}`);
   });
   try {

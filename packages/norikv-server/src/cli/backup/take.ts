@@ -12,7 +12,7 @@ import { type OutputFormat, surviveBrokenPipe, writeResult } from '../output.js'
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes, formatDuration } from '../units.js';
-import { openDestination } from './destination.js';
+import { openDestinationToWrite } from './destination.js';
 import { backupJson } from './list.js';
 import { describeTransfer, ProgressLine } from './progress.js';
 import { withBackupSource } from './remote-source.js';
@@ -34,7 +34,7 @@ export interface BackupRequest {
 
 export const runBackup = async (session: SessionOptions, dest: string, request: BackupRequest): Promise<void> => {
   const { isFull, intervalMs, keepMs, bytesPerSecond } = request;
-  const store = await openDestination(dest);
+  const store = await openDestinationToWrite(dest);
   const stop = new AbortController();
   const { signal } = stop;
   const timedOut = new StopSignal().received.then(async (name) => {

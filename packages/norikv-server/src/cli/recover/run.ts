@@ -9,7 +9,7 @@ import { Repository } from '../../backup/repository/repository.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { sleep } from '../../backup/take/waiting.js';
 import type { BackupSource } from '../../ports/backup.js';
-import { openDestination } from '../backup/destination.js';
+import { openDestinationToWrite } from '../backup/destination.js';
 import { describeTransfer, ProgressLine } from '../backup/progress.js';
 import { withBackupSource } from '../backup/remote-source.js';
 import { formatTime } from '../backup/time.js';
@@ -34,7 +34,7 @@ export interface RecoverRequest {
 }
 
 export const runRecover = async (session: SessionOptions, request: RecoverRequest): Promise<void> => {
-  const store = await openDestination(request.dest);
+  const store = await openDestinationToWrite(request.dest);
   const isJson = session.output === 'json';
   await withBackupSource(session, async (source) => {
     const { clusterId } = await source.layout();

@@ -57,7 +57,7 @@ export const restoreCommand = (): Command =>
           SIZE: formatBytes(bytes),
           USERS: String(users),
         },
-        plain: describe(restored, ownerNote),
+        plain: describe(restored, ownerNote, sourceOf(loaded, 'node-id') === 'default'),
       });
     });
 
@@ -162,12 +162,13 @@ const ownerNoteOf = (dataDir: string, uid: number | undefined): string | undefin
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
-const describe = (restored: Restored, ownerNote: string | undefined): string => {
+const describe = (restored: Restored, ownerNote: string | undefined, isDefaultId: boolean): string => {
   const { backup, time, dataDir, nodeId, clusterId, replacesClusterId, groups, bytes, users } = restored;
   return [
     `Restored backup ${backup} of ${time} to ${dataDir}: ` +
       `${formatBytes(bytes)} in ${counted(groups, 'Raft group')}, and ${counted(users, 'user')}.`,
     `Node ${nodeId} is the only member of the new cluster ${clusterId}.`,
+    isDefaultId ? `${nodeId} is the default ID. For a node with another ID, restore again with --node-id.` : undefined,
     replacesClusterId === null
       ? 'Node.js clients that are still running refuse a new cluster until they are restarted.'
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,

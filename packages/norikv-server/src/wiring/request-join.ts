@@ -52,7 +52,8 @@ export const requestJoin = async (
     new StartupError(
       'NODE_ID_KNOWN',
       `Cluster ${clusterId} already has a node ${config.nodeId}, but ${config.dataDir} is blank. ` +
-        'Start the node with its own data directory, or as a new node with another --node-id.',
+        'Start the node with its own data directory, or as a new node with another --node-id. ' +
+        'After a restore, a node of the former cluster still runs: stop it, and move its data away.',
     );
   try {
     await transport.start({ onFrame: () => {}, onUnreachable: () => {} });

@@ -127,6 +127,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     await second.stop();
     const line = await refusal({ id: 'n2', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
     expect(line).toMatch(/^norikv: NODE_ID_KNOWN: .*n2.*blank.*--node-id/);
+    expect(line).toMatch(/After a restore, .* former cluster/);
     // The refused directory is still blank, so it can join under a new id.
     await start({ id: 'n3', dataDir: 'blank', gossip: await freeGossipAddress(), join: [gossip] });
   });
@@ -188,6 +189,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     const line = await refusal({ id: 'n2', gossip: elsewhere, join: [gossip] });
     expect(line).toMatch(/^norikv: CLUSTER_MISMATCH: .*n2 belongs to cluster [0-9a-f]{32}, but node n1 .*--join/);
     expect(line).toMatch(/ started alone .* empty its directory/);
+    expect(line).toMatch(/restored, .* stop node n1 /);
   });
 });
 

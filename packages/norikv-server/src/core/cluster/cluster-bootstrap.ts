@@ -128,7 +128,8 @@ export class ClusterBootstrap {
     if (foundOwn()) return this.#announceMembership(identity);
     const wasAlone = identity.members?.length === 1;
     const hint = wasAlone
-      ? ' This node was started alone before and is a cluster of one. If it holds no data, empty its directory.'
+      ? ` This node is a cluster of one. If it was restored, all others must start empty: stop node ${other.nodeId} ` +
+        'and move its data away. If this node was started alone before and holds no data, empty its directory.'
       : '';
     throw new StartupError(
       'CLUSTER_MISMATCH',

@@ -25,6 +25,7 @@ const OUTAGE_CODES: ReadonlySet<BackupErrorCode> = new Set([
 export type FollowEvent =
   | { readonly kind: 'backup'; readonly taken: TakenBackup }
   | { readonly kind: 'pruned'; readonly report: PruneReport }
+  | { readonly kind: 'prune-failed'; readonly error: Error }
   /** Once per outage. */
   | { readonly kind: 'failing'; readonly error: Error }
   | { readonly kind: 'recovered'; readonly outageMs: number };
@@ -78,13 +79,10 @@ class Follower {
 
   /** Returns false if an outage prevented the backup. */
   async #attempt(startedMs: number): Promise<boolean> {
-    const { clock, writer, keepMs, onEvent, signal } = this.#options;
+    const { clock, writer, keepMs, onEvent } = this.#options;
     try {
       await this.#takeCut(startedMs);
-      if (keepMs !== undefined && clock.monotonic() >= this.#pruneAtMs) {
-        this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
-        onEvent({ kind: 'pruned', report: await abortable(pruneOlder(writer, keepMs), signal) });
-      }
+      await this.#pruneIfDue();
     } catch (error) {
       if (!(error instanceof BackupError && OUTAGE_CODES.has(error.code))) throw error;
       this.#reportFailure(error, startedMs);
@@ -120,6 +118,19 @@ class Follower {
       [obsolete, this.#latestRun] = [this.#latestRun, run];
     } finally {
       await obsolete?.close();
+    }
+  }
+
+  async #pruneIfDue(): Promise<void> {
+    const { clock, writer, keepMs, onEvent, signal } = this.#options;
+    if (keepMs === undefined || clock.monotonic() < this.#pruneAtMs) return;
+    this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
+    try {
+      onEvent({ kind: 'pruned', report: await abortable(pruneOlder(writer, keepMs), signal) });
+    } catch (error) {
+      // New backups matter more. If they are affected too, the next one fails.
+      if (!(error instanceof BackupError)) throw error;
+      onEvent({ kind: 'prune-failed', error });
     }
   }
 

@@ -1,6 +1,7 @@
 // Runs `norikv backup DEST`, once or with --follow, and prints what happens.
 import { randomBytes } from 'node:crypto';
 import { systemClock as clock } from 'nori-io';
+import { BackupError } from '../../backup/backup-error.js';
 import type { Backup, PruneReport } from '../../backup/repository/backup.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
 import { freeSpaceAfter, pruneOlder } from '../../backup/take/retention.js';
@@ -89,7 +90,12 @@ const backUpOnce = async (
   line.end();
   for (const explanation of explainSnapshots(snapshots, backup.groupCount)) line.note(explanation);
   await writeBackup(output, backup, snapshots);
-  if (keepMs !== undefined) line.note(describePruning(await abortable(pruneOlder(writer, keepMs), signal)));
+  if (keepMs === undefined) return;
+  const report = await abortable(pruneOlder(writer, keepMs), signal).catch((error: unknown) => {
+    if (!(error instanceof BackupError)) throw error;
+    throw new BackupError(error.code, `Backup ${backup.id} was stored, but pruning failed: ${error.message}`);
+  });
+  line.note(describePruning(report));
 };
 
 /** JSON has every backup. Other output has the first, and then one per hour as a sign of life. */
@@ -115,6 +121,8 @@ const followOutput = (output: OutputFormat, line: ProgressLine) => {
       lastCopiedBytes = Number.POSITIVE_INFINITY;
       if (event.kind === 'failing') note(`Backups are failing, and will be retried: ${event.error.message}`);
       else if (event.kind === 'recovered') note(`Backups succeed again, after ${formatDuration(event.outageMs)}.`);
+      else if (event.kind === 'prune-failed')
+        note(`WARNING: Backups go on, but pruning failed: ${event.error.message}`);
       else if (event.kind === 'pruned') {
         if (event.report.removedBackups > 0) note(describePruning(event.report));
       } else {

@@ -128,3 +128,16 @@ test('prunes hourly, counting from the latest backup', async () => {
   await expectWhole('b6');
   await end();
 });
+
+test('keeps following if a damaged backup prevents pruning', async () => {
+  const { store, runBusy, reports, taken, end } = await start({ intervalMs: 10 * MINUTE_MS, keepMs: 600 * MINUTE_MS });
+  await runBusy(15 * MINUTE_MS);
+  const names: string[] = [];
+  for await (const { name } of store.list('backups/')) names.push(name);
+  const [manifest, bytes] = [names[0]!, (await store.get(names[0]!))!];
+  await store.put(manifest, bytes.subarray(0, 10));
+  await runBusy(70 * MINUTE_MS);
+  expect([reports(), taken().length]).toEqual([['pruned', 'prune-failed'], 9]);
+  await store.put(manifest, bytes);
+  await end();
+});

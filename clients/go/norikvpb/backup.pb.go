@@ -1761,8 +1761,10 @@ type HoldReplicasResponse_Snapshot struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Position         *LogPosition           `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	ApproximateBytes uint64                 `protobuf:"varint,2,opt,name=approximate_bytes,json=approximateBytes,proto3" json:"approximate_bytes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The CRC-32C of the data of the entry at `position`, if the log still has that entry.
+	Checksum      *uint32 `protobuf:"varint,3,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HoldReplicasResponse_Snapshot) Reset() {
@@ -1805,6 +1807,13 @@ func (x *HoldReplicasResponse_Snapshot) GetPosition() *LogPosition {
 func (x *HoldReplicasResponse_Snapshot) GetApproximateBytes() uint64 {
 	if x != nil {
 		return x.ApproximateBytes
+	}
+	return 0
+}
+
+func (x *HoldReplicasResponse_Snapshot) GetChecksum() uint32 {
+	if x != nil && x.Checksum != nil {
+		return *x.Checksum
 	}
 	return 0
 }
@@ -2157,15 +2166,17 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x05holds\x18\x03 \x03(\v2#.norikv.v1.HoldReplicasRequest.HoldR\x05holds\x1aJ\n" +
 	"\x04Hold\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12,\n" +
-	"\x05after\x18\x02 \x01(\v2\x16.norikv.v1.LogPositionR\x05after\"\xc7\x03\n" +
+	"\x05after\x18\x02 \x01(\v2\x16.norikv.v1.LogPositionR\x05after\"\xf6\x03\n" +
 	"\x14HoldReplicasResponse\x12@\n" +
 	"\aresults\x18\x01 \x03(\v2&.norikv.v1.HoldReplicasResponse.ResultR\aresults\x1a3\n" +
 	"\x03Log\x12\x1f\n" +
 	"\bchecksum\x18\x01 \x01(\rH\x00R\bchecksum\x88\x01\x01B\v\n" +
-	"\t_checksum\x1ak\n" +
+	"\t_checksum\x1a\x99\x01\n" +
 	"\bSnapshot\x122\n" +
 	"\bposition\x18\x01 \x01(\v2\x16.norikv.v1.LogPositionR\bposition\x12+\n" +
-	"\x11approximate_bytes\x18\x02 \x01(\x04R\x10approximateBytes\x1a\xca\x01\n" +
+	"\x11approximate_bytes\x18\x02 \x01(\x04R\x10approximateBytes\x12\x1f\n" +
+	"\bchecksum\x18\x03 \x01(\rH\x00R\bchecksum\x88\x01\x01B\v\n" +
+	"\t_checksum\x1a\xca\x01\n" +
 	"\x06Result\x127\n" +
 	"\x03log\x18\x01 \x01(\v2#.norikv.v1.HoldReplicasResponse.LogH\x00R\x03log\x12F\n" +
 	"\bsnapshot\x18\x02 \x01(\v2(.norikv.v1.HoldReplicasResponse.SnapshotH\x00R\bsnapshot\x125\n" +
@@ -2361,6 +2372,7 @@ func file_norikv_v1_backup_proto_init() {
 	}
 	file_norikv_v1_backup_proto_msgTypes[19].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[31].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[32].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[33].OneofWrappers = []any{
 		(*HoldReplicasResponse_Result_Log)(nil),
 		(*HoldReplicasResponse_Result_Snapshot)(nil),

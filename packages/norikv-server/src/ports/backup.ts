@@ -82,7 +82,13 @@ export interface HoldRequest {
 export type HoldResult =
   /** `checksum` is the CRC-32C of the data of the entry at `after`, if the log still has that entry. */
   | { readonly kind: 'log'; readonly checksum: number | undefined }
-  | { readonly kind: 'snapshot'; readonly position: LogPosition; readonly approximateBytes: number }
+  /** `checksum` is that of the entry at `position`. A later backup compares it, to detect a rollback. */
+  | {
+      readonly kind: 'snapshot';
+      readonly position: LogPosition;
+      readonly checksum: number | undefined;
+      readonly approximateBytes: number;
+    }
   /**
    * - `compacted`: the log no longer reaches back to `after`.
    * - `behind`: the log does not reach `after` yet.

@@ -86,7 +86,8 @@ const toHoldResult = (result: HoldResult) => {
       return { case: 'log', value: result.checksum === undefined ? {} : { checksum: result.checksum } } as const;
     case 'snapshot': {
       const value = { position: toPosition(result.position), approximateBytes: toUint64(result.approximateBytes) };
-      return { case: 'snapshot', value } as const;
+      const { checksum } = result;
+      return { case: 'snapshot', value: checksum === undefined ? value : { ...value, checksum } } as const;
     }
     case 'refused':
       return { case: 'refused', value: REFUSALS[result.reason] } as const;
@@ -98,8 +99,8 @@ const holdResultOf = ({ result }: Response<'holdReplicas'>['results'][number]): 
     case 'log':
       return { kind: 'log', checksum: result.value.checksum };
     case 'snapshot': {
-      const { position, approximateBytes } = result.value;
-      return { kind: 'snapshot', position: positionOf(position), approximateBytes: Number(approximateBytes) };
+      const { position, checksum, approximateBytes } = result.value;
+      return { kind: 'snapshot', position: positionOf(position), checksum, approximateBytes: Number(approximateBytes) };
     }
     default:
       return refusalOf(result.value);

@@ -155,7 +155,7 @@ const holdAndCopyLogs = async (
   for (const [at, result] of (await session.hold(nodeId, requests)).entries()) {
     const { group } = requests[at]!;
     if (result.kind !== 'snapshot') return refusal(group, result.kind === 'refused' ? result.reason : result.kind);
-    draft.restart(group, result.position);
+    draft.restart(group, result.position, result.checksum);
     snapshots.push({ nodeId, group, position: result.position, approximateBytes: result.approximateBytes });
   }
   const [refused] = await copyLogs(session, nodeId, draft, assignment);

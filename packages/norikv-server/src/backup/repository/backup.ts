@@ -21,7 +21,7 @@ export interface BackupSummary {
 /** A group in a backup: a snapshot, and the log from there to `position`. */
 export interface ArchivedGroup {
   readonly position: LogPosition;
-  /** The CRC-32C of the data of the entry at `position`, if the backup has that entry. */
+  /** The CRC-32C of the data of the entry at `position`. It may be unknown if no entries follow the snapshot. */
   readonly checksum: number | undefined;
   readonly snapshotPosition: LogPosition;
   readonly snapshotBytes: number;
@@ -67,8 +67,11 @@ export interface BackupReader {
 export interface BackupDraft {
   /** Where the group's log ends so far. Undefined: the draft does not have the group. */
   position(group: GroupId): LogPosition | undefined;
-  /** Forgets what the draft has of a group, and starts it at a snapshot whose bytes `addSnapshot` must then supply. */
-  restart(group: GroupId, snapshotPosition: LogPosition): void;
+  /**
+   * Forgets what the draft has of a group, and starts it at a snapshot whose bytes `addSnapshot` must then supply.
+   * @param checksum that of the entry at `snapshotPosition`, if it is known
+   */
+  restart(group: GroupId, snapshotPosition: LogPosition, checksum?: number): void;
   /** Leaves a group out. Only for a recovery. */
   omit(group: GroupId): void;
   /**

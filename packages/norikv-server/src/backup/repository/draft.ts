@@ -67,10 +67,10 @@ export class Draft implements BackupDraft {
     return (this.#changed.get(group) ?? this.#inherited.get(group))?.position;
   }
 
-  restart(group: GroupId, { term, index }: LogPosition): void {
+  restart(group: GroupId, { term, index }: LogPosition, checksum?: number): void {
     this.omit(group);
     const position = { term, index };
-    this.#changed.set(group, { position, checksum: undefined, log: [], snapshot: { position, pieces: undefined } });
+    this.#changed.set(group, { position, checksum, log: [], snapshot: { position, pieces: undefined } });
   }
 
   omit(group: GroupId): void {

@@ -65,7 +65,9 @@ export class LogDecoder {
     if (term !== position.term || index !== position.index) {
       throw new RangeError(`it ends at ${term}.${index} instead of ${position.term}.${position.index}`);
     }
-    if (checksum !== this.#checksum) throw new RangeError(`entry ${index} has another checksum`);
+    // Without entries, the checksum is that of an entry which the snapshot covers.
+    if (this.#checksum === undefined || checksum === this.#checksum) return;
+    throw new RangeError(`entry ${index} has another checksum`);
   }
 
   /** Undefined if the entry is incomplete. */

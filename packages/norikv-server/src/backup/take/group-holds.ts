@@ -82,7 +82,7 @@ export class GroupHolds {
     this.#holdError = undefined;
     await this.#holdLogs(new ReplicaChooser(replicas, this.#failures));
     await this.#hold(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
-      if (result.kind === 'snapshot') this.#draft.restart(group, result.position);
+      if (result.kind === 'snapshot') this.#draft.restart(group, result.position, result.checksum);
     });
   }
 

@@ -127,8 +127,12 @@ export class ReplicaHolds implements ReplicaAccess {
     });
     for (let from = 0; from < requests.length; from += CHECKSUMS_PER_STEP) {
       const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after }, i) => {
-        if (results[from + i]!.kind !== 'log') return;
-        results[from + i] = { kind: 'log', checksum: await this.#checksumAt(group, after!) };
+        const result = results[from + i]!;
+        if (result.kind === 'log') results[from + i] = { ...result, checksum: await this.#checksumAt(group, after!) };
+        if (result.kind !== 'snapshot') return;
+        // An unreadable log must not prevent a full backup.
+        const checksum = await this.#checksumAt(group, result.position).catch(() => undefined);
+        results[from + i] = { ...result, checksum };
       });
       await Promise.all(step);
     }
@@ -142,7 +146,7 @@ export class ReplicaHolds implements ReplicaAccess {
     if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
     const snapshot = new HeldSnapshot(store.snapshot(group, applied, true), flushed);
     this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
-    return { kind: 'snapshot', position: snapshot.position, approximateBytes: sizeOf(group) };
+    return { kind: 'snapshot', position: snapshot.position, checksum: undefined, approximateBytes: sizeOf(group) };
   }
 
   #holdLog(id: string, group: GroupId, after: LogPosition): HoldResult {

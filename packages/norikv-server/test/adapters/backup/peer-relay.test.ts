@@ -28,7 +28,8 @@ test('preserves every kind of hold and its result', async () => {
     { kind: 'log', checksum: undefined },
     { kind: 'log', checksum: 0 },
     { kind: 'log', checksum: 2 ** 32 - 1 },
-    { kind: 'snapshot', position: LAST, approximateBytes: 2 ** 40 },
+    { kind: 'snapshot', position: LAST, checksum: undefined, approximateBytes: 2 ** 40 },
+    { kind: 'snapshot', position: LAST, checksum: 0, approximateBytes: 0 },
     ...REFUSALS,
   ];
   const hold = vi.fn(async () => results);

@@ -172,13 +172,17 @@ export class ModelCluster implements BackupSource {
     if (after === undefined) {
       const position = this.#lastOf(node, group);
       holds.set(group, { afterIndex: position.index, snapshot: this.snapshotAt(group, position.index) });
-      return { kind: 'snapshot', position, approximateBytes: this.snapshotBytes };
+      const checksum = this.#checksumAt(node, group, position);
+      return { kind: 'snapshot', position, checksum, approximateBytes: this.snapshotBytes };
     }
     const reason = this.#refusalOf(node, group, after.index, after);
     if (reason !== undefined) return { kind: 'refused', reason };
     holds.set(group, { afterIndex: after.index });
-    const isRetained = after.index > (node.compacted.get(group) ?? 0);
-    return { kind: 'log', checksum: isRetained ? crc32c(this.logs.get(group)![after.index - 1]!.data) : undefined };
+    return { kind: 'log', checksum: this.#checksumAt(node, group, after) };
+  }
+
+  #checksumAt(node: ModelNode, group: GroupId, { index }: LogPosition): number | undefined {
+    return index > (node.compacted.get(group) ?? 0) ? crc32c(this.logs.get(group)![index - 1]!.data) : undefined;
   }
 
   #refusalOf(node: ModelNode, group: GroupId, afterIndex: number, through: LogPosition) {

@@ -100,6 +100,16 @@ describe('continuing the previous backup', () => {
     expect((await take()).reasons).toEqual([]);
   });
 
+  test('starts over if a group was rolled back to before a snapshot that no entries follow', async () => {
+    const { cluster, take } = await start();
+    cluster.write(5);
+    await take();
+    cluster.logs.get(GROUP_2)!.length = 3;
+    cluster.write(5);
+    expect(await take()).toMatchObject({ backup: { kind: 'full' }, reasons: ['diverged'] });
+    expect((await take()).reasons).toEqual([]);
+  });
+
   test('waits for lagging replicas instead of taking snapshots', async () => {
     const { cluster, take, clock } = await start();
     cluster.write(5);

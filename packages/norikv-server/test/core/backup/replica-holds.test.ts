@@ -122,7 +122,9 @@ describe('logs', () => {
     await start();
     const after = await write(A, ...values(1));
     const [entry] = (await readLog(A, after.index - 1, after)) as LogEntry[];
-    expect(await holdOne(A, after)).toEqual({ kind: 'log', checksum: crc32c(entry!.data) });
+    const checksum = crc32c(entry!.data);
+    expect(await holdOne(A, undefined)).toMatchObject({ kind: 'snapshot', position: after, checksum });
+    expect(await holdOne(A, after)).toEqual({ kind: 'log', checksum });
     const through = await write(A, ...values(5));
     await flush();
     const entries = (await readLog(A, after.index, through)) as LogEntry[];

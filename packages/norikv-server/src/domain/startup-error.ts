@@ -45,5 +45,5 @@ export const dataOutdated = (evidence: string): StartupError =>
     `${evidence}: the data directory is an older copy, or the disk has lost writes. ` +
       'Start the node with its current directory, ' +
       'or start a new node with another --node-id and an empty directory. ' +
-      'A backup must be restored on all nodes at once.',
+      'Offline copies must be put back on all nodes at once.',
   );

@@ -41,7 +41,7 @@ export class AtomicFile implements MetaFile, FenceFile {
       const length = await file.read(all, 0);
       const end = length - CHECKSUM_BYTES;
       if (end < 0 || crc32c(all.subarray(0, end)) !== readU32LE(all, end)) {
-        throw new StartupError('DATA_CORRUPT', `${this.#path} is damaged; restore it from a backup.`);
+        throw new StartupError('DATA_CORRUPT', `${this.#path} is damaged. Replace the node, or restore a backup.`);
       }
       return all.subarray(0, end);
     } finally {

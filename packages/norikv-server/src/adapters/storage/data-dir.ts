@@ -204,7 +204,11 @@ const parse = (dir: string, text: string): DataIdentity => {
   try {
     value = JSON.parse(text) as Partial<DataIdentity>;
   } catch (cause) {
-    throw new StartupError('DATA_CORRUPT', `${dir}/${IDENTITY_FILE} is damaged; restore it from a backup.`, { cause });
+    throw new StartupError(
+      'DATA_CORRUPT',
+      `${dir}/${IDENTITY_FILE} is damaged. Replace the node, or restore a backup.`,
+      { cause },
+    );
   }
   const { format, clusterId, nodeId, shardCount, phase, members, groups, start, ignoredAddresses } = value ?? {};
   if (typeof format === 'number' && format > DATA_FORMAT) {
@@ -234,7 +238,10 @@ const parse = (dir: string, text: string): DataIdentity => {
     (groups === undefined || (Number.isInteger(groups) && groups >= 1 && groups <= SHARD_COUNT)) &&
     (start === undefined || (Number.isSafeInteger(start.number) && typeof start.id === 'string'));
   if (!valid) {
-    throw new StartupError('DATA_CORRUPT', `${dir}/${IDENTITY_FILE} is damaged; restore it from a backup.`);
+    throw new StartupError(
+      'DATA_CORRUPT',
+      `${dir}/${IDENTITY_FILE} is damaged. Replace the node, or restore a backup.`,
+    );
   }
   return value as DataIdentity;
 };

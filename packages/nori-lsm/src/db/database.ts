@@ -271,6 +271,18 @@ export class Database {
     }
   }
 
+  /** Seals the active memtable only once no other is sealed, because a second sealed one would stall writes. */
+  async #flushThrough(seq: number): Promise<void> {
+    const { flusher } = this.engine;
+    while (seq > this.versions.flushedSeq) {
+      await this.settled();
+      this.assertWritable();
+      const newest = flusher.sealed.at(-1);
+      if (newest === undefined) return this.#flush();
+      await flusher.whenDurable(newest.memtable.number);
+    }
+  }
+
   /** Exports a range of stored keys as tables that hold the caller's keys. */
   async exportTables(path: string, range: KeyRange, keys: KeyCodec, options: ExportOptions): Promise<ExportReport> {
     this.assertWritable();
@@ -285,7 +297,7 @@ export class Database {
     const snapshot = this.engine.reader.snapshot(this.engine.reader.seqOf(given));
     try {
       // An export in parts flushes only once: after that, all of its snapshot is in tables.
-      if (snapshot.seq > this.versions.flushedSeq) await this.flush();
+      await this.#flushThrough(snapshot.seq);
       this.assertOpen();
       const version = this.versions.current;
       version.retain();

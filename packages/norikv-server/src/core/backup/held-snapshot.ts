@@ -18,13 +18,11 @@ export class HeldSnapshot {
   #offsetMax = 0;
   #isStarted = false;
   #isClosed = false;
-  #lastRead: Promise<unknown>;
+  #lastRead: Promise<unknown> = Promise.resolve();
 
-  /** @param ready the first read waits for this */
-  constructor(snapshot: GroupSnapshot, ready: Promise<void>) {
+  constructor(snapshot: GroupSnapshot) {
     this.position = { term: snapshot.term, index: snapshot.index };
     this.#snapshot = snapshot;
-    this.#lastRead = ready;
   }
 
   /** Whether no read has been requested yet. */

@@ -33,8 +33,6 @@ const STREAMS_MAX = 16;
 const CHECKSUMS_PER_STEP = 16;
 /** How long a call waits for a log that is behind, and how long it then goes on to further ranges. */
 const LOG_WAIT_MS = 1_000;
-/** How long the flush for new snapshots waits for a running one. */
-const FLUSH_WAIT_MS = 3_000;
 const POLL_INTERVAL_MS = 20;
 
 type Refusal = Extract<HoldResult, { kind: 'refused' }>;
@@ -58,7 +56,7 @@ export interface ReplicaHoldsDependencies {
  * Serves the snapshots and logs of this node's replicas to backups. It needs no leader and no quorum.
  *
  *  1. `hold` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions.
- *  2. One flush moves the data of all those snapshots into tables.
+ *  2. The first export flushes the memtables, which moves the data of all those snapshots into tables.
  *  3. `readSnapshot` exports a few megabytes of tables at a time, on nori-lsm's low-priority export thread.
  *  4. `readLogs` reads a few entries per event loop iteration, and advances the pins.
  *  5. {@link HoldSessions} drops the holds when the session ends or expires, the replica goes, or the disk is full.
@@ -117,13 +115,10 @@ export class ReplicaHolds implements ReplicaAccess {
       const message = 'Cannot open snapshots for a backup: the disk of this node is full. Free some space and retry.';
       throw new NodeError('RESOURCE_EXHAUSTED', message);
     }
-    const flushed = hasSnapshots ? this.#flushSoon() : Promise.resolve();
     const sizeOf = this.#snapshotSizes();
     const results = requests.map(({ group, after }) => {
       this.#sessions.set(session, group, undefined);
-      return after === undefined
-        ? this.#holdSnapshot(session, group, flushed, sizeOf)
-        : this.#holdLog(session, group, after);
+      return after === undefined ? this.#holdSnapshot(session, group, sizeOf) : this.#holdLog(session, group, after);
     });
     for (let from = 0; from < requests.length; from += CHECKSUMS_PER_STEP) {
       const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after }, i) => {
@@ -139,12 +134,12 @@ export class ReplicaHolds implements ReplicaAccess {
     return results;
   }
 
-  #holdSnapshot(id: string, group: GroupId, flushed: Promise<void>, sizeOf: (group: GroupId) => number): HoldResult {
+  #holdSnapshot(id: string, group: GroupId, sizeOf: (group: GroupId) => number): HoldResult {
     const { store, history } = this.#deps;
     const applied = this.#appliedPosition(group);
     // While a Raft snapshot is being installed, the log no longer contains the applied position.
     if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
-    const snapshot = new HeldSnapshot(store.snapshot(group, applied, true), flushed);
+    const snapshot = new HeldSnapshot(store.snapshot(group, applied, true));
     this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
     return { kind: 'snapshot', position: snapshot.position, checksum: undefined, approximateBytes: sizeOf(group) };
   }
@@ -160,17 +155,6 @@ export class ReplicaHolds implements ReplicaAccess {
   async #checksumAt(group: GroupId, { term, index }: LogPosition): Promise<number | undefined> {
     const entry = (await this.#deps.history.read(group, index, index, 1))?.[0];
     return entry?.term === term ? crc32c(entry.data) : undefined;
-  }
-
-  /**
-   * Flushes for the snapshots that the caller opens in this event loop iteration. Otherwise each concurrent export
-   * would start its own flush. It first waits for a running flush, because a second one behind it slows writes down.
-   */
-  async #flushSoon(): Promise<void> {
-    const { store } = this.#deps;
-    await this.#waitUntil(() => store.storage.stats().memtables === 1, FLUSH_WAIT_MS);
-    // After a failure the first export flushes again, and reports the error.
-    if (!this.#isClosed) await store.flush().catch(() => {});
   }
 
   async readLogs(session: string, ranges: readonly LogRange[], bytesMax: number): Promise<readonly LogSlice[]> {

@@ -37,6 +37,9 @@ const unknownField = (name: string): string => {
 
 /** Accepts line breaks, which the `base64` command inserts, and missing padding. */
 const fromBase64 = (wrapped: string): Buffer | undefined => {
+  // Node's decoder skips invalid characters. For canonical text, encoding again is a much faster check than a pattern.
+  const bytes = Buffer.from(wrapped, 'base64');
+  if (bytes.toString('base64') === wrapped) return bytes;
   const text = wrapped.replace(/[\r\n]/g, '');
   const isWhole = text.endsWith('=') ? text.length % 4 === 0 : text.length % 4 !== 1;
   return isWhole && BASE64.test(text) ? Buffer.from(text, 'base64') : undefined;

@@ -23,8 +23,8 @@ const PROBE_AFTER_MS = 2000;
 const PROBE_TIMEOUT_MS = 8000;
 /** How long to wait for a call whose failure does no harm. */
 export const COURTESY_MS = 2000;
-/** Many small reads delay a node's other requests less than a few large ones. */
-const READS_PER_SECOND = 128;
+/** Frequent enough to be smooth. A read costs both sides as much CPU as copying several hundred KiB. */
+const READS_PER_SECOND = 32;
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
 /** Unused time that the throttle makes up for. It absorbs late timers without allowing a burst. */

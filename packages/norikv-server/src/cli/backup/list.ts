@@ -18,7 +18,7 @@ const NEIGHBOURS = 5;
 
 export const listCommand = (): Command =>
   new Command('list')
-    .description('list the backups in a repository, oldest first')
+    .description('List the backups in a repository, oldest first')
     .argument('<DEST>', 'directory or s3://BUCKET/PREFIX')
     .option('--all', 'print every backup, instead of one line for a run of incremental backups')
     .action(async (destination: string, flags: { readonly all?: boolean }, command: Command) => {

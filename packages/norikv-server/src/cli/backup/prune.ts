@@ -23,7 +23,7 @@ interface Flags {
 
 export const pruneCommand = (): Command =>
   new Command('prune')
-    .description('delete old backups, and the objects that no other backup needs')
+    .description('Delete old backups, and the objects that no other backup needs')
     .argument('<DEST>', 'directory or s3://BUCKET/PREFIX')
     .option('--keep-days <N>', 'keep the backups of the last N days, and always the latest (required)')
     .option('--dry-run', 'report what would be deleted, and change nothing')

@@ -11,7 +11,7 @@ import { parseAt, selectBackup } from './time.js';
 
 export const verifyCommand = (): Command =>
   new Command('verify')
-    .description('check that backups are whole, without a cluster')
+    .description('Check that backups are whole, without a cluster')
     .argument('<DEST>', 'directory or s3://BUCKET/PREFIX')
     .option('--at <ID|TIME>', 'check only this backup, or the last one at or before this time (default: all)')
     .action(async (destination: string, flags: { readonly at?: string }, command: Command) => {

@@ -131,7 +131,7 @@ test('a killed or interrupted command adds no backup, and does not block the nex
     const { child, exit, stderr } = await startSlowBackup('0.01');
     child.kill(signal);
     expect(await exit).toBe(code);
-    if (code !== null) expect(stderr()).toContain('norikv: INTERRUPTED: Stopped by SIGINT.');
+    if (code !== null) expect(stderr()).toContain('norikv: CANCELLED: Stopped by SIGINT.');
   }
   expect(await listed()).toEqual(['b1', 'b2']);
 });

@@ -32,7 +32,7 @@ export interface Profile {
   readonly changesUsers?: boolean;
   /** Backups and cuts are taken meanwhile. Their oracles know only the writes of the jobs `write` and `chain`. */
   readonly takesBackups?: boolean;
-  /** In the end a quorum is lost for good, and the survivors are recovered. */
+  /** In the end a quorum is permanently lost, and the survivors are recovered. */
   readonly losesQuorum?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;

@@ -1,4 +1,4 @@
-// The end of a run of the `recovery` profile: nodes are lost for good under load, and the rest is recovered.
+// The end of a run of the `recovery` profile: nodes fail permanently under load, and the rest is recovered.
 import type { Rng } from 'nori-testkit';
 import { BackupError } from '../../src/backup/backup-error.js';
 import { recover } from '../../src/backup/recover/recover.js';

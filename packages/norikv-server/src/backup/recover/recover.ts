@@ -18,7 +18,7 @@ import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
 import { copyLogs, copySnapshot } from '../take/copy.js';
 import { ReadSession } from '../take/read-session.js';
-import { abortable, sleep } from '../take/waiting.js';
+import { abortable, sleep } from '../waiting.js';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from './plan.js';
 import { type ClusterSurvey, fencedOf, refuse, surveyCluster } from './survey.js';
 
@@ -31,7 +31,7 @@ const STILL_FENCED =
 export interface RecoverOptions {
   readonly source: BackupSource;
   readonly writer: BackupWriter;
-  /** The members that are gone for good. */
+  /** The members that are permanently lost. */
   readonly lost: readonly string[];
   /** Leave out the groups of which no copy is left, instead of refusing. */
   readonly allowEmpty: boolean;

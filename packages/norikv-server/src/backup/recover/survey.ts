@@ -56,7 +56,7 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
     throw refuse(`The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${members.join(', ')}.`);
   }
   for (const nodeId of lost) {
-    const advice = 'Remove it from --lost, or stop it for good.';
+    const advice = 'Remove it from --lost, or stop it permanently.';
     if (survivors.has(nodeId)) throw refuse(`Node ${nodeId} is named as lost, but responds. ${advice}`);
     const [witness] = [...survivors].find(([, { connected }]) => connected.includes(nodeId)) ?? [];
     if (witness !== undefined) {

@@ -3,6 +3,7 @@ import { shown } from '../../config/text.js';
 import { toHex } from '../../domain/codec/hex.js';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
+import { sleep } from '../waiting.js';
 import { LOCKS } from './layout.js';
 import { asCount, asFields, asText, parseJson } from './sealed-json.js';
 
@@ -184,8 +185,6 @@ export class Lease {
 const recordName = (id: string): string => `${LOCKS}${id}.json`;
 
 const tokenName = (id: string): string => `${LOCKS}${id}.held`;
-
-const sleep = (clock: Clock, ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
 
 const lockIds = async (store: ObjectStore): Promise<string[]> => {
   const ids = new Set<string>();

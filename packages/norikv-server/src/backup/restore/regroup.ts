@@ -7,6 +7,7 @@ import { GroupStateMachine } from '../../core/store/group-state-machine.js';
 import { asGroupId, evenRanges, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
 import type { Backup } from '../repository/backup.js';
+import { sleep } from '../waiting.js';
 import { allGroups, archivedBytes } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
 import type { LiveKeys } from './live-keys.js';
@@ -122,7 +123,7 @@ export class Regrouping {
         sliceBytes += KEY_COST_BYTES + entry.value.length;
         if (sliceBytes < SLICE_BYTES) continue;
         sliceBytes = 0;
-        await new Promise<void>((resolve) => clock.setTimer(0, resolve));
+        await sleep(clock, 0);
         signal?.throwIfAborted();
       }
       return [...writers.values()].flatMap((writer) => writer.finish());

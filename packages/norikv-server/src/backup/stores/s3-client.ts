@@ -4,6 +4,7 @@ import * as https from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
 import type { Clock } from 'nori-io';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
+import { sleep } from '../waiting.js';
 import type { S3Settings } from './s3-settings.js';
 import { parseError } from './s3-xml.js';
 
@@ -101,7 +102,7 @@ export class S3Client {
         throw new BackupError(failure.code, `Cannot ${verb} ${target}${attempts}: ${failure.why}`);
       }
       const delayMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** (attempt - 1)) * (0.5 + random() / 2);
-      await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
+      await sleep(clock, delayMs);
     }
   }
 

@@ -29,7 +29,7 @@ export const copyLogs = async (
     through: end,
   })).filter(isUnread);
   const refused = new Map<GroupId, Refusal>();
-  for await (const runs of readAhead(readRuns(session, nodeId, ranges, refused))) {
+  for await (const runs of prefetchNext(readRuns(session, nodeId, ranges, refused))) {
     for (const { group, entries } of runs) await draft.addEntries(group, entries);
   }
   return refused;
@@ -103,7 +103,7 @@ async function* readChunks(
 
 /** Concurrent snapshots share objects. Passing chunks on in batches keeps each snapshot in few, long pieces. */
 async function* inBatches(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const batch of readAhead(gather(chunks))) yield* batch;
+  for await (const batch of prefetchNext(gather(chunks))) yield* batch;
 }
 
 async function* gather(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Uint8Array[]> {
@@ -120,7 +120,7 @@ async function* gather(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readon
 }
 
 /** Requests each item before it yields the previous one. */
-async function* readAhead<T>(items: AsyncIterator<T>): AsyncGenerator<T> {
+async function* prefetchNext<T>(items: AsyncIterator<T>): AsyncGenerator<T> {
   for (let next = items.next(); ; ) {
     const item = await next;
     if (item.done) return;

@@ -1,9 +1,9 @@
 import type { Cut } from '../../ports/backup.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 import type { Backup, PruneReport } from '../repository/backup.js';
+import { abortable, sleep } from '../waiting.js';
 import { freeSpaceAfter, pruneOlder } from './retention.js';
 import { BackupRun, type TakenBackup, type TakeOptions } from './take-backup.js';
-import { abortable, sleep } from './waiting.js';
 
 /** An idle cluster still gets a backup this often, so that a longer gap always means that no cut was taken. */
 const IDLE_BACKUP_MS = 60_000;

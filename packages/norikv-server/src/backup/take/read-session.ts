@@ -13,7 +13,7 @@ import {
   SESSION_IDLE_MS,
   type SnapshotRead,
 } from '../../ports/backup.js';
-import { abortable, sleep, within } from './waiting.js';
+import { abortable, sleep, within } from '../waiting.js';
 
 const RENEW_INTERVAL_MS = SESSION_IDLE_MS / 6;
 /** A failed call is repeated at least once, and for this long, which covers a switch to another endpoint. */

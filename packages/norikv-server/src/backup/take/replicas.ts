@@ -2,8 +2,8 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { BackupSource, ReplicaSurvey } from '../../ports/backup.js';
+import { within } from '../waiting.js';
 import { isTransient } from './read-session.js';
-import { within } from './waiting.js';
 
 /** How long a survey waits for the other members once one has responded. */
 const STRAGGLER_MS = 2000;

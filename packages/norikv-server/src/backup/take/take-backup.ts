@@ -3,12 +3,12 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ClusterLayout, Cut } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupWriter } from '../repository/backup.js';
+import { abortable, sleep, within } from '../waiting.js';
 import { copyLogs, copySnapshot } from './copy.js';
 import { GroupHolds } from './group-holds.js';
 import { COURTESY_MS, isTransient, ReadSession, type ReadSessionOptions } from './read-session.js';
 import { surveyReplicas } from './replicas.js';
 import { planSnapshots, type SnapshotReason } from './snapshot-policy.js';
-import { abortable, sleep, within } from './waiting.js';
 
 /** A backup fails after it has waited this long for the cluster without completing another snapshot. */
 const PATIENCE_MS = 60_000;

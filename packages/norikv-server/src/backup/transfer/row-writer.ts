@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { sleep } from '../waiting.js';
 import type { ImportRow } from './import-row.js';
 
 /** The window: enough rows to fill a cluster's proposal batches, and a bound on memory for large values. */
@@ -195,7 +196,7 @@ export class RowWriter {
     this.#stall ??= { sinceMs: clock.monotonic(), pauseMs: PAUSE_MIN_MS };
     const stall = this.#stall;
     if (this.#isRefused || clock.monotonic() - stall.sinceMs >= patienceMs) throw this.#lastFailure;
-    await new Promise<void>((resolve) => clock.setTimer(stall.pauseMs, resolve));
+    await sleep(clock, stall.pauseMs);
     stall.pauseMs = Math.min(2 * stall.pauseMs, PAUSE_MAX_MS);
     for (const write of this.#deferred.splice(0)) this.#start(write);
   }

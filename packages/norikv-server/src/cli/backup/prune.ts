@@ -57,7 +57,7 @@ const prune = async (store: ObjectStore, beforeMs: number): Promise<PruneReport>
   const stop = new AbortController();
   const stopped = new StopSignal().received.then((signal) => {
     const message = `Stopped by ${signal}. The remaining backups are whole; run the command again to finish.`;
-    stop.abort(new CommandFailure('INTERRUPTED', message));
+    stop.abort(new CommandFailure('CANCELLED', message));
   });
   const writer = await openSystemWriter(store, undefined, stop.signal).catch((error: unknown) => {
     if (!(error instanceof BackupError && error.code === 'REPOSITORY_LOCKED')) throw error;

@@ -7,7 +7,7 @@ import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
 import { freeSpaceAfter, pruneOlder } from '../../backup/take/retention.js';
 import { explainSnapshots, type SnapshotReason } from '../../backup/take/snapshot-policy.js';
 import { type BackupProgress, type TakeOptions, takeBackup } from '../../backup/take/take-backup.js';
-import { abortable, sleep } from '../../backup/take/waiting.js';
+import { abortable, sleep } from '../../backup/waiting.js';
 import { CommandFailure } from '../failure.js';
 import { type OutputFormat, surviveBrokenPipe, writeResult } from '../output.js';
 import type { SessionOptions } from '../session.js';
@@ -39,7 +39,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const stop = new AbortController();
   const { signal } = stop;
   const timedOut = new StopSignal().received.then(async (name) => {
-    stop.abort(new CommandFailure('INTERRUPTED', `Stopped by ${name}. Completed backups are unaffected.`));
+    stop.abort(new CommandFailure('CANCELLED', `Stopped by ${name}. Completed backups are unaffected.`));
     await sleep(clock, STOP_TIMEOUT_MS);
     throw signal.reason;
   });

@@ -28,7 +28,7 @@ import { GuardedCaller } from './guarded-caller.js';
  * - `keys`: a user's token, and a grant for each key or range.
  * - `admin`: an admin's token.
  * - `backup`: an admin's token. A backup contains the users, so a node that has users and requires TLS enforces this in
- *   every mode. Any other node would also send them to whoever poses as a peer.
+ *   every mode. Any other node would also send them to an unauthenticated peer.
  * - `user-admin`: an admin's token and TLS, in every mode.
  */
 export type Need = 'probe' | 'public' | 'user' | 'keys' | 'admin' | 'backup' | 'user-admin';

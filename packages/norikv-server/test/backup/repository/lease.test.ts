@@ -97,7 +97,7 @@ test('a prune that sleeps and loses its lock stops deleting', async () => {
   archive.fs.onOperation = async ({ kind, path }) => {
     if (kind !== 'unlink' || !path.includes('/backups/0')) return;
     archive.fs.onOperation = undefined;
-    // A sleeping machine's monotonic clock stands still.
+    // The monotonic clock does not advance while a machine is suspended.
     archive.clock.jumpWallTime(120_000);
     await archive.open();
   };

@@ -28,7 +28,7 @@ import { ClusterClock } from './core/time/cluster-clock.js';
 import { UserService } from './core/users/user-service.js';
 import { toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
-import { dataCorrupt, StartupError } from './domain/startup-error.js';
+import { asStartupError, type StartupError } from './domain/startup-error.js';
 import type { Logger } from './ports/logger.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
 import { serveBackups } from './wiring/backup.js';
@@ -119,20 +119,6 @@ export const startNodeOn = async (
     await node.abandon();
     throw error;
   }
-};
-
-/** The libraries advise putting back a copy of the file, which would make a replica forget what it has acknowledged. */
-const LIBRARY_ADVICE = /\.(?: (?:Restore|Repair) [^/]*)?$/;
-
-/** Converts an error from opening the log or the tables into a {@link StartupError}. */
-const asStartupError = (dataDir: string, error: unknown): unknown => {
-  const code = (error as { readonly code?: unknown }).code;
-  if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
-  if (code.includes('UNSUPPORTED_VERSION')) {
-    return new StartupError('DATA_DIR_NEWER_FORMAT', error.message, { cause: error });
-  }
-  if (/CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(error.message.replace(LIBRARY_ADVICE, ''), error);
-  return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${error.message}`, { cause: error });
 };
 
 /**

@@ -56,3 +56,17 @@ export const dataCorrupt = (what: string, cause?: unknown): StartupError =>
       'it copies the data from the other nodes. For a single node, restore a backup with `norikv restore`.',
     { cause },
   );
+
+/** The libraries advise putting back a copy of the file, which would make a replica forget what it has acknowledged. */
+const LIBRARY_ADVICE = /\.(?: (?:Restore|Repair) [^/]*)?$/;
+
+/** Converts an error from opening the log or the tables into a {@link StartupError}. */
+export const asStartupError = (dataDir: string, error: unknown): unknown => {
+  const code = (error as { readonly code?: unknown }).code;
+  if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
+  if (code.includes('UNSUPPORTED_VERSION')) {
+    return new StartupError('DATA_DIR_NEWER_FORMAT', error.message, { cause: error });
+  }
+  if (/CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(error.message.replace(LIBRARY_ADVICE, ''), error);
+  return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${error.message}`, { cause: error });
+};

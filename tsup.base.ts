@@ -9,6 +9,8 @@ import { writeCommonJs } from './scripts/commonjs.mjs';
 
 type Entries = Readonly<Record<string, string>>;
 const DIST = 'dist';
+/** Declarations take most of a build's time, and only packing needs them. See scripts/build.sh. */
+const HAS_DECLARATIONS = process.env.NORI_DECLARATIONS !== '0';
 /** The paths of tsconfig.base.json, relative to a package. */
 const PATHS = { 'nori-observe/invariants': ['../nori-observe/src/invariants.ts'] };
 
@@ -32,7 +34,7 @@ export const library = (
     noExternal: Object.keys(PATHS),
   };
   const names = Object.keys(entries);
-  return defineConfig([
+  const [code, declarations]: [Options, Options] = [
     {
       ...common,
       entry: { ...entries, ...programs, ...threads },
@@ -50,7 +52,7 @@ export const library = (
       },
       onSuccess: async () => {
         await writeCommonJs(DIST, names, { sourcemap: true, threads: Object.keys(threads) });
-        if (ownTypes) return;
+        if (ownTypes || !HAS_DECLARATIONS) return;
         for (const name of names) await writeFile(join(DIST, `${name}.d.ts`), `export * from './${name}.cjs';\n`);
       },
     },
@@ -61,5 +63,6 @@ export const library = (
       // `npm run check` checks the types. Doing it here too would make this step take half as long again.
       dts: { only: true, compilerOptions: { paths: PATHS, noCheck: true } },
     },
-  ]);
+  ];
+  return defineConfig(HAS_DECLARATIONS ? [code, declarations] : [code]);
 };

@@ -4,7 +4,7 @@
 # See bench/README.md.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/build.sh
+sh scripts/build.sh --no-declarations
 
 case "${1-}" in
   ycsb | security | backup | repair | sdks | transactions | duel | alternate | raft-duel)

@@ -1,9 +1,12 @@
 #!/bin/sh
 # Builds all packages. Unchanged packages come from turbo's cache.
+#
+#   sh scripts/build.sh [--no-declarations]     without declarations the code runs, but cannot be published
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/setup.sh
 
+if [ "${1-}" = --no-declarations ]; then export NORI_DECLARATIONS=0; fi
 mkdir -p .reports
 log=.reports/build.log
 say 'building the packages'

@@ -3,7 +3,7 @@
 # arguments of `norikv start`. The data directory defaults to ./data.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/build.sh
+sh scripts/build.sh --no-declarations
 
 data_dir_given=${NORIKV_DATA_DIR:-}${NORIKV_CONFIG:-}
 for argument in "$@"; do

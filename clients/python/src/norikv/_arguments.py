@@ -1,24 +1,21 @@
 """Checks and converts the arguments of both clients."""
 
 import math
-import re
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Optional, TypeVar
 
 from ._errors import InvalidArgumentError
-from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike
+from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version
 
 KEY_BYTES_MAX = 1024
 VALUE_BYTES_MAX = 1024 * 1024
-INTEGER_MAX = 2**53 - 1
 UINT32_MAX = 2**32 - 1
 
 Item = TypeVar("Item")
 
 _CONSISTENCIES = {"lease": 0, "linearizable": 2, "stale": 3}
 _STALE = _CONSISTENCIES["stale"]
-_VERSION = re.compile(r"([0-9]{1,32})\.([0-9]{1,32})")
 
 
 def to_bytes(name: str, given: Bytes) -> bytes:
@@ -94,29 +91,13 @@ def to_list(name: str, given: Iterable[Item]) -> list[Item]:
     return list(given)
 
 
-def parse_version(text: str) -> Version:
-    if not isinstance(text, str):
-        raise TypeError(f"A version's text form must be a string such as '3.14', not {type(text).__name__}")
-    match = _VERSION.fullmatch(text.strip())
-    if match is None:
-        raise InvalidArgumentError("INVALID_ARGUMENT", f"{text[:80]!r} is not a version; expected a form such as 3.14")
-    return _checked_version(int(match[1]), int(match[2]))
-
-
-def _checked_version(term: int, index: int) -> Version:
-    if 0 <= term <= INTEGER_MAX and 0 <= index <= INTEGER_MAX:
-        return Version(term, index)
-    message = f"The version {term}.{index} is out of range; both parts must be from 0 to {INTEGER_MAX}"
-    raise InvalidArgumentError("INVALID_ARGUMENT", message)
-
-
 def to_version(given: Optional[VersionLike], name: str = "if_version") -> Optional[Version]:
     if given is None:
         return None
     if isinstance(given, str):
-        return parse_version(given)
+        return Version.parse(given)
     if isinstance(given, (tuple, list)) and [type(part) for part in given] == [int, int]:
-        return _checked_version(*given)
+        return checked_version(*given)
     if isinstance(given, (Entry, Deletion)):
         raise TypeError(f"{name} must be a Version, not {type(given).__name__}; pass its .version")
     raise TypeError(f"{name} must be a Version returned by put or get, or its text such as '3.14', not {given!r}")

@@ -1,40 +1,10 @@
 """Exceptions. Each subclass groups the error codes that a program handles in the same way."""
 
-from collections.abc import Sequence
-from typing import Optional, Union
+from typing import Optional
 
-from ._types import Version, Written
-
-
-class NoriError(Exception):
-    """The base class of all operation failures. An argument of the wrong type raises ``TypeError`` instead."""
-
-    code: str
-    """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
-    message: str
-    current: Optional[Version]
-    """The key's current version if a condition failed. ``None`` if the key does not exist."""
-    retry_after: Optional[float]
-    """The retry delay in seconds that the node requested."""
-    results: "Sequence[Union[Written, NoriError]]"
-    """For a non-atomic batch: the result or error of each operation."""
-
-    def __init__(
-        self, code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
-    ) -> None:
-        super().__init__(code, message)
-        self.code = code
-        self.message = message
-        self.current = current
-        self.retry_after = retry_after
-        self.results = ()
-
-    def __str__(self) -> str:
-        return f"{self.code}: {self.message}"
-
-
-class InvalidArgumentError(NoriError, ValueError):
-    """``INVALID_ARGUMENT``, ``CROSS_SHARD``: the request is invalid, and retrying cannot help."""
+from ._types import InvalidArgumentError as InvalidArgumentError
+from ._types import NoriError as NoriError
+from ._types import Version
 
 
 class ConditionError(NoriError):

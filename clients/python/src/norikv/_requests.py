@@ -4,11 +4,11 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ._arguments import INTEGER_MAX, to_flag, to_key, to_ms
+from ._arguments import to_flag, to_key, to_ms
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Call, Scope, jittered
 from ._rows import Delete, Get, Page, Put, Scan
-from ._types import Bytes, Entry, Seconds
+from ._types import INTEGER_MAX, Bytes, Entry, Seconds
 
 SCAN_PAGE = 1000
 BATCH_ROWS_MAX = 4096

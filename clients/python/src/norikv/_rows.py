@@ -3,7 +3,6 @@
 from typing import Any, Optional, Protocol, Union
 
 from ._arguments import (
-    INTEGER_MAX,
     VALUE_BYTES_MAX,
     to_bound,
     to_bytes,
@@ -16,7 +15,7 @@ from ._arguments import (
 from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanRequest, ScanResponse
 from ._options import explained
-from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike
 
 
 class Columns:

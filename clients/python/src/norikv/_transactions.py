@@ -3,13 +3,13 @@
 from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, Optional, Union
 
-from ._arguments import INTEGER_MAX, to_flag, to_int64, to_key, to_list, to_ms, to_version
+from ._arguments import to_flag, to_int64, to_key, to_list, to_ms, to_version
 from ._errors import error
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
 from ._requests import BATCH_BYTES_MAX
 from ._rows import Columns, Delete, Put, read_entry, read_expiry, read_version
-from ._types import Bytes, Entry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, Entry, Seconds, Version, VersionLike
 
 TXN_OPERATIONS_MAX = 1000
 

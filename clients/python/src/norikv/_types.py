@@ -1,7 +1,16 @@
-"""Argument and result types of both clients."""
+"""Argument and result types of both clients.
 
+Two exceptions are defined here and exported by ``_errors``: errors carry versions, and ``Version.parse`` raises one.
+"""
+
+import re
+from collections.abc import Sequence
 from datetime import timedelta
 from typing import Literal, NamedTuple, Optional, Union, cast
+
+INTEGER_MAX = 2**53 - 1
+
+_VERSION = re.compile(r"([0-9]{1,32})\.([0-9]{1,32})")
 
 Bytes = Union[str, bytes, bytearray, memoryview]
 """A key or value. A ``str`` is sent as UTF-8."""
@@ -28,9 +37,20 @@ class Version(NamedTuple):
     @classmethod
     def parse(cls, text: str) -> "Version":
         """Reads the text form, such as ``3.14``. Raises ``InvalidArgumentError`` for anything else."""
-        from ._arguments import parse_version  # which imports this module
+        if not isinstance(text, str):
+            raise TypeError(f"A version's text form must be a string such as '3.14', not {type(text).__name__}")
+        match = _VERSION.fullmatch(text.strip())
+        if match is None:
+            message = f"{text[:80]!r} is not a version; expected a form such as 3.14"
+            raise InvalidArgumentError("INVALID_ARGUMENT", message)
+        return checked_version(int(match[1]), int(match[2]))
 
-        return parse_version(text)
+
+def checked_version(term: int, index: int) -> Version:
+    if 0 <= term <= INTEGER_MAX and 0 <= index <= INTEGER_MAX:
+        return Version(term, index)
+    message = f"The version {term}.{index} is out of range; both parts must be from 0 to {INTEGER_MAX}"
+    raise InvalidArgumentError("INVALID_ARGUMENT", message)
 
 
 VersionLike = Union[Version, str, list[int]]
@@ -69,3 +89,34 @@ class Deletion(NamedTuple):
 
 Written = Union[Version, Deletion]
 """The result of one write in a batch: a ``Version`` for a ``Put``, a ``Deletion`` for a ``Delete``."""
+
+
+class NoriError(Exception):
+    """The base class of all operation failures. An argument of the wrong type raises ``TypeError`` instead."""
+
+    code: str
+    """A stable error code such as ``VERSION_MISMATCH``, the same in all SDKs."""
+    message: str
+    current: Optional[Version]
+    """The key's current version if a condition failed. ``None`` if the key does not exist."""
+    retry_after: Optional[float]
+    """The retry delay in seconds that the node requested."""
+    results: "Sequence[Union[Written, NoriError]]"
+    """For a non-atomic batch: the result or error of each operation."""
+
+    def __init__(
+        self, code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None
+    ) -> None:
+        super().__init__(code, message)
+        self.code = code
+        self.message = message
+        self.current = current
+        self.retry_after = retry_after
+        self.results = ()
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.message}"
+
+
+class InvalidArgumentError(NoriError, ValueError):
+    """``INVALID_ARGUMENT``, ``CROSS_SHARD``: the request is invalid, and retrying cannot help."""

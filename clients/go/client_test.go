@@ -64,51 +64,55 @@ func TestSentWriteIsRetriedWithItsIdentityAfterALostConnection(t *testing.T) {
 }
 
 func TestCommitTimeoutInABatchThatIsCancelledHasAnUnknownOutcome(t *testing.T) {
-	n, db := connect(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var results []Result
-	ended := start(func() (err error) {
-		results, err = db.Batch(ctx, Put("a", nil), Put("b", nil))
-		return err
+	simulate(t, oneNode, func(w *network) {
+		n, db := w.nodes[0], w.connect()
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		var results []Result
+		ended := start(func() (err error) {
+			results, err = db.Batch(ctx, Put("a", nil), Put("b", nil))
+			return err
+		})
+		n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT})
+		// Responses arrive in order: once this read has its own, the client has seen the one above.
+		read := start(func() error {
+			_, err := db.Get(w.Context(), "c")
+			return err
+		})
+		n.done(<-n.frames)
+		<-read
+		cancel()
+		<-ended
+		for _, result := range results {
+			wantCode(w.T, result.Err, ErrOutcomeUnknown)
+		}
 	})
-	n.fail(<-n.frames, &norikvpb.ErrorDetail{Code: norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT})
-	// Responses arrive in order: once this read has its own, the client has seen the one above.
-	read := start(func() error {
-		_, err := db.Get(t.Context(), "c")
-		return err
-	})
-	n.done(<-n.frames)
-	<-read
-	cancel()
-	<-ended
-	for _, result := range results {
-		wantCode(t, result.Err, ErrOutcomeUnknown)
-	}
 }
 
 func TestWriteWithoutAResponseHasAnUnknownOutcomeAndIsAbandoned(t *testing.T) {
-	n, db := connect(t, WithTimeout(500*time.Millisecond))
-	_, err := db.Put(t.Context(), "key", []byte("value"))
-	wantCode(t, err, ErrOutcomeUnknown)
-	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v is not context.DeadlineExceeded", err)
-	}
-	late := <-n.frames
-	n.done(late)
+	simulate(t, oneNode, func(w *network) {
+		n, db := w.nodes[0], w.connect(WithTimeout(500*time.Millisecond))
+		_, err := db.Put(w.Context(), "key", []byte("value"))
+		wantCode(w.T, err, ErrOutcomeUnknown)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			w.Errorf("%v is not context.DeadlineExceeded", err)
+		}
+		late := <-n.frames
+		n.done(late)
 
-	// The late result must not be matched to the next write, and the floor must pass the abandoned one.
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	result := start(func() error { _, err := db.Put(ctx, "key", nil); return err })
-	next := <-n.frames
-	if next.Floor != 2 || next.Sequences[0] != 2 {
-		t.Errorf("floor %v, sequence %v; want 2 and 2", next.Floor, next.Sequences)
-	}
-	n.done(next)
-	if err := <-result; err != nil {
-		t.Error(err)
-	}
+		// The late result must not be matched to the next write, and the floor must pass the abandoned one.
+		ctx, cancel := context.WithTimeout(w.Context(), 10*time.Second)
+		defer cancel()
+		result := start(func() error { _, err := db.Put(ctx, "key", nil); return err })
+		next := <-n.frames
+		if next.Floor != 2 || next.Sequences[0] != 2 {
+			w.Errorf("floor %v, sequence %v; want 2 and 2", next.Floor, next.Sequences)
+		}
+		n.done(next)
+		if err := <-result; err != nil {
+			w.Error(err)
+		}
+	})
 }
 
 func TestOnlyTransientErrorsAreRetried(t *testing.T) {
@@ -267,36 +271,30 @@ func TestDroppedClientIsClosedWithAWarning(t *testing.T) {
 }
 
 func TestFailoverWhenANodeIsLost(t *testing.T) {
-	one, other := startNode(t), startNode(t)
-	db, err := Connect(t.Context(), []string{one.address, other.address})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	one.server.Stop()
-	for range 20 {
-		result := start(func() error { _, err := db.Get(t.Context(), "key"); return err })
-		other.done(<-other.frames)
-		if err := <-result; err != nil {
-			t.Fatal(err)
+	simulate(t, twoNodes, func(w *network) {
+		one, other, db := w.nodes[0], w.nodes[1], w.connect()
+		one.server.Stop()
+		for range 20 {
+			result := start(func() error { _, err := db.Get(w.Context(), "key"); return err })
+			other.done(<-other.frames)
+			if err := <-result; err != nil {
+				w.Fatal(err)
+			}
 		}
-	}
+	})
 }
 
 func TestConnectReportsWhyNoNodeIsReachable(t *testing.T) {
-	n := startNode(t)
-	if err := try(t, n); err != nil {
-		t.Fatal(err)
-	}
-	n.server.Stop()
-	address := n.address
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	_, err := Connect(ctx, []string{address})
-	wantCode(t, err, ErrUnavailable)
-	if !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("the error lacks the address or the cause: %v", err)
-	}
+	simulate(t, oneNode, func(w *network) {
+		w.wantSuccess(w.connect().Close())
+		w.nodes[0].server.Stop()
+		address := w.nodes[0].address
+		_, err := w.tryConnect()
+		wantCode(w.T, err, ErrUnavailable)
+		if !strings.Contains(err.Error(), address) || !strings.Contains(err.Error(), "refused") {
+			w.Errorf("the error lacks the address or the cause: %v", err)
+		}
+	})
 }
 
 func TestParseEndpoints(t *testing.T) {

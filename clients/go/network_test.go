@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,7 +95,12 @@ func (w *network) tryConnect(options ...Option) (*Client, error) {
 	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		for _, l := range w.links {
 			if l.Addr().String() == address {
-				return l.DialContext(ctx)
+				conn, err := l.DialContext(ctx)
+				if err != nil && ctx.Err() == nil {
+					// The listener is closed.
+					err = syscall.ECONNREFUSED
+				}
+				return conn, err
 			}
 		}
 		return nil, fmt.Errorf("no link to %s", address)

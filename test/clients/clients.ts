@@ -1,15 +1,20 @@
 // The SDKs under test: the toolchain that each needs, and how its conformance driver is built and started.
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+// @ts-expect-error a script without declarations
+import { TOOLCHAINS } from '../../scripts/toolchains.mjs';
 import { runs } from '../prerequisites.js';
-import { readText, root } from '../workspace.js';
+import { root } from '../workspace.js';
 
 export interface Toolchain {
+  readonly folder: string;
   /** Whether every tool is installed, runs and is new enough. */
-  readonly isUsable: boolean;
+  isUsable(): boolean;
   readonly remedy: string;
-  /** Lints and tests the SDK and builds its driver. Runs once; later calls get the same result. */
-  prepare(): Promise<void>;
+  /** Builds the conformance driver. Runs once; later calls get the same result. */
+  build(): Promise<void>;
+  /** Runs the unit tests. */
+  test(): Promise<void>;
 }
 
 export interface TestedClient {
@@ -29,52 +34,28 @@ export interface TestedClient {
   readonly without?: readonly string[];
 }
 
-/** Whether a command succeeds and prints a version of at least `min` after `label`. */
-const hasVersion = (min: string, [command, ...args]: readonly string[], label: string): boolean => {
-  const { status, stdout, stderr } = spawnSync(command!, args, { cwd: root, encoding: 'utf8', timeout: 60_000 });
-  if (status !== 0) return false;
-  const found = new RegExp(`${label}(\\d+(?:\\.\\d+)*)`).exec(stdout + stderr)?.[1];
-  return found !== undefined && found.localeCompare(min, 'en', { numeric: true }) >= 0;
-};
+/** For a build or a run of unit tests, which may first download and compile all dependencies. */
+export const TASK_TIMEOUT_MS = 600_000;
 
-const toolchain = (folder: string, isUsable: boolean, remedy: string): Toolchain => {
-  const script = `clients/${folder}/prepare.sh`;
-  const prepare = async (): Promise<void> => {
-    if (process.env.NORI_PREPARED === '1') return;
+const toolchain = (id: string): Toolchain => {
+  const { isUsable, remedy } = TOOLCHAINS[id] as Pick<Toolchain, 'isUsable' | 'remedy'>;
+  const folder = `clients/${id}`;
+  const run = async (task: string): Promise<void> => {
+    const args = [`${folder}/tasks.sh`, task];
     try {
-      await promisify(execFile)('sh', [script], { cwd: root, timeout: 540_000, maxBuffer: 2 ** 26 });
+      await promisify(execFile)('sh', args, { cwd: root, timeout: 0.9 * TASK_TIMEOUT_MS, maxBuffer: 2 ** 26 });
     } catch (error) {
       const { stdout, stderr } = error as { stdout?: string; stderr?: string };
-      throw new Error(`${script} failed${isUsable ? '' : `; ${remedy}`}\n${stdout}${stderr}`);
+      throw new Error(`${args.join(' ')} failed${isUsable() ? '' : `; ${remedy}`}\n${stdout}${stderr}`);
     }
   };
-  let prepared: Promise<void> | undefined;
-  return { isUsable, remedy, prepare: () => (prepared ??= prepare()) };
+  let built = process.env.NORI_PREPARED === '1' ? Promise.resolve() : undefined;
+  return { folder, isUsable, remedy, build: () => (built ??= run('build')), test: () => run('test') };
 };
 
-const GO_MIN = /^go (\d+\.\d+)/m.exec(readText('clients/go/go.mod'))![1]!;
-const GO = toolchain(
-  'go',
-  hasVersion(GO_MIN, ['go', 'version'], 'version go') && runs('gofmt'),
-  `install Go ${GO_MIN} or later`,
-);
-
-// The client itself runs on Python 3.9, but its pinned development tools do not. prepare.sh uses `pip --python`.
-const PYTHON = toolchain(
-  'python',
-  hasVersion('3.10', ['python3', '--version'], 'Python ') &&
-    hasVersion('22.3', ['python3', '-m', 'pip', '--version'], 'pip ') &&
-    runs('python3', '-c', 'import venv'),
-  'install Python 3.10 or later with pip 22.3 or later',
-);
-
-const JAVA = toolchain(
-  'java',
-  hasVersion('17', ['javac', '-version'], 'javac ') &&
-    hasVersion('17', ['java', '-version'], 'version "') &&
-    hasVersion('3.8', ['mvn', '-B', '--version'], 'Apache Maven '),
-  'install JDK 17 or later and Maven 3.8 or later',
-);
+const GO = toolchain('go');
+const PYTHON = toolchain('python');
+const JAVA = toolchain('java');
 
 const VENV = 'clients/python/.venv/bin/python';
 /** Debian's grpcio and protobuf are the oldest supported versions, so one client uses them if they are installed. */

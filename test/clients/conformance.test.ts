@@ -11,7 +11,7 @@ import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
 import { CASES } from './cases.js';
 import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
-import { CLIENTS, type TestedClient } from './clients.js';
+import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
 import { CaseRunner } from './coordination/runner.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
@@ -31,7 +31,6 @@ import type { ScriptedNode } from './scripted-cluster.js';
 import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
-const PREPARE_MS = 600_000;
 
 // Lets a scripted node behave like the releases that do not know the cluster ID header.
 vi.mock(import('../../packages/norikv-server/src/adapters/rpc/cluster-check.js'), async (original) => {
@@ -59,7 +58,7 @@ vi.mock(import('../../packages/norikv-server/src/adapters/rpc/meta-service.js'),
 vi.setConfig({ maxConcurrency: 3 * CLIENTS.length });
 
 /** Outside CI, an SDK without a usable toolchain is skipped. In CI its own tests fail. */
-const skipped = new Set(CLIENTS.filter(({ toolchain }) => toolchain && lacking(toolchain.isUsable, toolchain.remedy)));
+const skipped = new Set(CLIENTS.filter(({ toolchain }) => toolchain && lacking(toolchain.isUsable(), toolchain.remedy)));
 const tested = CLIENTS.filter((client) => !skipped.has(client));
 
 /** The drivers that were built. A failed build is reported by the first test of its SDK, and skips the others. */
@@ -82,11 +81,11 @@ beforeAll(async () => {
   // Concurrently, because much of the time goes to downloads and to single-threaded tools.
   await Promise.allSettled(
     tested.map(async (client) => {
-      await client.toolchain?.prepare();
+      await client.toolchain?.build();
       drivers.set(client, new Driver(client.driver, root, []));
     }),
   );
-}, PREPARE_MS);
+}, TASK_TIMEOUT_MS);
 
 afterAll(async () => {
   await Promise.all([...drivers.values()].map((driver) => driver.end()));
@@ -94,7 +93,7 @@ afterAll(async () => {
 });
 
 for (const client of CLIENTS.filter(({ toolchain }) => toolchain !== undefined)) {
-  test.skipIf(skipped.has(client))(`${client.name}: passes its own checks`, () => client.toolchain!.prepare());
+  test.skipIf(skipped.has(client))(`${client.name}: its driver builds`, () => client.toolchain!.build());
 }
 
 describe.concurrent('one node', () => {

@@ -11,8 +11,8 @@ const prepared = new Map();
 
 /** Builds the SDK in `clients/<folder>` and its conformance driver, once. */
 export const prepare = (folder) => {
-  const script = `clients/${folder}/prepare.sh`;
-  if (!prepared.has(folder)) prepared.set(folder, promisify(execFile)('sh', [script], { cwd: ROOT }));
+  const script = `clients/${folder}/tasks.sh`;
+  if (!prepared.has(folder)) prepared.set(folder, promisify(execFile)('sh', [script, 'build'], { cwd: ROOT }));
   return prepared.get(folder);
 };
 

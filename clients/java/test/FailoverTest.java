@@ -184,7 +184,7 @@ final class FailoverTest {
     }
   }
 
-  /** The name is in the hosts file that prepare.sh passes to the JVM. */
+  /** The name is in the hosts file that tasks.sh passes to the JVM. */
   static void eachAddressOfANameIsANode(ScriptedNode one) throws IOException {
     try (var two = new ScriptedNode("127.0.0.2", one.port)) {
       connect(builder().endpoints("headless_service.test:" + one.port), one, two).close();

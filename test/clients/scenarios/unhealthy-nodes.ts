@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { type DriverClient, readable } from '../driver.js';
-import type { ScriptedCluster, ScriptedNode } from '../scripted-cluster.js';
+import type { Attempt, ScriptedCluster, ScriptedNode } from '../scripted-cluster.js';
 import { eventually, expectCode, expectOneWrite, type Fixture, put, range, type Scenario } from './scenario.js';
 
 /** Requests for the key `a`, which holds `old`, and what they return. */
@@ -36,11 +36,14 @@ const survive = async (
 ) => {
   const { cluster, db } = await fixture.connected(3);
   const { version } = await db.send(put('a', { value: 'old' }));
-  const first = cluster.attempts.length;
+  const applied = cluster.store.writes[0]!.identity!.sequence;
+  /** After a stall, a retry of the calls above can arrive at any time. */
+  const isOfRequest = ({ key, identity }: Attempt) => key === 'a' && identity?.sequence !== applied;
   let faulty: ScriptedNode | undefined;
   let reaction: ReturnType<typeof fault>;
-  cluster.script = ({ node }) => {
-    if (faulty === undefined) [faulty, reaction] = [node, fault(node, cluster)];
+  cluster.script = (attempt) => {
+    const { node } = attempt;
+    if (faulty === undefined && isOfRequest(attempt)) [faulty, reaction] = [node, fault(node, cluster)];
     return node === faulty ? reaction : 'serve';
   };
   const { request, returns } = REQUESTS[op];
@@ -48,8 +51,7 @@ const survive = async (
   const response = await db.send({ ...request, ...(op === 'put' && { ifVersion: version }) });
   expectCode(response, 'OK');
   expect(readable(response)).toMatchObject(returns);
-  const applied = cluster.store.writes[0]!.identity!.sequence;
-  if (op === 'put') expectOneWrite(cluster.attempts.slice(first).filter((each) => each.identity?.sequence !== applied));
+  if (op === 'put') expectOneWrite(cluster.attempts.filter(isOfRequest));
   return { cluster, db, faulty: faulty! };
 };
 

@@ -54,11 +54,14 @@ vi.mock(import('../../packages/norikv-server/src/adapters/rpc/meta-service.js'),
   return { metaService: (node, drainSignal) => (isOlder(node) ? olderService : metaService)(node, drainSignal) };
 });
 
-// Scenarios mostly wait for the timers of an SDK.
-vi.setConfig({ maxConcurrency: 3 * CLIENTS.length });
+// Scenarios mostly wait for the timers of an SDK. All scripted nodes share this process, so with more at once they
+// would be slow enough to look frozen.
+vi.setConfig({ maxConcurrency: 6 });
 
 /** Outside CI, an SDK without a usable toolchain is skipped. In CI its own tests fail. */
-const skipped = new Set(CLIENTS.filter(({ toolchain }) => toolchain && lacking(toolchain.isUsable(), toolchain.remedy)));
+const skipped = new Set(
+  CLIENTS.filter(({ toolchain }) => toolchain && lacking(toolchain.isUsable(), toolchain.remedy)),
+);
 const tested = CLIENTS.filter((client) => !skipped.has(client));
 
 /** The drivers that were built. A failed build is reported by the first test of its SDK, and skips the others. */

@@ -42,8 +42,8 @@ const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
     return { id, result: await runTask(nodeFileSystem, task, host) };
   } catch (thrown) {
     const operation = OPERATIONS[task.kind];
-    const { code, message, file, offset, cause } = toLsmError(thrown, operation);
-    return { id, error: { code, message, file, offset, reason: codeOf(cause) } };
+    const { code, message, diagnosis, remedy, file, offset, cause } = toLsmError(thrown, operation);
+    return { id, error: { code, message, diagnosis, remedy, file, offset, reason: codeOf(cause) } };
   }
 };
 

@@ -9,7 +9,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { LsmError, type LsmErrorCode } from './base/errors.js';
+import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
 import type { Task, TaskExecutor, TaskResult } from './base/task.js';
 
 /** The message to a worker thread. */
@@ -25,9 +25,8 @@ export type TaskReply =
   | { readonly id: number; readonly result: TaskResult }
   | {
       readonly id: number;
-      readonly error: {
+      readonly error: ErrorText & {
         readonly code: string;
-        readonly message: string;
         readonly file?: string | undefined;
         readonly offset?: number | undefined;
         /** The `code` of the error's cause. */
@@ -199,13 +198,13 @@ export const workerExecutor = (): TaskExecutor =>
 
 const errorOf = ({
   code,
-  message,
   file,
   offset,
   reason,
+  ...text
 }: Extract<TaskReply, { error: unknown }>['error']): LsmError => {
-  const cause = reason === '' ? undefined : Object.assign(new Error(message), { code: reason });
-  return new LsmError(code as LsmErrorCode, message, { file, offset, cause });
+  const cause = reason === '' ? undefined : Object.assign(new Error(text.message), { code: reason });
+  return new LsmError(code as LsmErrorCode, text, { file, offset, cause });
 };
 
 const PLACES = ['./lsm-worker.js', './lsm-worker.cjs', './lsm-worker.mjs', '../dist/lsm-worker.js'] as const;

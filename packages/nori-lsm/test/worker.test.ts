@@ -217,7 +217,13 @@ test('damage that a worker thread meets is recorded, and its table is rewritten 
   // The first block and the footer.
   for (const offset of [0, -20]) flipBit(nodeFileSystem, path, offset);
   await db.put('b', 'new');
-  await expect(db.compact()).rejects.toMatchObject({ code: 'LSM_CORRUPT_TABLE', file: path });
+  await expect(db.compact()).rejects.toMatchObject({
+    code: 'LSM_CORRUPT_TABLE',
+    file: path,
+    message: expect.stringMatching(/is damaged: .*\. Restore the table from a backup \(file /),
+    diagnosis: expect.stringMatching(/is damaged: [^.]* \(file /),
+    remedy: 'Restore the table from a backup',
+  });
   await db.deleteRange(db.damage()[0]!.ranges[0]!);
   await db.compact();
   expect(Array.from(db.scanSync(), ([, value]) => value.length)).toEqual([3, 100]);

@@ -58,16 +58,34 @@ export type RaftErrorCode =
   /** Used after `close`. */
   | 'RAFT_CLOSED';
 
+/** What went wrong and what to do, as whole sentences. The message is one followed by the other. */
+export type ErrorText = Pick<RaftError, 'diagnosis' | 'remedy'>;
+
 /** The error class of this package. Match on `code`, not on the message. */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;
   /** For `RAFT_NOT_LEADER`, the leader's replica ID or 0; for `RAFT_TRANSFER_IN_PROGRESS`, the target's. */
   readonly leader: number;
+  /** The message without `remedy`. */
+  declare readonly diagnosis: string;
+  /** What the message advises for corrupt state. Undefined for other errors. */
+  declare readonly remedy: string | undefined;
 
-  constructor(code: RaftErrorCode, message: string, leader = 0, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
+  constructor(code: RaftErrorCode, text: string | ErrorText, leader = 0, cause?: unknown) {
+    const { diagnosis, remedy } = typeof text === 'object' ? text : { diagnosis: text, remedy: undefined };
+    super(remedy === undefined ? diagnosis : `${diagnosis} ${remedy}`, cause === undefined ? undefined : { cause });
+    // Not enumerable, like `message`, so that loggers do not repeat the text.
+    Object.defineProperties(this, { diagnosis: { value: diagnosis }, remedy: { value: remedy } });
     this.code = code;
     this.leader = leader;
   }
 }
+
+/** A `RAFT_CORRUPT_STATE` error. */
+export function corruptState(diagnosis: string, remedy?: string, cause?: unknown): RaftError {
+  return new RaftError('RAFT_CORRUPT_STATE', { diagnosis, remedy }, 0, cause);
+}
+
+/** The usual remedy for corrupt state. */
+export const REPLACE_REPLICA = 'Replace this replica with a new one.';

@@ -27,21 +27,48 @@ export class SSTableError extends Error {
   readonly file: string | undefined;
   /** File offset of the corrupt part. */
   readonly offset: number | undefined;
+  /** The message without `remedy`. */
+  declare readonly diagnosis: string;
+  /** What the message advises for a damaged table. Undefined for other errors. */
+  declare readonly remedy: string | undefined;
 
   constructor(
     code: SSTableErrorCode,
-    message: string,
-    details: { readonly file?: string; readonly offset?: number; readonly cause?: unknown } = {},
+    what: string,
+    details: {
+      readonly file?: string;
+      readonly offset?: number;
+      readonly remedy?: string;
+      readonly cause?: unknown;
+    } = {},
   ) {
     const place =
       details.file === undefined
         ? ''
         : ` (file ${details.file}${details.offset === undefined ? '' : `, offset ${details.offset}`})`;
-    super(message + place, details.cause === undefined ? undefined : { cause: details.cause });
+    const { remedy, cause } = details;
+    super((remedy === undefined ? what : `${what}. ${remedy}`) + place, cause === undefined ? undefined : { cause });
+    // Not enumerable, like `message`, so that loggers do not repeat the text.
+    Object.defineProperties(this, { diagnosis: { value: what + place }, remedy: { value: remedy } });
     this.code = code;
     this.file = details.file;
     this.offset = details.offset;
   }
+}
+
+/** The error for a damaged part of a table. @param part its name, with an article */
+export function damagedPart(
+  code: SSTableErrorCode,
+  part: string,
+  problem: string,
+  file: string,
+  offset: number,
+): SSTableError {
+  return new SSTableError(code, `${part} is damaged: ${problem}`, {
+    file,
+    offset,
+    remedy: 'Restore the table from a backup',
+  });
 }
 
 /** Checks `fs` and `path`. `fs` has no default and is easy to forget. */

@@ -169,8 +169,9 @@ async function readHeaders(fs: FileSystem, dir: string, ids: readonly number[]):
     }
     if (expected !== undefined && id < expected) {
       const missing = segmentPath(dir, expected);
-      throw new WalError('WAL_MISSING_SEGMENT', `The log file ${missing} is missing. Restore it from a backup`, {
+      throw new WalError('WAL_MISSING_SEGMENT', `The log file ${missing} is missing`, {
         file: missing,
+        remedy: 'Restore it from a backup',
       });
     }
     const { verdict, sizeBytes } = await readHeader(await fs.open(path, 'read'));
@@ -230,6 +231,6 @@ function checkNeighbours(dir: string, headers: readonly SegmentHeader[]): void {
 }
 
 function corruptHeader(file: string, offset: number, what: string): WalError {
-  const message = `The log file ${file} is damaged at offset ${offset}: ${what}. Restore it from a backup`;
-  return new WalError('WAL_CORRUPT_HEADER', message, { file, offset });
+  const diagnosis = `The log file ${file} is damaged at offset ${offset}: ${what}`;
+  return new WalError('WAL_CORRUPT_HEADER', diagnosis, { file, offset, remedy: 'Restore it from a backup' });
 }

@@ -89,8 +89,8 @@ export class SegmentVerifier {
     if (sizeBytes < endOffset) {
       throw new WalError(
         'WAL_MISSING_SEGMENT',
-        `The log file ${path} ends at offset ${sizeBytes} instead of ${endOffset}. Restore it from a backup`,
-        { file: path, offset: sizeBytes },
+        `The log file ${path} ends at offset ${sizeBytes} instead of ${endOffset}`,
+        { file: path, offset: sizeBytes, remedy: 'Restore it from a backup' },
       );
     }
     if (!(await this.#walk(endOffset, cutThere))) throw corruptRecord(path, this.#badOffset, this.#problem);

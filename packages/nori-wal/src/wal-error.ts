@@ -41,6 +41,8 @@ export interface WalErrorDetails {
   readonly file?: string;
   /** Byte offset in that file. */
   readonly offset?: number;
+  /** What to do. It is appended to the message. */
+  readonly remedy?: string;
   readonly cause?: unknown;
 }
 
@@ -50,9 +52,16 @@ export class WalError extends Error {
   readonly code: WalErrorCode;
   readonly file?: string;
   readonly offset?: number;
+  /** The message without `remedy`. */
+  declare readonly diagnosis: string;
+  /** What the message advises for a damaged or missing file. Undefined for other errors. */
+  declare readonly remedy: string | undefined;
 
-  constructor(code: WalErrorCode, message: string, details: WalErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+  constructor(code: WalErrorCode, diagnosis: string, details: WalErrorDetails = {}) {
+    const { remedy, cause } = details;
+    super(remedy === undefined ? diagnosis : `${diagnosis}. ${remedy}`, cause === undefined ? undefined : { cause });
+    // Not enumerable, like `message`, so that loggers do not repeat the text.
+    Object.defineProperties(this, { diagnosis: { value: diagnosis }, remedy: { value: remedy } });
     this.code = code;
     if (details.file !== undefined) this.file = details.file;
     if (details.offset !== undefined) this.offset = details.offset;
@@ -60,11 +69,11 @@ export class WalError extends Error {
 }
 
 export function corruptRecord(file: string, offset: number, what: string): WalError {
-  return new WalError(
-    'WAL_CORRUPT_RECORD',
-    `The log file ${file} is damaged at offset ${offset}: ${what}. Restore the file from a backup`,
-    { file, offset },
-  );
+  return new WalError('WAL_CORRUPT_RECORD', `The log file ${file} is damaged at offset ${offset}: ${what}`, {
+    file,
+    offset,
+    remedy: 'Restore the file from a backup',
+  });
 }
 
 /** Converts a file system error to a {@link WalError}. Returns a WalError unchanged. */

@@ -40,6 +40,9 @@ export interface LsmErrorDetails {
   readonly cause?: unknown;
 }
 
+/** A message and its parts. */
+export type ErrorText = Pick<LsmError, 'message' | 'diagnosis' | 'remedy'>;
+
 /**
  * The error class of nori-lsm. Match on `code`, which is stable, and not on the message. Corruption errors include
  * `file` and `offset` where they are known.
@@ -50,22 +53,53 @@ export class LsmError extends Error {
   readonly offset: number | undefined;
   /** With `LSM_CONDITION_FAILED`: the key whose condition did not hold. */
   readonly key: Uint8Array | undefined;
+  /** The message without `remedy`. */
+  declare readonly diagnosis: string;
+  /** What the message advises for a damaged or missing file. Undefined for other errors. */
+  declare readonly remedy: string | undefined;
 
   constructor(
     readonly code: LsmErrorCode,
-    message: string,
+    text: string | ErrorText,
     details: LsmErrorDetails = {},
   ) {
+    const { message, diagnosis, remedy } = textOf(text);
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    // Not enumerable, like `message`, so that loggers do not repeat the text.
+    Object.defineProperties(this, { diagnosis: { value: diagnosis }, remedy: { value: remedy } });
     this.file = details.file;
     this.offset = details.offset;
     this.key = details.key;
   }
 }
 
+/** The text of any thrown value. The errors of nori-wal and nori-sstable have the same parts as an `LsmError`. */
+export const textOf = (thrown: unknown): ErrorText => {
+  const { message = String(thrown), diagnosis = message, remedy } = (thrown ?? {}) as Partial<ErrorText>;
+  return { message, diagnosis, remedy };
+};
+
+/** Joins what went wrong and what to do. Both are whole sentences. */
+export const withRemedy = (diagnosis: string, remedy: string): ErrorText => ({
+  message: `${diagnosis} ${remedy}`,
+  diagnosis,
+  remedy,
+});
+
+/** The text of `thrown`, preceded by the operation or place in which it occurred. The remedy stays separate. */
+export const withContext = (context: string, thrown: unknown): ErrorText => {
+  const { message, diagnosis, remedy } = textOf(thrown);
+  return { message: `${context}: ${message}`, diagnosis: `${context}: ${diagnosis}`, remedy };
+};
+
+/** The remedy for one damaged or missing file. */
+export const RESTORE_FILE = 'Restore it from a backup.';
+/** The remedy for a WAL that does not match the tables. */
+export const RESTORE_DATABASE = 'Restore the database from a backup.';
+
 /** The error for a table file that was removed or replaced while the database was open. */
 export const missingTableError = (file: string, cause: unknown): LsmError => {
-  const what = `${file} was removed or replaced while the database was open. Restore it from a backup.`;
+  const what = withRemedy(`${file} was removed or replaced while the database was open.`, RESTORE_FILE);
   return new LsmError('LSM_MISSING_TABLE', what, { file, cause });
 };
 
@@ -87,12 +121,13 @@ export const codeOf = (error: unknown): string => {
 export const toLsmError = (error: unknown, operation: string): LsmError => {
   if (error instanceof LsmError) return error;
   const code = codeOf(error);
-  const { file, path, offset, message } = error as { file?: string; path?: string; offset?: number; message?: string };
+  const { file, path, offset } = error as { file?: string; path?: string; offset?: number };
   const details: LsmErrorDetails = { cause: error, file: file ?? path, offset };
-  const why = message ?? String(error);
-  if (code.startsWith('LSM_')) return new LsmError(code as LsmErrorCode, why, details);
-  if (code.startsWith('SSTABLE_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', why, details);
-  if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', `${operation}: ${why}`, details);
+  const text = textOf(error);
+  const inContext = withContext(operation, text);
+  if (code.startsWith('LSM_')) return new LsmError(code as LsmErrorCode, text, details);
+  if (code.startsWith('SSTABLE_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
+  if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', inContext, details);
   if (code === 'WAL_NO_SPACE' || code === 'IO_NO_SPACE') {
     return new LsmError(
       'LSM_NO_SPACE',
@@ -102,15 +137,15 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   }
   // A missing segment, or one with an invalid header, also counts as corruption.
   if (code.startsWith('WAL_CORRUPT') || code === 'WAL_MISSING_SEGMENT' || code === 'WAL_NOT_A_LOG') {
-    return new LsmError('LSM_CORRUPT_LOG', `${operation}: ${why}`, details);
+    return new LsmError('LSM_CORRUPT_LOG', inContext, details);
   }
-  if (code === 'WAL_CHANGED') return new LsmError('LSM_CHANGED', `${operation}: ${why}.`, details);
-  if (code.startsWith('WAL_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', why, details);
-  if (code.startsWith('WAL_')) return new LsmError('LSM_LOG_FAILED', `${operation}: ${why}`, details);
-  if (code.startsWith('IO_')) return new LsmError('LSM_IO_FAILED', `${operation}: ${why}`, details);
+  if (code === 'WAL_CHANGED') return new LsmError('LSM_CHANGED', `${inContext.message}.`, details);
+  if (code.startsWith('WAL_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
+  if (code.startsWith('WAL_')) return new LsmError('LSM_LOG_FAILED', inContext, details);
+  if (code.startsWith('IO_')) return new LsmError('LSM_IO_FAILED', inContext, details);
   return new LsmError(
     'LSM_INTERNAL',
-    `${operation}: ${why}. This is a bug in nori-lsm; please report it with the error's cause.`,
+    `${inContext.message}. This is a bug in nori-lsm; please report it with the error's cause.`,
     details,
   );
 };

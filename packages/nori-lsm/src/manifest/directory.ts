@@ -9,7 +9,7 @@
 //
 // CURRENT is replaced by writing CURRENT.tmp, syncing it, renaming it and syncing the directory.
 import { crc32c, type FileSystem } from 'nori-io';
-import { LsmError } from '../base/errors.js';
+import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
 import { describeForeignStore, isIgnorable } from '../fs/foreign-files.js';
 import { FORMAT_VERSION } from './manifest-records.js';
@@ -69,7 +69,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
     const file = `${dir}/${CURRENT}`;
     throw new LsmError(
       'LSM_CORRUPT_MANIFEST',
-      `${file} is missing, but other database files exist. Restore it from a backup.`,
+      withRemedy(`${file} is missing, but other database files exist.`, RESTORE_FILE),
       {
         file,
         offset: 0,
@@ -132,7 +132,7 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
   const text = decode(await readWhole(fs, file));
   const version = OURS.exec(text)?.[1];
   const corrupt = (): LsmError =>
-    new LsmError('LSM_CORRUPT_MANIFEST', `${file} is corrupt. Restore it from a backup.`, { file, offset: 0 });
+    new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`${file} is corrupt.`, RESTORE_FILE), { file, offset: 0 });
   if (version === undefined) {
     await rejectForeignStore(fs, dir);
     if (!/nori|lsm|MANIFEST/.test(text)) {

@@ -8,7 +8,7 @@
 // was once durable, and is corruption. An invalid record with no valid one after it is treated as a torn write and
 // discarded.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
-import { LsmError } from '../base/errors.js';
+import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 
 /** Format version of manifest and directory. */
 export const FORMAT_VERSION = 1;
@@ -148,7 +148,7 @@ const saltOf = (number: number, offset: number): number => {
 };
 
 const corrupt = (file: string, offset: number, what: string): LsmError =>
-  new LsmError('LSM_CORRUPT_MANIFEST', `${file} is corrupt at offset ${offset}: ${what}. Restore it from a backup.`, {
+  new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`${file} is corrupt at offset ${offset}: ${what}.`, RESTORE_FILE), {
     file,
     offset,
   });

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from 'nori-io';
-import { codeOf, LsmError } from '../base/errors.js';
+import { codeOf, LsmError, RESTORE_FILE, withContext, withRemedy } from '../base/errors.js';
 import { manifestName, prepareCurrent, readWhole, switchCurrent } from './directory.js';
 import {
   encodeFileHeader,
@@ -244,14 +244,14 @@ const applyRecords = (state: ManifestState, { records }: ManifestScan, file: str
       state.apply(decodeEdit(payload));
     } catch (error) {
       if (!(error instanceof LsmError)) throw error;
-      throw new LsmError(error.code, `${file}, offset ${offset}: ${error.message}`, { file, offset });
+      throw new LsmError(error.code, withContext(`${file}, offset ${offset}`, error), { file, offset });
     }
   }
 };
 
 const readManifest = async (fs: FileSystem, path: string): Promise<Uint8Array> => {
   if ((await fs.stat(path)) === undefined) {
-    throw new LsmError('LSM_CORRUPT_MANIFEST', `${path}, which CURRENT names, is missing. Restore it from a backup.`, {
+    throw new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`${path}, which CURRENT names, is missing.`, RESTORE_FILE), {
       file: path,
       offset: 0,
     });

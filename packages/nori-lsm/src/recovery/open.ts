@@ -64,7 +64,7 @@ const isReadable = async (error: LsmError, { fs, dir, readOnly }: ResolvedOption
 };
 
 const withAdvice = ({ code, message, file, offset, cause }: LsmError): LsmError =>
-  new LsmError(code, `${message.replace(/\.$/, '')}. To read the database, open it with readOnly: true.`, {
+  new LsmError(code, `${message}. To read the database, open it with readOnly: true.`, {
     file,
     offset,
     cause,

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from 'nori-io';
-import { codeOf, LsmError } from '../base/errors.js';
+import { codeOf, LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 import { tableName } from '../base/table-meta.js';
 import { withOpening } from '../fs/with-opening.js';
 
@@ -58,7 +58,7 @@ export class PreopenedTables {
       this.#files.set(path, await this.#fs.open(path, 'read'));
     } catch (cause) {
       const isMissing = codeOf(cause) === 'IO_NOT_FOUND';
-      const what = `${path} is missing. Restore it from a backup.`;
+      const what = withRemedy(`${path} is missing.`, RESTORE_FILE);
       failures.push(isMissing ? new LsmError('LSM_MISSING_TABLE', what, { file: path, cause }) : cause);
     }
   }

@@ -1,7 +1,7 @@
 // Replays unflushed WAL records into memtables, and checks that the WAL and the manifest fit together.
 import type { Clock } from 'nori-io';
 import type { WalRecord } from 'nori-wal';
-import { LsmError } from '../base/errors.js';
+import { LsmError, RESTORE_DATABASE, withRemedy } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { Engine } from '../db/engine.js';
 import type { ManifestState } from '../manifest/version-edit.js';
@@ -22,7 +22,7 @@ export const checkLogContinuity = (
 ): void => {
   const isCut = logPosition === undefined && log.start > 0 && firstMissing === flushedSeq + 1;
   const gap = isCut ? lostBefore(log) : gapBeforeLog(log, logPosition);
-  if (gap !== undefined) throw new LsmError('LSM_CORRUPT_LOG', `${gap} Restore the database from a backup.`);
+  if (gap !== undefined) throw new LsmError('LSM_CORRUPT_LOG', withRemedy(gap, RESTORE_DATABASE));
 };
 
 /** Describes the gap between the tables and the WAL, if there is one. */
@@ -53,7 +53,8 @@ export const checkManifestNotStale = (
 ): void => {
   if (largestKeyspace <= lastKeyspace) return;
   const what = `${file} has lost its last records: the WAL refers to unknown keyspace ${largestKeyspace}.`;
-  throw new LsmError('LSM_CORRUPT_MANIFEST', `${what} Repair the database, or restore it from a backup.`, { file });
+  const remedy = 'Repair the database, or restore it from a backup.';
+  throw new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(what, remedy), { file });
 };
 
 /** Applies WAL records to the memtables while the WAL is being opened. */
@@ -84,8 +85,8 @@ export class LogReplay {
       const header = readLogHeader(data);
       if (header.lastSeq <= this.#flushedSeq) continue;
       if (header.firstSeq <= engine.lastSeq) {
-        const message = `The WAL record at position ${position} is out of sequence.`;
-        throw new LsmError('LSM_CORRUPT_LOG', `${message} Restore the database from a backup.`);
+        const what = `The WAL record at position ${position} is out of sequence.`;
+        throw new LsmError('LSM_CORRUPT_LOG', withRemedy(what, RESTORE_DATABASE));
       }
       const isGap = header.firstSeq > engine.lastSeq + 1 && header.firstSeq > this.#usedSeq + 1;
       if (isGap) this.firstMissing ??= engine.lastSeq + 1;

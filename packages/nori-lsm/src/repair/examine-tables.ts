@@ -1,7 +1,7 @@
 // Checks every block of a table, and counts the salvageable entries of a corrupt one. Changes nothing.
 import type { FileSystem } from 'nori-io';
 import { SSTableReader, salvageTable, type TableProperties } from 'nori-sstable';
-import { codeOf, LsmError, toLsmError } from '../base/errors.js';
+import { codeOf, LsmError, toLsmError, withContext } from '../base/errors.js';
 import { isDescribedBy, type TableMeta, tableName } from '../base/table-meta.js';
 import type { LostRange } from './report.js';
 
@@ -129,6 +129,6 @@ const damageOf = (error: unknown, path: string, isSalvage = false): LsmError => 
   const isUnsupported = code.startsWith('SSTABLE_UNSUPPORTED');
   const isDamage = code.startsWith('SSTABLE_') || code === 'IO_FAILED';
   if (!isDamage || (isUnsupported && isSalvage)) throw toLsmError(error, `Cannot read ${path}`);
-  const { message, offset } = error as { message: string; offset?: number };
-  return new LsmError('LSM_CORRUPT_TABLE', `${path}: ${message}`, { file: path, offset: offset ?? 0, cause: error });
+  const { offset } = error as { offset?: number };
+  return new LsmError('LSM_CORRUPT_TABLE', withContext(path, error), { file: path, offset: offset ?? 0, cause: error });
 };

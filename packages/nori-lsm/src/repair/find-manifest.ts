@@ -77,5 +77,5 @@ const readState = async (fs: FileSystem, dir: string, number: number): Promise<M
 const damageOf = (thrown: unknown, file: string): LsmError => {
   const error = toLsmError(thrown, `Cannot read ${file}`);
   if (codeOf(error.cause) !== 'IO_FAILED') return error;
-  return new LsmError('LSM_CORRUPT_MANIFEST', error.message, { file, offset: 0, cause: thrown });
+  return new LsmError('LSM_CORRUPT_MANIFEST', error, { file, offset: 0, cause: thrown });
 };

@@ -1,5 +1,5 @@
 import type { WalRecord } from 'nori-wal';
-import { LsmError } from '../base/errors.js';
+import { type ErrorText, LsmError, withContext } from '../base/errors.js';
 import { checkLogRecord, type LogRecordHeader, largestKeyspaceOf, readLogHeader } from '../write/log-record.js';
 
 /** Validates WAL records in order and selects those to keep. */
@@ -67,12 +67,12 @@ export class LogScan {
       return header;
     } catch (error) {
       if (!(error instanceof LsmError) || error.code !== 'LSM_CORRUPT_LOG') throw error;
-      this.#problem(`WAL position ${position}: ${error.message}`);
+      this.#problem(withContext(`WAL position ${position}`, error));
       return undefined;
     }
   }
 
-  #problem(message: string): void {
-    this.problems.push(new LsmError('LSM_CORRUPT_LOG', message, { file: this.#file }));
+  #problem(text: string | ErrorText): void {
+    this.problems.push(new LsmError('LSM_CORRUPT_LOG', text, { file: this.#file }));
   }
 }

@@ -1,6 +1,6 @@
 // Opens a table file, and distinguishes a damaged or missing file from a failure that may pass.
 import { isDeviceError, SSTableReader, type SSTableReaderOptions } from 'nori-sstable';
-import { codeOf, LsmError, toLsmError } from '../base/errors.js';
+import { codeOf, LsmError, RESTORE_FILE, toLsmError, withRemedy } from '../base/errors.js';
 import { isDescribedBy, type TableMeta } from '../base/table-meta.js';
 
 /**
@@ -17,12 +17,12 @@ export const openTable = async (options: SSTableReaderOptions, meta: TableMeta):
     );
   } catch (cause) {
     if (codeOf(cause) === 'IO_NOT_FOUND') {
-      return new LsmError('LSM_MISSING_TABLE', `${path} is missing. Restore it from a backup.`, { file: path, cause });
+      return new LsmError('LSM_MISSING_TABLE', withRemedy(`${path} is missing.`, RESTORE_FILE), { file: path, cause });
     }
     const error = toLsmError(cause, `Cannot open ${path}`);
     if (error.code === 'LSM_CORRUPT_TABLE') return error;
     if (tolerateDamage && isDeviceError(cause)) {
-      return new LsmError('LSM_CORRUPT_TABLE', error.message, { file: path, cause });
+      return new LsmError('LSM_CORRUPT_TABLE', error, { file: path, cause });
     }
     throw error;
   }

@@ -15,7 +15,7 @@ import {
   writeVarint,
 } from 'nori-io';
 import { copyBytes } from '../base/bytes.js';
-import { LsmError } from '../base/errors.js';
+import { LsmError, RESTORE_DATABASE, withRemedy } from '../base/errors.js';
 import { keyspaceOf } from '../base/key-codec.js';
 import { KEY_BYTES_MAX, KIND_PUT, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE, VALUE_BYTES_MAX } from '../base/limits.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
@@ -308,4 +308,4 @@ const varintAt = (record: Uint8Array, at: number): number => {
 };
 
 const malformed = (what: string): LsmError =>
-  new LsmError('LSM_CORRUPT_LOG', `A WAL record is malformed: ${what}. Restore the database from a backup.`);
+  new LsmError('LSM_CORRUPT_LOG', withRemedy(`A WAL record is malformed: ${what}.`, RESTORE_DATABASE));

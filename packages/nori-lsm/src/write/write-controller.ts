@@ -1,4 +1,4 @@
-import { closedError, LsmError } from '../base/errors.js';
+import { closedError, LsmError, withContext } from '../base/errors.js';
 import type { LsmStats } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import { delayMsPerByte, WriteThrottle } from './write-throttle.js';
@@ -135,7 +135,7 @@ export class WriteController {
     if (error.code === 'LSM_NO_SPACE') return error;
     const { file, offset } = error;
     const what = this.#reason === 'memtables' ? 'Flushing' : 'Compaction';
-    return new LsmError('LSM_BACKGROUND_ERROR', `${what} is failing, so writes are rejected: ${error.message}`, {
+    return new LsmError('LSM_BACKGROUND_ERROR', withContext(`${what} is failing, so writes are rejected`, error), {
       file,
       offset,
       cause: error,

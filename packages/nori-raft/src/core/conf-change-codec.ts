@@ -4,7 +4,7 @@
 //
 // The empty change, which leaves a joint configuration, is zero bytes, so that no size limit can prevent it. Every
 // change has exactly one encoding.
-import { RaftError } from '../errors.js';
+import { corruptState, RaftError } from '../errors.js';
 import type { ConfChange, ConfChangeStep, ConfChangeTransition, ConfChangeType } from '../types.js';
 
 const VERSION = 1;
@@ -112,9 +112,9 @@ function varintSize(value: number): number {
 }
 
 function corrupt(offset: number, why: string): RaftError {
-  return new RaftError(
-    'RAFT_CORRUPT_STATE',
-    `Malformed configuration change at offset ${offset}: ${why}. Stop this replica and restore it from another.`,
+  return corruptState(
+    `Malformed configuration change at offset ${offset}: ${why}.`,
+    'Stop this replica and restore it from another.',
   );
 }
 

@@ -11,7 +11,7 @@
 //
 // No replica may be both voter and learner. So a demoted voter waits in `learnersNext` while the outgoing half still
 // counts its vote.
-import { RaftError } from '../errors.js';
+import { corruptState, RaftError, REPLACE_REPLICA } from '../errors.js';
 import type { ConfChange, ConfChangeStep, ConfState } from '../types.js';
 import { type InflightLimits, Progress } from './progress.js';
 
@@ -123,10 +123,7 @@ export function applyChange(m: Membership, lastIndex: number, limits: InflightLi
 export function restoreMembership(config: ConfState, lastIndex: number, limits: InflightLimits): Membership {
   const problem = configProblem(config);
   if (problem !== undefined) {
-    throw new RaftError(
-      'RAFT_CORRUPT_STATE',
-      `The stored configuration is invalid: ${problem}. Replace this replica with a new one.`,
-    );
+    throw corruptState(`The stored configuration is invalid: ${problem}.`, REPLACE_REPLICA);
   }
   const ids = new Set([...config.voters, ...config.votersOutgoing, ...config.learners]);
   const progress = [...ids]

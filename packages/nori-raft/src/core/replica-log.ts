@@ -1,6 +1,6 @@
 import { mustAscend, mustHold } from 'nori-observe/invariants';
 import { entriesBytes, entryBytes, fittingCount } from '../entry-size.js';
-import { RaftError } from '../errors.js';
+import { corruptState, type RaftError } from '../errors.js';
 import { none, withLast } from '../short-list.js';
 import type { Entry, LogReader, Snapshot } from '../types.js';
 import { NO_ENTRIES } from './message.js';
@@ -328,8 +328,5 @@ export class ReplicaLog {
 }
 
 function corrupt(what: string): RaftError {
-  return new RaftError(
-    'RAFT_CORRUPT_STATE',
-    `The log is inconsistent: ${what}. Stop this replica and restore it from another.`,
-  );
+  return corruptState(`The log is inconsistent: ${what}.`, 'Stop this replica and restore it from another.');
 }

@@ -1,6 +1,6 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { payloadBytes } from '../entry-size.js';
-import { RaftError } from '../errors.js';
+import { corruptState, RaftError, REPLACE_REPLICA } from '../errors.js';
 import { none, withLast } from '../short-list.js';
 import type { ConfState, Entry, EntryType, Message, ReadState, Role } from '../types.js';
 import type { Behaviour } from './behaviour.js';
@@ -108,10 +108,10 @@ export class Replica implements Membership {
     this.config = members.config;
     this.progress = members.progress;
     if (hardState.commit > this.log.lastIndex) {
-      throw new RaftError(
-        'RAFT_CORRUPT_STATE',
+      throw corruptState(
         `The stored commit index ${hardState.commit} is beyond the last index, ${this.log.lastIndex}. ` +
-          'Entries are missing. Replace this replica with a new one.',
+          'Entries are missing.',
+        REPLACE_REPLICA,
       );
     }
     this.term = hardState.term;
@@ -119,20 +119,20 @@ export class Replica implements Membership {
     this.log.commitTo(hardState.commit);
     if (appliedIndex !== undefined) {
       if (appliedIndex < this.log.applied || appliedIndex > this.log.committed) {
-        throw new RaftError(
-          'RAFT_CORRUPT_STATE',
+        throw corruptState(
           `The state machine has applied up to ${appliedIndex}, but the log's committed entries are ` +
-            `(${this.log.applied}, ${this.log.committed}]. Restore whichever is behind from a snapshot.`,
+            `(${this.log.applied}, ${this.log.committed}].`,
+          'Restore whichever is behind from a snapshot.',
         );
       }
       this.log.appliedTo(appliedIndex, 0);
     }
     this.configIndex = this.log.applied;
     if (this.behaviour.checksStoredTerm && this.log.lastTerm > this.term) {
-      throw new RaftError(
-        'RAFT_CORRUPT_STATE',
+      throw corruptState(
         `The log ends with an entry of term ${this.log.lastTerm}, but the stored term is ${this.term}. ` +
-          'A write was lost. Replace this replica with a new one.',
+          'A write was lost.',
+        REPLACE_REPLICA,
       );
     }
     this.durableTerm = this.term;

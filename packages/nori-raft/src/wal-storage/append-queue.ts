@@ -140,10 +140,10 @@ export class AppendQueue {
 
 /** The error for any failure other than lack of space, after which the stored state is unknown. */
 export function finalError(cause: unknown): RaftError {
-  const { message } = asRaftError(cause);
+  const { diagnosis, remedy } = asRaftError(cause);
   return new RaftError(
     'RAFT_STORAGE_FAILED',
-    `The Raft log accepts no more writes, because its state on disk is unknown. ${message}`,
+    { diagnosis: `The Raft log accepts no more writes, because its state on disk is unknown. ${diagnosis}`, remedy },
     0,
     cause,
   );

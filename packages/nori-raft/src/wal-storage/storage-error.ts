@@ -1,7 +1,7 @@
 // Converts log failures to RaftErrors.
 import { IoError } from 'nori-io';
 import { WalError, type WalErrorCode } from 'nori-wal';
-import { RaftError, type RaftErrorCode } from '../errors.js';
+import { corruptState, RaftError, type RaftErrorCode } from '../errors.js';
 
 const CODES: Partial<Record<WalErrorCode, RaftErrorCode>> = {
   WAL_CORRUPT_RECORD: 'RAFT_CORRUPT_STATE',
@@ -20,8 +20,15 @@ const CODES: Partial<Record<WalErrorCode, RaftErrorCode>> = {
 export function asRaftError(error: unknown): RaftError {
   if (error instanceof RaftError) return error;
   const code = (error instanceof WalError && CODES[error.code]) || 'RAFT_STORAGE_FAILED';
-  const message = error instanceof Error ? error.message : String(error);
-  return new RaftError(code, `${message}.`.replace(/\.\.$/, '.'), 0, error);
+  if (error instanceof WalError && error.remedy !== undefined) {
+    return new RaftError(code, { diagnosis: `${error.diagnosis}.`, remedy: `${error.remedy}.` }, 0, error);
+  }
+  return new RaftError(code, asSentence(error instanceof Error ? error.message : String(error)), 0, error);
+}
+
+/** Ends foreign text, such as the message of an injected file system, with a full stop. */
+function asSentence(text: string): string {
+  return text.endsWith('.') ? text : `${text}.`;
 }
 
 /** RAFT_NO_SPACE if the write stored nothing and may be retried: the disk is full, or no file can be opened. */
@@ -34,10 +41,9 @@ export function noSpace(cause: unknown): RaftError | undefined {
 
 /** The log is inconsistent or incomplete. */
 export function corrupt(what: string, position: number): RaftError {
-  return new RaftError(
-    'RAFT_CORRUPT_STATE',
-    `The Raft log is damaged at position ${position}: ${what}. ` +
-      'Restore its files from a backup, or replace the replicas of this node.',
+  return corruptState(
+    `The Raft log is damaged at position ${position}: ${what}.`,
+    'Restore its files from a backup, or replace the replicas of this node.',
   );
 }
 

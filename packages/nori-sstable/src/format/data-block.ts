@@ -3,7 +3,7 @@
 //   entry 0 .. entry m-1 | restart offsets: u32 x r | r: u32
 import { readU32LE } from 'nori-io';
 import type { CacheUnit, SlotArray } from '../cache/cache-unit.js';
-import { SSTableError } from '../errors.js';
+import { damagedPart, type SSTableError } from '../errors.js';
 import type { EntryKind } from '../types.js';
 import {
   DATA_BLOCK_BYTES_MIN,
@@ -171,8 +171,7 @@ export function parseEntry(block: DataBlock, offset: number, out: EntryView): vo
 }
 
 export function corruptBlock(file: string, offset: number, what: string): SSTableError {
-  const message = `A data block is damaged: ${what}. Restore the table from a backup`;
-  return new SSTableError('SSTABLE_CORRUPT_BLOCK', message, { file, offset });
+  return damagedPart('SSTABLE_CORRUPT_BLOCK', 'A data block', what, file, offset);
 }
 
 // Sets `varintValue` to NaN if the varint is too long or at least 2^53, which fails all later checks.

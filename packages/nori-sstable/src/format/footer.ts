@@ -1,6 +1,6 @@
 // The footer is the last 96 bytes of a table and locates its other parts. See docs/formats/sstable.md.
 import { crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
-import { SSTableError } from '../errors.js';
+import { damagedPart, SSTableError } from '../errors.js';
 import { BLOCK_TRAILER_BYTES, FEATURE_TWO_LEVEL_INDEX, FOOTER_BYTES, FORMAT_VERSION } from './constants.js';
 
 const MAGIC = [0x4e, 0x4f, 0x52, 0x49, 0x53, 0x53, 0x54, 0x00] as const;
@@ -93,8 +93,7 @@ function endOf(handle: BlockHandle): number {
 }
 
 function corruptFooter(file: string, offset: number, what: string): SSTableError {
-  const message = `The footer is damaged: ${what}. Restore the table from a backup`;
-  return new SSTableError('SSTABLE_CORRUPT_FOOTER', message, { file, offset });
+  return damagedPart('SSTABLE_CORRUPT_FOOTER', 'The footer', what, file, offset);
 }
 
 function writeHandle(bytes: Uint8Array, at: number, handle: BlockHandle): void {

@@ -1,6 +1,6 @@
 // Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
 import { codecFor } from 'nori-io';
-import { SSTableError, type SSTableErrorCode } from '../errors.js';
+import { damagedPart, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
 import {
@@ -157,6 +157,5 @@ export function corrupt(
   file: string,
   handle: { readonly offset: number },
 ): SSTableError {
-  const message = `The ${what} is damaged: ${problem}. Restore the table from a backup`;
-  return new SSTableError(code, message, { file, offset: handle.offset });
+  return damagedPart(code, `The ${what}`, problem, file, handle.offset);
 }

@@ -1,8 +1,8 @@
-import { RaftError } from '../../errors.js';
+import { corruptState, RaftError } from '../../errors.js';
 import { isPromise } from '../../realms.js';
 import type { Entry } from '../../types.js';
 import type { Mark, SnapshotSource, StagedSnapshot, StateMachine } from '../ports.js';
-import { corruptOutcomes, decodeOutcomes, encodeOutcomes } from './outcome-codec.js';
+import { decodeOutcomes, encodeOutcomes } from './outcome-codec.js';
 import {
   EMPTY_OUTCOME_STATE,
   OUTCOME_LIMITS,
@@ -217,13 +217,13 @@ export class ExactlyOnceMachine<Result> implements StateMachine<Outcome<Result>>
   #decode(bytes: Uint8Array | undefined, markIndex: number) {
     if (bytes === undefined) {
       if (markIndex <= 1) return EMPTY_OUTCOME_STATE;
-      throw corruptOutcomes(
-        `The state machine is at index ${markIndex} but has no deduplication table. ` +
-          'It must store mark.attachment() with each mark, and return it in its own mark.',
+      throw corruptState(
+        `The state machine is at index ${markIndex} but has no deduplication table.`,
+        'It must store mark.attachment() with each mark, and return it in its own mark.',
       );
     }
     const { index, state } = decodeOutcomes(bytes, this.#limits);
     if (index === markIndex) return state;
-    throw corruptOutcomes(`The deduplication table is at index ${index}, but the state is at ${markIndex}.`);
+    throw corruptState(`The deduplication table is at index ${index}, but the state is at ${markIndex}.`);
   }
 }

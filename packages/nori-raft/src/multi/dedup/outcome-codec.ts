@@ -1,6 +1,6 @@
 // Encodes the deduplication table for marks and snapshots (docs/formats/raft-outcomes.md). Decoding is strict: the
 // result is within the limits, is consistent, and encodes to the same bytes.
-import { RaftError } from '../../errors.js';
+import { corruptState, RaftError, REPLACE_REPLICA } from '../../errors.js';
 import { badFrame, WireReader } from '../wire/wire-reader.js';
 import { varintSize, WireWriter } from '../wire/wire-writer.js';
 import { type EvictedGeneration, type EvictedState, GENERATIONS } from './evicted-clients.js';
@@ -75,12 +75,8 @@ export function decodeOutcomes(bytes: Uint8Array, limits: OutcomeLimits): Indexe
     return readOutcomes(new WireReader(bytes), limits);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
-    throw corruptOutcomes('The deduplication table is corrupt. Replace this replica with a new one.', error);
+    throw corruptState('The deduplication table is corrupt.', REPLACE_REPLICA, error);
   }
-}
-
-export function corruptOutcomes(message: string, cause?: unknown): RaftError {
-  return new RaftError('RAFT_CORRUPT_STATE', message, 0, cause);
 }
 
 function clientSize(record: ClientRecord): number {

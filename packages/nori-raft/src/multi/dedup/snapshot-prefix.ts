@@ -2,9 +2,10 @@
 //
 //   magic "nroc" | length u32 | outcomes | the state machine's own bytes
 
+import { corruptState } from '../../errors.js';
 import type { SnapshotSource } from '../ports.js';
 import { WireWriter } from '../wire/wire-writer.js';
-import { corruptOutcomes, outcomeBytesMax } from './outcome-codec.js';
+import { outcomeBytesMax } from './outcome-codec.js';
 import type { OutcomeLimits } from './outcome-table.js';
 
 const MAGIC = [0x6e, 0x72, 0x6f, 0x63];
@@ -54,12 +55,13 @@ export async function readPrefixed(chunks: AsyncIterable<Uint8Array>, limits: Ou
     const buffer = new ChunkBuffer(iterator);
     const head = await buffer.take(HEAD_BYTES);
     if (MAGIC.some((byte, i) => head[i] !== byte)) {
-      throw corruptOutcomes('The snapshot has no deduplication table: its sender does not use exactlyOnce.');
+      throw corruptState('The snapshot has no deduplication table: its sender does not use exactlyOnce.');
     }
     const length = new DataView(head.buffer).getUint32(MAGIC.length, true);
     if (length > outcomeBytesMax(limits))
-      throw corruptOutcomes(
-        `The snapshot's deduplication table of ${length} bytes exceeds the limit. Stop its sender.`,
+      throw corruptState(
+        `The snapshot's deduplication table of ${length} bytes exceeds the limit.`,
+        'Stop its sender.',
       );
     const prefix = await buffer.take(length);
     return { prefix, rest: restOf(buffer.left, iterator), cancel };
@@ -93,7 +95,7 @@ class ChunkBuffer {
     while (this.#bytes < count) {
       const { value, done } = await this.#iterator.next();
       if (done === true)
-        throw corruptOutcomes(
+        throw corruptState(
           'The snapshot ends inside its deduplication table: the sender produced a truncated snapshot.',
         );
       this.#chunks.push(value);

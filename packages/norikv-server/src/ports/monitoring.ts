@@ -3,7 +3,10 @@
 import type { IntegrityStatus } from './integrity.js';
 import type { StorageStats } from './storage.js';
 
-/** A health problem of a node or its cluster. */
+/**
+ * A health problem of a node or its cluster. In `message` and `advice`, the words "this node" stand for the reporting
+ * node. They are part of the wire format: readers of every version substitute the node's ID in cluster-wide lists.
+ */
 export interface Problem {
   /** Stable across versions, unlike the message. */
   readonly code: string;

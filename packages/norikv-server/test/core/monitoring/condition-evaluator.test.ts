@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { detectConditions } from '../../../src/core/monitoring/checks.js';
 import { ConditionEvaluator } from '../../../src/core/monitoring/condition-evaluator.js';
 import type { HealthCounters, HealthInput } from '../../../src/core/monitoring/health-input.js';
+import { mergeProblems } from '../../../src/core/monitoring/merge.js';
 import { groupsOf, replicationHealth } from '../../../src/core/monitoring/replication.js';
 
 type NodeState = 'alive' | 'suspect' | 'dead' | 'left';
@@ -194,4 +195,16 @@ test('a node that gossips but has no peer connection is reported, unless it is o
 test('problems are still found after the wall clock was set back', () => {
   const setBack = (s: number) => (s < 5 ? { atMs: 1e9 + s * 1000 } : { measures: { lateMs: 500 } });
   expect(diagnose(20, setBack)).toMatchObject([{ code: 'PROCESS_BUSY', sinceMs: 5000 }]);
+});
+
+test("a cluster-wide list names the node in each of a node's own problems", () => {
+  const problems = diagnose(20, (s) => ({
+    clock: { state: 'skewed', aheadMs: 9000 },
+    refusals: ['The log has failed'],
+    measures: { syncs: s, syncSeconds: s, stalls: s, aheadSeconds: 60, diskFreeBytes: 1e9, lateMs: 500 },
+  }));
+  expect(problems).toHaveLength(7);
+  const merged = mergeProblems(Object.entries({ n1: problems, n2: problems }));
+  const named = merged.map(({ message }) => /\b[Nn]ode (n\d)\b/.exec(message)?.[1]).sort();
+  expect(named).toEqual([...problems.map(() => 'n1'), ...problems.map(() => 'n2')]);
 });

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { Command } from 'commander';
+import { asSentence } from '../domain/punctuation.js';
 import type { NodeDiagnostics } from './debug/collect.js';
 import { CommandFailure } from './failure.js';
 import { loadNodeConfig } from './node-options.js';
@@ -48,8 +49,8 @@ const bundleCommand = (): Command =>
         await writeOut(formatTable([['NODE', 'MISSING'], ...nodes.map((node) => [node.name, missingOf(node) ?? '-'])]));
       } else await writeOut(`OK ${file}\n${missingText(nodes)}`);
       if (nodes.every((node) => node.files.size === 0)) {
-        const cause = refusal?.message.replace(/\.$/, '') ?? 'No node responded';
-        throw new CommandFailure(refusal?.code ?? 'UNAVAILABLE', `${cause}. ${file} describes only this machine.`);
+        const cause = asSentence(refusal?.message ?? 'No node responded');
+        throw new CommandFailure(refusal?.code ?? 'UNAVAILABLE', `${cause} ${file} describes only this machine.`);
       }
     });
 

@@ -3,6 +3,7 @@
 import { Command } from 'commander';
 import type { NoriClient } from 'norikv-client';
 import { formatVersion } from '../adapters/http/version-text.js';
+import { asSentence } from '../domain/punctuation.js';
 import { parseVersion, takeText } from './arguments.js';
 import { forEachConcurrently, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
@@ -63,7 +64,7 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
     const { code, message } = error as { readonly code?: string; readonly message: string };
     throw new CommandFailure(
       code ?? 'INTERNAL',
-      `${message.replace(/\.$/, '')}. ${progress.deleted} keys were deleted. Run the command again to continue.`,
+      `${asSentence(message)} ${progress.deleted} keys were deleted. Run the command again to continue.`,
     );
   }
   const { deleted } = progress;

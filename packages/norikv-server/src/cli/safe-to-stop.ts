@@ -1,6 +1,7 @@
 // Decides whether every Raft group keeps a caught-up majority without one node.
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
 import { withNodeId } from '../core/monitoring/merge.js';
+import { asSentence } from '../domain/punctuation.js';
 import { callAdmin, readView, shardsOf } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
@@ -63,7 +64,7 @@ export const checkSafeToStop = async (session: SessionOptions, nodeId: string): 
       if (Buffer.compare(status.clusterId, view.clusterId) === 0) statuses.set(status.nodeId, status);
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
-      if (isCredentialFailure(error)) causes.push(`${endpoint}: ${error.message.replace(/\.$/, '')}.`);
+      if (isCredentialFailure(error)) causes.push(`${endpoint}: ${asSentence(error.message)}`);
     }
   };
   await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(call));

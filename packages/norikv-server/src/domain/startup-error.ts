@@ -1,3 +1,5 @@
+import { asClause } from './punctuation.js';
+
 /** Codes of {@link StartupError}. */
 export type StartupErrorCode =
   | 'DATA_DIR_LOCKED'
@@ -57,16 +59,17 @@ export const dataCorrupt = (what: string, cause?: unknown): StartupError =>
     { cause },
   );
 
-/** The libraries advise putting back a copy of the file, which would make a replica forget what it has acknowledged. */
-const LIBRARY_ADVICE = /\.(?: (?:Restore|Repair) [^/]*)?$/;
-
-/** Converts an error from opening the log or the tables into a {@link StartupError}. */
+/**
+ * Converts an error from opening the log or the tables into a {@link StartupError}. It omits a library's `remedy`:
+ * putting back a copy of a file would make a replica forget what it has acknowledged.
+ */
 export const asStartupError = (dataDir: string, error: unknown): unknown => {
   const code = (error as { readonly code?: unknown }).code;
   if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
+  const { diagnosis = error.message } = error as { readonly diagnosis?: string };
   if (code.includes('UNSUPPORTED_VERSION')) {
-    return new StartupError('DATA_DIR_NEWER_FORMAT', error.message, { cause: error });
+    return new StartupError('DATA_DIR_NEWER_FORMAT', diagnosis, { cause: error });
   }
-  if (/CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(error.message.replace(LIBRARY_ADVICE, ''), error);
-  return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${error.message}`, { cause: error });
+  if (/CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(asClause(diagnosis), error);
+  return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${diagnosis}`, { cause: error });
 };

@@ -14,6 +14,7 @@ import { abortable, sleep } from '../../core/time/waiting.js';
 import { USERS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
+import { asSentence } from '../../domain/punctuation.js';
 import type { BackupSource, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
@@ -87,7 +88,7 @@ export const recover = async (options: RecoverOptions): Promise<Recovery> => {
   } catch (cause) {
     if (cause === signal?.reason || !(cause instanceof BackupError || cause instanceof NodeError)) throw cause;
     const code = cause instanceof BackupError ? cause.code : 'BACKUP_FAILED';
-    throw new BackupError(code, `${cause.message.replace(/\.?$/, '.')} ${STILL_FENCED}`, { cause });
+    throw new BackupError(code, `${asSentence(cause.message)} ${STILL_FENCED}`, { cause });
   }
 };
 

@@ -1,6 +1,7 @@
 // Finds out which members respond, and checks that against the operator's list of lost ones.
 import { shown } from '../../config/text.js';
 import { NodeError } from '../../domain/node-error.js';
+import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 
@@ -72,7 +73,7 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
     throw refuse(`Node ${layout.nodeId} does not know all members. Give only node ${informed} in --endpoints.`);
   }
   if (silent.length > 0) {
-    const reasons = silent.map(([nodeId, { message }]) => `${nodeId}: ${message.replace(/\.$/, '')}`);
+    const reasons = silent.map(([nodeId, { message }]) => `${nodeId}: ${asClause(message)}`);
     throw refuse(
       `Every member must respond or be named as lost (${reasons.join('; ')}). ` +
         `Start each one that still has its data, or use --lost ${[...failures.keys()].join(',')}.`,

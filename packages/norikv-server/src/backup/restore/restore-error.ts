@@ -1,3 +1,4 @@
+import { asSentence } from '../../domain/punctuation.js';
 import { BackupError } from '../backup-error.js';
 
 /**
@@ -10,6 +11,6 @@ export const asRestoreError = (error: unknown, what: string, signal?: AbortSigna
   if (error instanceof BackupError || (signal?.aborted === true && error === signal.reason)) return error;
   const { code, message = String(error) } = error as { readonly code?: unknown; readonly message?: string };
   // The storage's own message promises to resume.
-  const why = code === 'LSM_NO_SPACE' ? 'The disk is full. Free some space.' : message.replace(/\.?$/, '.');
+  const why = code === 'LSM_NO_SPACE' ? 'The disk is full. Free some space.' : asSentence(message);
   return new BackupError('RESTORE_FAILED', `${what}: ${why} ${outcome}`.trimEnd(), { cause: error });
 };

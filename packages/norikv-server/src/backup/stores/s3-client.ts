@@ -4,6 +4,7 @@ import * as https from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
 import type { Clock } from 'nori-io';
 import { sleep } from '../../core/time/waiting.js';
+import { asClause } from '../../domain/punctuation.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 import type { S3Settings } from './s3-settings.js';
 import { parseError } from './s3-xml.js';
@@ -145,7 +146,7 @@ export class S3Client {
     if (status >= 200 && status < 300) return undefined;
     const { code, message } = parseError(body);
     if (expected.includes(status) && (status !== 404 || code === 'NoSuchKey')) return undefined;
-    const said = printable(`HTTP ${status}${code && ` ${code}`}${message && ` (${message.replace(/\.$/, '')})`}`);
+    const said = printable(`HTTP ${status}${code && ` ${code}`}${message && ` (${asClause(message)})`}`);
     if (status === 507 || FULL.test(code)) {
       return { code: 'DESTINATION_FULL', why: `${said}. Free some space, or raise the quota.`, isTransient: false };
     }

@@ -1,6 +1,7 @@
 import { abortable, sleep, within } from '../../core/time/waiting.js';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
+import { asSentence } from '../../domain/punctuation.js';
 import type { ClusterLayout, Cut } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupWriter } from '../repository/backup.js';
@@ -241,7 +242,7 @@ export class BackupRun {
 const gaveUp = (cause: NodeError): BackupError =>
   new BackupError(
     'BACKUP_FAILED',
-    `The backup made no progress for ${PATIENCE_MS / 1000} s: ${cause.message.replace(/\.?$/, '.')} ` +
+    `The backup made no progress for ${PATIENCE_MS / 1000} s: ${asSentence(cause.message)} ` +
       'No backup was added, and earlier ones are unchanged. Check `norikv status`, and try again.',
     { cause },
   );

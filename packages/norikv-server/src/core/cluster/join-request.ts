@@ -3,6 +3,7 @@ import { levelOf, plainVersion, TOPOLOGY_LEVEL } from '../../domain/cluster/feat
 import { isStartOf, logOf, type NodeStart, successorNumber } from '../../domain/cluster/incarnation.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { asNodeError } from '../../domain/node-error.js';
+import { asClause } from '../../domain/punctuation.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaClient } from '../meta/meta-client.js';
@@ -84,7 +85,7 @@ export class JoinRequest {
       this.#waitForId(response.result.why);
     } catch (error) {
       const { code, message } = asNodeError((error as Error).cause ?? error);
-      const why = code === 'NOT_LEADER' ? 'has no leader' : `is unavailable (${message.replace(/\.$/, '')})`;
+      const why = code === 'NOT_LEADER' ? 'has no leader' : `is unavailable (${asClause(message)})`;
       this.#waitForId(`the meta group ${why}. ${QUORUM_ADVICE}`);
     }
     this.#proposedMs = clock.monotonic();

@@ -9,6 +9,7 @@ import {
   type ReplicaReport,
   replicaReport,
 } from '../../domain/peer-calls/check-step.js';
+import { asClause } from '../../domain/punctuation.js';
 import type { CheckEvent, CheckProgress, CheckRequest, GroupCheck } from '../../ports/check.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
@@ -210,7 +211,7 @@ export class CheckCoordinator {
     } catch (error) {
       const { code, message, isLost } = asNodeError(error);
       if (code === 'UNIMPLEMENTED') return failed('the node runs a version without the consistency check');
-      if (!isLost) return failed(`the call failed: ${message.replace(/\.$/, '')}`);
+      if (!isLost) return failed(`the call failed: ${asClause(message)}`);
       if (run.slowNodes.has(nodeId)) return failed('the node does not respond');
       run.slowNodes.add(nodeId);
       const report = await this.#call(run, nodeId, step);

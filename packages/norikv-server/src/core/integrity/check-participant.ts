@@ -9,6 +9,7 @@ import {
   type ReplicaVerdict,
   replicaReport,
 } from '../../domain/peer-calls/check-step.js';
+import { asClause } from '../../domain/punctuation.js';
 import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { GroupStateMachine } from '../store/group-state-machine.js';
@@ -227,7 +228,5 @@ const damaged = (): ReplicaReport => failed('the replica is damaged or is being 
 
 const unreadable = (error: unknown): ReplicaReport => {
   const { code, message } = asNodeError(error);
-  return failed(
-    `the replica ${code === 'CORRUPTION' ? 'is damaged' : 'cannot be read'}: ${message.replace(/\.$/, '')}`,
-  );
+  return failed(`the replica ${code === 'CORRUPTION' ? 'is damaged' : 'cannot be read'}: ${asClause(message)}`);
 };

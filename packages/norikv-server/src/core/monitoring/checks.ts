@@ -1,6 +1,8 @@
 // The health checks. Each compares the current input with that of about ten seconds ago.
 //
 // Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
+
+import { asSentence } from '../../domain/punctuation.js';
 import { describeSkew } from '../time/clock-reporter.js';
 import type { Condition } from './condition.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
@@ -142,7 +144,7 @@ const writesRefused: Check = ({ refusals, isFenced }) =>
     code: 'WRITES_REFUSED',
     subject: '',
     isCritical: true,
-    message: `This node is not ready: ${reason}${/[.!]$/.test(reason) ? '' : '.'}`,
+    message: `This node is not ready: ${asSentence(reason)}`,
     advice: isFenced
       ? 'Finish the recovery: when norikv recover has stored its backup, stop this cluster and run norikv restore.'
       : 'Other nodes continue to serve the groups that they lead.',

@@ -64,7 +64,11 @@ const ADAPTERS = [
 ];
 
 /** Sources that may open sockets, but must take everything else by injection. */
-const SOCKETS = ['packages/nori-raft/src/tcp-transport.ts', 'packages/nori-raft/src/tcp/sockets.ts'];
+const SOCKETS = [
+  'packages/nori-raft/src/tcp-transport.ts',
+  'packages/nori-raft/src/tcp/sockets.ts',
+  'packages/norikv-client/src/transport/connection.ts',
+];
 
 interface Report {
   readonly diagnostics: readonly { readonly category: string; readonly location: { readonly path: string } }[];

@@ -1,5 +1,4 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
-import { clearTimeout, monotonic, now, setTimeout } from 'nori-observe/time';
 import { type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BATCH, DELETE, GET, LIVE_MAP, LOCK, PUT, SCAN, UPDATE, WATCH, WATCH_CLUSTER } from './common/call-options.js';
@@ -39,7 +38,7 @@ import { toJson, toText } from './common/values.js';
 import type { Watch, WatchOptions } from './common/watch-types.js';
 import { Dispatcher } from './dispatcher.js';
 import { Operation, type OperationRow } from './operation.js';
-import { type NoriClientOptions, resolveOptions } from './options.js';
+import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
 import { scan } from './scan.js';
@@ -68,7 +67,7 @@ export class NoriClient implements AsyncDisposable {
     if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;
-    this.#scope = new ClientScope(CLOCK, dispatcher.options.timeoutMs, warn);
+    this.#scope = new ClientScope(scopeClock(dispatcher.options), dispatcher.options.timeoutMs, warn);
     this.#watchRoutes = new WatchRoutes(dispatcher.link, dispatcher.options, hasher);
     this.#recipes = {
       scope: this.#scope,
@@ -167,13 +166,10 @@ export class NoriClient implements AsyncDisposable {
   async update(key: Bytes, updater: Updater, options: UpdateOptions = NO_OPTIONS, extra?: never): Promise<GetResult> {
     const traceparent = this.#dispatcher.options.traceparent();
     const host: UpdateHost = {
-      timeoutMs: this.#dispatcher.options.timeoutMs,
       get: (bytes, limits) => this.#read(bytes, limits, undefined, traceparent),
       put: (bytes, value, put) => this.#write(() => putRow(bytes, value, put), put, traceparent) as Promise<PutResult>,
-      now: monotonic,
-      after,
     };
-    return runUpdate(host, key, updater, checkCall(options, UPDATE, extra));
+    return runUpdate(this.#scope, host, key, updater, checkCall(options, UPDATE, extra));
   }
 
   /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */
@@ -376,12 +372,15 @@ export class NoriClient implements AsyncDisposable {
   }
 }
 
-const after = (delayMs: number, callback: () => void): (() => void) => {
-  const timer = setTimeout(callback, delayMs);
-  return () => clearTimeout(timer);
-};
-
-const CLOCK: Clock = { now: monotonic, wallNow: now, after };
+const scopeClock = ({ clock, random }: ResolvedOptions): Clock => ({
+  now: () => clock.monotonic(),
+  wallNow: () => clock.now(),
+  after: (delayMs, callback) => {
+    const timer = clock.setTimer(delayMs, callback);
+    return () => timer.cancel();
+  },
+  random,
+});
 
 const asNoriError = (error: unknown): NoriError =>
   error instanceof NoriError ? error : new NoriError('INTERNAL', errorText(error), {}, { cause: error });

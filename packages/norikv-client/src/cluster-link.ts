@@ -1,4 +1,3 @@
-import { clearTimeout, now, setTimeout } from 'nori-observe/time';
 import type { ClusterView as ViewMessage } from 'norikv-protocol';
 import { errorText, NoriError } from './common/errors.js';
 import type { RetryBudget } from './common/retry.js';
@@ -75,7 +74,7 @@ export class ClusterLink implements ChannelListener {
       this.#host.now() >= connectRetryMs && routes.all().every(({ failures }) => failures >= CONNECT_FAILURES_MAX);
     await this.#until(() => routes.isConnected || this.blockingError !== undefined || hasGivenUp(), timeoutMs);
     if (this.map.view === undefined) {
-      throw this.blockingError ?? unreachable(routes.all(), Math.round(this.#host.now()));
+      throw this.blockingError ?? unreachable(routes.all(), Math.round(this.#host.now()), this.#options.clock.now());
     }
     // An endpoint that the view does not list may belong to another cluster.
     const isVerified = ({ address, isOpening }: Channel): boolean => !isOpening || this.map.has(address);
@@ -97,11 +96,11 @@ export class ClusterLink implements ChannelListener {
     if (isDone()) return;
     await new Promise<void>((resolve) => {
       const finish = (): void => {
-        clearTimeout(timer);
+        timer.cancel();
         unsubscribe();
         resolve();
       };
-      const timer = setTimeout(finish, timeoutMs);
+      const timer = this.#options.clock.setTimer(timeoutMs, finish);
       const unsubscribe = this.onChange(() => isDone() && finish());
     });
   }
@@ -200,13 +199,13 @@ export class ClusterLink implements ChannelListener {
   }
 }
 
-const unreachable = (channels: readonly Channel[], durationMs: number): NoriError => {
+const unreachable = (channels: readonly Channel[], durationMs: number, wallMs: number): NoriError => {
   const attempts = channels.map(({ address, lastError }) => ({
     node: '',
     address,
     shard: -1,
     epoch: 0,
-    startedMs: now() - durationMs,
+    startedMs: wallMs - durationMs,
     durationMs,
     code: 'UNAVAILABLE' as const,
     message: lastError === undefined ? 'No response yet' : errorText(lastError),

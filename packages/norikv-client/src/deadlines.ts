@@ -1,8 +1,8 @@
-import { clearTimeout, setImmediate, setTimeout } from 'nori-observe/time';
+import type { ClientClock, ClientTimer } from './clock.js';
 
 /** An entry of the timer wheel. The wheel owns the `wheel*` fields. */
 export interface DeadlineEntry {
-  /** When to fire, in whole milliseconds of the clock given to the wheel. */
+  /** When to fire, in whole milliseconds of the wheel's `now`. */
   dueMs: number;
   wheelPrevious: DeadlineEntry | undefined;
   wheelNext: DeadlineEntry | undefined;
@@ -21,19 +21,22 @@ const LATE_MS = 100;
  */
 export class Deadlines<Entry extends DeadlineEntry> {
   readonly #heads: (DeadlineEntry | undefined)[] = new Array(SLOTS).fill(undefined);
+  readonly #clock: ClientClock;
   readonly #now: () => number;
   readonly #onDue: (entry: Entry) => void;
   #size = 0;
   /** All slots up to this time have been swept. */
   #sweptMs = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: ClientTimer | undefined;
   #armedMs = 0;
 
   /**
-   * @param now monotonic milliseconds
+   * @param clock provides the timer
+   * @param now monotonic milliseconds, on the scale of `dueMs`
    * @param onDue called with each due entry, after it has been removed
    */
-  constructor(now: () => number, onDue: (entry: Entry) => void) {
+  constructor(clock: ClientClock, now: () => number, onDue: (entry: Entry) => void) {
+    this.#clock = clock;
     this.#now = now;
     this.#onDue = onDue;
   }
@@ -81,7 +84,7 @@ export class Deadlines<Entry extends DeadlineEntry> {
 
   /** Stops the timer and drops all entries. */
   clear(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#timer = undefined;
     this.#heads.fill(undefined);
     this.#size = 0;
@@ -89,11 +92,11 @@ export class Deadlines<Entry extends DeadlineEntry> {
 
   #arm(): void {
     this.#armedMs = this.#now();
-    this.#timer = setTimeout(this.#tick, SLOT_MS);
+    this.#timer = this.#clock.setTimer(SLOT_MS, this.#tick);
   }
 
   readonly #tick = (): void => {
-    if (this.#now() - this.#armedMs > LATE_MS) setImmediate(this.#sweep);
+    if (this.#now() - this.#armedMs > LATE_MS) this.#clock.nextTurn(this.#sweep);
     else this.#sweep();
   };
 

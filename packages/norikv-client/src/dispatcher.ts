@@ -1,4 +1,4 @@
-import { monotonic, now, setImmediate } from 'nori-observe/time';
+import type { ClientClock } from './clock.js';
 import { ClusterLink, type LinkHost } from './cluster-link.js';
 import { AbortRegistry } from './common/abort-registry.js';
 import { errorText, NoriError, type NoriErrorCode, type NoriErrorDetails, withoutStack } from './common/errors.js';
@@ -58,19 +58,17 @@ export class Dispatcher implements LinkHost {
   readonly map: ClusterMap;
   readonly #routes: Routes;
   readonly #redirects: Redirects;
-  readonly #deadlines = new Deadlines<Operation>(
-    () => this.now(),
-    (operation) => this.#due(operation),
-  );
+  readonly #clock: ClientClock;
+  readonly #deadlines: Deadlines<Operation>;
   readonly #aborts = new AbortRegistry<Operation>((operation, reason) => this.#abort(operation, reason));
   /** Abort callbacks of scans and watches. */
   readonly #abortListeners = new AbortRegistry<() => void>((listener) => listener());
   readonly #hedgedReads: HedgedReads;
   readonly #budget: RetryBudget;
   readonly #statistics: Statistics;
-  readonly #originMs = monotonic();
+  readonly #originMs: number;
   /** The wall-clock time of `#originMs`. */
-  readonly #originEpochMs = now();
+  readonly #originEpochMs: number;
   #closed = false;
   #isBatching = false;
   #pending = 0;
@@ -78,6 +76,14 @@ export class Dispatcher implements LinkHost {
 
   constructor(options: ResolvedOptions) {
     this.options = options;
+    this.#clock = options.clock;
+    this.#originMs = options.clock.monotonic();
+    this.#originEpochMs = options.clock.now();
+    this.#deadlines = new Deadlines<Operation>(
+      options.clock,
+      () => this.now(),
+      (operation) => this.#due(operation),
+    );
     this.#budget = new RetryBudget(options.retryBudget);
     this.link = new ClusterLink(this, options, this.#budget);
     this.map = this.link.map;
@@ -92,7 +98,7 @@ export class Dispatcher implements LinkHost {
   }
 
   now(): number {
-    return monotonic() - this.#originMs;
+    return this.#clock.monotonic() - this.#originMs;
   }
 
   get isBatching(): boolean {
@@ -102,7 +108,7 @@ export class Dispatcher implements LinkHost {
   startBatching(): void {
     if (this.#isBatching) return;
     this.#isBatching = true;
-    setImmediate(this.#endOfIteration);
+    this.#clock.nextTurn(this.#endOfIteration);
   }
 
   readonly #endOfIteration = (): void => {
@@ -208,7 +214,7 @@ export class Dispatcher implements LinkHost {
     if (failure.code === 'NOT_LEADER') this.#followLeader(operation, channel, failure);
     else if (failure.code === 'QUORUM_UNAVAILABLE' && this.#redirects.noteNoQuorum(operation, channel, this.now())) {
       this.#findQuorum(operation, failure);
-    } else this.#retry(operation, retryDelayMs(failure, operation.failures, Math.random), failure);
+    } else this.#retry(operation, retryDelayMs(failure, operation.failures, this.options.random), failure);
   }
 
   lost(operation: Operation, { address }: Channel, reason: string, refused: boolean): void {
@@ -216,7 +222,7 @@ export class Dispatcher implements LinkHost {
     if (operation.write) operation.ambiguous = true;
     const message = refused ? reason : `The connection was lost: ${reason}`;
     this.#recordAttempt(operation, address, 'UNAVAILABLE', message);
-    const delayMs = retryDelayMs(TRANSIENT, operation.failures, Math.random);
+    const delayMs = retryDelayMs(TRANSIENT, operation.failures, this.options.random);
     // A lost connection does not use the retry budget, because reconnecting has its own backoff. A rejected stream
     // does, or it would be retried endlessly over working connections.
     this.#retry(operation, delayMs, { code: 'UNAVAILABLE', message }, refused);
@@ -270,7 +276,7 @@ export class Dispatcher implements LinkHost {
     }
     const { message, address } = this.#redirects.unreachableLeader(operation.shard) ?? {};
     if (address !== undefined) this.#recordAttempt(operation, address, 'UNAVAILABLE', message!);
-    const delayMs = retryDelayMs({ ...failure, leaderAddress }, operation.failures, Math.random);
+    const delayMs = retryDelayMs({ ...failure, leaderAddress }, operation.failures, this.options.random);
     this.#retry(operation, delayMs, message === undefined ? failure : { ...failure, code: 'UNAVAILABLE', message });
   }
 

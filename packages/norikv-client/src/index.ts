@@ -1,6 +1,7 @@
 // norikv-client: the NoriKV client for Node.js.
 
 export { NoriClient } from './client.js';
+export type { ClientClock, ClientTimer } from './clock.js';
 export type { Endpoint } from './common/address.js';
 export { type Attempt, NoriError, type NoriErrorCode, type NoriErrorDetails } from './common/errors.js';
 export type { LiveMap, LiveMapOptions } from './common/live-map.js';

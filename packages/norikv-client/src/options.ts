@@ -1,5 +1,6 @@
 import { connect } from 'node:net';
 import { type Meter, noopMeter } from 'nori-observe';
+import { type ClientClock, systemClock, systemRandom } from './clock.js';
 import { activeTraceparent } from './common/active-span.js';
 import { checkConnectNames } from './common/call-options.js';
 import { checkInteger, TIMEOUT_MAX_MS, toClusterId } from './common/checks.js';
@@ -46,6 +47,10 @@ export interface NoriClientOptions extends CredentialOptions {
    * update, and the nodes' spans for that call join the trace. Default: the active span of `@opentelemetry/api`.
    */
   readonly traceparent?: (() => string | undefined) | undefined;
+  /** The source of all deadlines, backoffs and timers, for tests in virtual time. Default: real time. */
+  readonly clock?: ClientClock | undefined;
+  /** Returns numbers in [0, 1) for jitter and the choice of nodes, but not for IDs. Default: `Math.random`. */
+  readonly random?: (() => number) | undefined;
 }
 
 /** Validated options with all defaults applied. */
@@ -84,7 +89,9 @@ const NUMBERS = {
 } as const;
 
 /** The non-numeric options. */
-const OTHERS = ['endpoints', 'tls', 'token', 'tokenFile', 'clusterId', 'meter', 'traceparent'];
+const OTHERS = ['endpoints', 'tls', 'token', 'tokenFile', 'clusterId', 'meter', 'traceparent', 'clock', 'random'];
+
+const CLOCK_METHODS = ['now', 'monotonic', 'setTimer', 'nextTurn'] as const;
 
 const textOrEmpty = (value: unknown): string => (typeof value === 'string' ? value : '');
 
@@ -93,12 +100,16 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) {
     throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
-  const { clusterId, meter, traceparent } = options;
+  const { clusterId, meter, traceparent, clock = systemClock, random = systemRandom } = options;
   checkConnectNames(options, [...OTHERS, ...Object.keys(NUMBERS)]);
   const credentials = new Credentials(options);
   if (meter !== undefined && typeof meter?.counter !== 'function') throw invalidArgument('meter must be a Meter');
   if (traceparent !== undefined && typeof traceparent !== 'function')
     throw invalidArgument('traceparent must be a function');
+  if (CLOCK_METHODS.some((name) => typeof clock?.[name] !== 'function')) {
+    throw invalidArgument(`clock must have the methods ${CLOCK_METHODS.join(', ')}`);
+  }
+  if (typeof random !== 'function') throw invalidArgument('random must be a function');
   const numbers = Object.fromEntries(
     Object.entries(NUMBERS).map(([name, [fallback, min, max]]) => [
       name,
@@ -116,6 +127,8 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     clusterId: toClusterId(clusterId),
     traceparent: traceparent === undefined ? activeTraceparent : () => textOrEmpty(traceparent()),
     meter: meter ?? noopMeter,
+    clock,
+    random,
     dial: connect,
   });
 };

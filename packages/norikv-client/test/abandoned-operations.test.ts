@@ -1,12 +1,10 @@
 // An abandoned operation settles once and leaves nothing behind.
 import { freePort } from 'nori-testkit';
 import { expect, test, vi } from 'vitest';
-import { connect, failure, startNode, text, until } from './support/harness.js';
+import { clock, connect, failure, sleep, startNode, text, until } from './support/harness.js';
 
 /** The address of a listener that has been closed. */
 const DEAD = `127.0.0.1:${await freePort()}`;
-
-vi.mock('nori-observe/time', () => import('./support/faked-time.js'));
 
 /** This many abandoned in-flight operations end a connection. */
 const ABANDONED_MAX = 65_536;
@@ -68,12 +66,12 @@ test('scans do not wait for a draining node', async () => {
   // A slow operation keeps the draining connection open.
   leaving.onRows = (_, { stream }) => {
     const end = stream.end.bind(stream);
-    stream.end = (() => void setTimeout(end, 2500)) as never;
+    stream.end = (() => void clock.setTimer(2500, end)) as never;
   };
   const slow = client.get('slow', { timeoutMs: 5000 }).catch(() => {});
   await until(() => leaving.rows.length > 0);
   leaving.goAway();
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await sleep(50);
   const scan = async () => {
     let count = 0;
     for await (const _ of client.scan({ timeoutMs: 2000 })) count++;
@@ -87,31 +85,18 @@ test('a connection closed by its first view leaves no timer behind', async () =>
   const [named, other] = [await startNode(), await startNode()];
   const stores = [named, other].map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
   for (const node of [named, other]) node.view = { ...node.view, stores };
-  const pingIntervalMs = 321;
-  let isClosed = false;
-  let late = 0;
-  const { setTimeout: realSetTimeout } = globalThis;
-  const spy = vi.spyOn(globalThis, 'setTimeout').mockImplementation(((run: () => void, ms: number) =>
-    realSetTimeout(() => {
-      if (isClosed && ms <= pingIntervalMs && ms > pingIntervalMs - 5) late++;
-      run();
-    }, ms)) as never);
-  try {
-    const client = await connect([named, other], { pingIntervalMs });
-    await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 2);
-    // The node restarts, and its own view is the first to show that it has left the cluster.
-    await other.stop();
-    const gone = { nodeId: 'n3', store: 0, address: DEAD };
-    other.view = { ...other.view, epoch: 5n, stores: [stores[0]!, gone] };
-    await other.listen();
-    await until(() => client.stats().channels.every(({ address }) => address !== other.address));
-    await client.close();
-    isClosed = true;
-    await new Promise((resolve) => realSetTimeout(resolve, 2 * pingIntervalMs));
-    expect(late).toBe(0);
-  } finally {
-    spy.mockRestore();
-  }
+  const timersBefore = clock.pending;
+  const client = await connect([named, other]);
+  await until(() => client.stats().channels.filter(({ state }) => state === 'ready').length === 2);
+  // The node restarts, and its own view is the first to show that it has left the cluster.
+  await other.stop();
+  const gone = { nodeId: 'n3', store: 0, address: DEAD };
+  other.view = { ...other.view, epoch: 5n, stores: [stores[0]!, gone] };
+  await other.listen();
+  await until(() => client.stats().channels.every(({ address }) => address !== other.address));
+  expect(clock.pending).toBeGreaterThan(timersBefore);
+  await client.close();
+  expect(clock.pending).toBe(timersBefore);
 });
 
 test('transferring one value to a worker leaves the others intact', async () => {

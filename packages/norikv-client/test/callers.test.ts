@@ -2,7 +2,7 @@
 import { runInNewContext } from 'node:vm';
 import { afterEach, expect, test, vi } from 'vitest';
 import { NoriClient } from '../src/index.js';
-import { afterwards, connect, failure, startNode, text, until } from './support/harness.js';
+import { connect, failure, sleep, startNode, text, until } from './support/harness.js';
 
 afterEach(() => {
   vi.useRealTimers();
@@ -108,9 +108,9 @@ test('a lone surrogate is stored as U+FFFD in a value and rejected in a key', as
 
 test('fake timers do not affect operations, connect or close', async () => {
   const node = await startNode();
-  const before = await connect(node);
+  const before = await connect(node, { clock: undefined });
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'setImmediate', 'Date', 'performance'] });
-  for (const client of [before, await connect(node)]) {
+  for (const client of [before, await connect(node, { clock: undefined })]) {
     await client.put('a', '1');
     vi.advanceTimersByTime(3_600_000);
     const reads = Promise.all([client.get('a'), client.get('a')]);
@@ -126,16 +126,15 @@ test('fake timers do not affect operations, connect or close', async () => {
 test('connect waits up to timeoutMs for nodes that are starting', async () => {
   const node = await startNode();
   await node.stop();
-  const connecting = NoriClient.connect({
+  const connecting = connect([], {
     endpoints: `http://${node.address}/, ${node.address}`,
     timeoutMs: 30_000,
     reconnectDelayMaxMs: 50,
   });
   // Longer than three attempts take.
-  await new Promise((resolve) => setTimeout(resolve, 400));
+  await sleep(400);
   await node.listen();
   const client = await connecting;
-  afterwards(() => client.close());
   await client.put('a', '1');
   expect(client.stats().channels.map(({ address }) => address)).toEqual([node.address]);
 });

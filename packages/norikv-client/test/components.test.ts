@@ -70,6 +70,8 @@ describe('options', () => {
     expect(wrong({ endpoints, timeout: 5 }).message).toMatch(/^Unknown option timeout; valid options are/);
     expect(wrong({ endpoints, clusterId: 'x' }).message).toMatch(/^clusterId/);
     expect(wrong({ endpoints, meter: {} }).message).toMatch(/^meter/);
+    for (const clock of [null, Date]) expect(wrong({ endpoints, clock }).message).toMatch(/^clock must have/);
+    expect(wrong({ endpoints, random: 0.5 }).message).toMatch(/^random/);
     expect(wrong({ endpoints, reconnectDelayMinMs: 9, reconnectDelayMaxMs: 8 }).code).toBe('INVALID_ARGUMENT');
   });
 });

@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { NoriClient } from '../src/index.js';
 import { errorDetail } from './support/fake-node.js';
-import { afterwards, connect, failure, startNode, text, until } from './support/harness.js';
+import { afterwards, clock, connect, failure, sleep, startNode, text, until } from './support/harness.js';
 
 describe('connecting', () => {
   test('skips an endpoint that is dead', async () => {
@@ -16,6 +16,7 @@ describe('connecting', () => {
 
   test.each(['LOCALHOST', '127.1'])('accepts the host %s, which URL normalizes', async (host) => {
     const node = await startNode();
+    // In real time, because the virtual clock does not wait for a DNS lookup.
     const client = await NoriClient.connect({ endpoints: [node.address.replace('127.0.0.1', host)] });
     afterwards(() => client.close());
     await client.put('a', '1');
@@ -31,7 +32,7 @@ describe('connecting', () => {
   test('fails naming each endpoint and its cause if none can be reached', async () => {
     const dead = await startNode();
     await dead.stop();
-    const error = await failure(NoriClient.connect({ endpoints: [dead.address], connectTimeoutMs: 50 }));
+    const error = await failure(connect(dead, { connectTimeoutMs: 50 }));
     expect(error.code).toBe('UNAVAILABLE');
     expect(error.message).toMatch(/ECONNREFUSED/);
     expect(error.details.attempts).toMatchObject([{ address: dead.address, code: 'UNAVAILABLE' }]);
@@ -39,7 +40,7 @@ describe('connecting', () => {
 
   test('fails at its deadline if the only endpoint is silent', async () => {
     const silent = await startNode({ silent: true });
-    const error = await failure(NoriClient.connect({ endpoints: [silent.address], timeoutMs: 60 }));
+    const error = await failure(connect(silent, { timeoutMs: 60 }));
     expect(error.code).toBe('UNAVAILABLE');
   });
 
@@ -49,7 +50,7 @@ describe('connecting', () => {
     afterwards(async () => server.close());
     const { port } = server.address() as { port: number };
     const error = await failure(
-      NoriClient.connect({ endpoints: [`127.0.0.1:${port}`], reconnectDelayMinMs: 1, connectTimeoutMs: 500 }),
+      connect([], { endpoints: `127.0.0.1:${port}`, reconnectDelayMinMs: 1, connectTimeoutMs: 500 }),
     );
     expect([error.code, error.message]).toEqual([
       'UNAVAILABLE',
@@ -59,7 +60,7 @@ describe('connecting', () => {
 
   test('rejects a node with another key hash or cluster ID', async () => {
     const node = await startNode();
-    const wrong = await failure(NoriClient.connect({ endpoints: [node.address], clusterId: 'ab'.repeat(16) }));
+    const wrong = await failure(connect(node, { clusterId: 'ab'.repeat(16) }));
     expect([wrong.code, wrong.message]).toEqual(['CLUSTER_MISMATCH', expect.stringMatching(/0909.*not to abab/)]);
     await connect(node, { clusterId: '09'.repeat(16).toUpperCase() });
     for (const view of [
@@ -68,7 +69,7 @@ describe('connecting', () => {
       { ...node.view, clusterId: new Uint8Array(3) },
     ]) {
       const other = await startNode({ view });
-      expect((await failure(NoriClient.connect({ endpoints: [other.address] }))).code).toBe('CLUSTER_MISMATCH');
+      expect((await failure(connect(other))).code).toBe('CLUSTER_MISMATCH');
     }
   });
 
@@ -151,7 +152,7 @@ describe('deadlines and cancellation', () => {
     for (const attempt of error.details.attempts) {
       expect(attempt).toMatchObject({ node: 'n1', address: node.address, epoch: 1 });
       expect(attempt.shard).toBeGreaterThanOrEqual(0);
-      expect(Math.abs(attempt.startedMs - Date.now())).toBeLessThan(60_000);
+      expect(Math.abs(attempt.startedMs - clock.now())).toBeLessThan(200);
     }
   });
 
@@ -432,13 +433,12 @@ describe('connections', () => {
     const frozen = await freeze(node.address);
     afterwards(async () => frozen.close());
     // A second client, connected through a proxy that goes silent.
-    const through = await NoriClient.connect({
+    const through = await connect([], {
       endpoints: [frozen.address],
       pingIntervalMs: 20,
       pingTimeoutMs: 30,
       connectTimeoutMs: 30,
     });
-    afterwards(() => through.close());
     await through.put('b', '1');
     frozen.freeze();
     await until(() => through.stats().channels[0]?.lastError?.includes('ping') === true);
@@ -459,7 +459,7 @@ describe('connections', () => {
     const slow = client.get('a');
     await until(() => node.rows.length === 2);
     node.goAway();
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await sleep(10);
     answer();
     expect(text((await slow)?.value)).toBe('1');
     expect(text((await client.get('a'))?.value)).toBe('1');
@@ -500,7 +500,7 @@ describe('bounds', () => {
       const now = held;
       held = [];
       for (const answer of now) answer();
-      await new Promise((resolve) => setTimeout(resolve, 1));
+      await sleep(1);
     }
     expect(most).toBeLessThan(400);
     expect(node.keys).toHaveLength(400);
@@ -543,8 +543,8 @@ const freeze = async (target: string) => {
   const [host, port] = target.split(':') as [string, string];
   const sockets = new Set<import('node:net').Socket>();
   let frozen = false;
-  const server = createServer((inner) => {
-    const outer = dial(Number(port), host);
+  const server = createServer({ noDelay: true }, (inner) => {
+    const outer = dial({ host, port: Number(port), noDelay: true });
     for (const [from, to] of [
       [inner, outer],
       [outer, inner],

@@ -199,7 +199,8 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   /** Reads once. Returns the batch for the consumer, if there is one. */
   async #poll(): Promise<WatchBatch | undefined> {
     if (this.#stream === undefined && this.#failures > 1) {
-      await this.#wait.sleep(backoffMs(this.#failures - 1, RECONNECT_MIN_MS, RECONNECT_MAX_MS, Math.random));
+      const { random } = this.#scope.clock;
+      await this.#wait.sleep(backoffMs(this.#failures - 1, RECONNECT_MIN_MS, RECONNECT_MAX_MS, random));
     }
     if (this.#wait.error !== undefined) throw this.#wait.error;
     try {

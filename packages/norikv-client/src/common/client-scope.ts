@@ -1,7 +1,7 @@
 import { AbortRegistry } from './abort-registry.js';
 import { NoriError } from './errors.js';
 
-/** The clocks and timers of a runtime. */
+/** The clocks, timers and randomness of a runtime. */
 export interface Clock {
   /** Monotonic milliseconds. */
   now(): number;
@@ -9,6 +9,8 @@ export interface Clock {
   wallNow(): number;
   /** Starts a timer that keeps the process alive, and returns a function that stops it. */
   after(delayMs: number, callback: () => void): () => void;
+  /** Returns a number in [0, 1), for jitter. */
+  readonly random: () => number;
 }
 
 /** What outlives a call: a watch, a wait or a lock. It ends when its signal is aborted or the client closes. */

@@ -86,7 +86,7 @@ export class ExpiryTracker {
     const isEarly = await this.#confirm(due);
     if (!isEarly) await this.#probe(wallMs);
     this.#misses = isEarly ? this.#misses + 1 : 0;
-    const pauseMs = Math.max(SWEEP_MIN_MS, backoffMs(this.#misses, SWEEP_MIN_MS, RETRY_MAX_MS, Math.random));
+    const pauseMs = Math.max(SWEEP_MIN_MS, backoffMs(this.#misses, SWEEP_MIN_MS, RETRY_MAX_MS, clock.random));
     this.#notBeforeMs = clock.now() + pauseMs;
     this.#dueMs = Number.POSITIVE_INFINITY;
     this.#isSweeping = false;

@@ -117,7 +117,7 @@ export class HeldLock {
     } catch (error) {
       if (this.signal.aborted) return;
       this.#failure = error;
-      const delayMs = backoffMs(attempt, RETRY_MIN_MS, RETRY_MAX_MS, Math.random);
+      const delayMs = backoffMs(attempt, RETRY_MIN_MS, RETRY_MAX_MS, this.#scope.clock.random);
       this.#stopRenewalTimer = this.#scope.clock.after(delayMs, () => void this.#renew(attempt + 1));
     }
   }

@@ -65,7 +65,7 @@ export class LockAcquisition {
           if (this.#wait.error !== undefined) throw this.#wait.error;
           if (!isTransient(code) && code !== 'OUTCOME_UNKNOWN') throw error;
           this.#failure = error as NoriError;
-          await this.#wait.sleep(backoffMs(++failures, POLL_MIN_MS, RETRY_MAX_MS, Math.random));
+          await this.#wait.sleep(backoffMs(++failures, POLL_MIN_MS, RETRY_MAX_MS, this.#client.scope.clock.random));
         }
       }
     });

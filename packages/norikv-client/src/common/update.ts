@@ -1,6 +1,7 @@
 // The read-modify-write loop behind `update` and `updateJson`.
 import { AbortRegistry } from './abort-registry.js';
 import { checkSignal, checkTimeout, toTtl } from './checks.js';
+import type { ClientScope } from './client-scope.js';
 import { errorText, invalidArgument, NoriError } from './errors.js';
 import { backoffMs } from './retry.js';
 import { unpooledRows } from './rows.js';
@@ -21,16 +22,10 @@ const BACKOFF_MAX_MS = 100;
 
 const aborts = new AbortRegistry<() => void>((abort) => abort());
 
-/** What the loop needs from a client. */
+/** The operations that the loop needs from a client. */
 export interface UpdateHost {
-  /** The client's default deadline. */
-  readonly timeoutMs: number;
   get(key: Uint8Array, options: GetOptions): Promise<GetResult | undefined>;
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<PutResult>;
-  /** Monotonic milliseconds. */
-  now(): number;
-  /** Starts a timer, and returns a function that stops it. */
-  after(delayMs: number, callback: () => void): () => void;
 }
 
 /**
@@ -39,16 +34,17 @@ export interface UpdateHost {
  * including the time spent in `updater`.
  */
 export const runUpdate = async (
+  { clock, timeoutMs: defaultTimeoutMs }: ClientScope,
   host: UpdateHost,
   givenKey: Bytes,
   updater: Updater,
-  { ttlMs, timeoutMs = host.timeoutMs, signal }: UpdateOptions,
+  { ttlMs, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
 ): Promise<GetResult> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
   toTtl(ttlMs);
   checkSignal(signal);
-  const deadlineMs = host.now() + checkTimeout(timeoutMs);
+  const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   let conflicts = 0;
 
   const timedOut = (): NoriError =>
@@ -57,7 +53,7 @@ export const runUpdate = async (
       `The update was not applied within ${timeoutMs} ms; other writes changed the key ${conflicts} times`,
     );
   const timeLeft = (neededMs = 0): number => {
-    const leftMs = Math.ceil(deadlineMs - host.now());
+    const leftMs = Math.ceil(deadlineMs - clock.now());
     if (leftMs <= neededMs) throw timedOut();
     return Math.min(leftMs, timeoutMs);
   };
@@ -67,7 +63,7 @@ export const runUpdate = async (
     return new Promise<T>((resolve, reject) => {
       const abort = (): void =>
         reject(new NoriError('CANCELLED', 'The update was cancelled and not applied', {}, { cause: signal?.reason }));
-      const stopTimer = host.after(Math.max(0, deadlineMs - host.now()), () => reject(timedOut()));
+      const stopTimer = clock.after(Math.max(0, deadlineMs - clock.now()), () => reject(timedOut()));
       release = () => {
         stopTimer();
         if (signal !== undefined) aborts.remove(signal, abort);
@@ -87,7 +83,7 @@ export const runUpdate = async (
       throw invalidArgument('The update function returned nothing, so nothing was written. Return the new value');
     }
     const value = unpooledRows.toValue(result);
-    const sentMs = host.now();
+    const sentMs = clock.now();
     try {
       const { version } = await host.put(key, value, { ...condition, ttlMs, timeoutMs: timeLeft(), signal });
       return { value, version };
@@ -97,10 +93,10 @@ export const runUpdate = async (
     }
     // Every other round starts at once. A conflict is reported just after the winner's commit, which is the best moment
     // to read; a caller that always backed off would starve beside one that updates in a loop.
-    const delayMs = ++conflicts % 2 === 1 ? 0 : backoffMs(conflicts / 2, BACKOFF_MIN_MS, BACKOFF_MAX_MS, Math.random);
+    const delayMs = ++conflicts % 2 === 1 ? 0 : backoffMs(conflicts / 2, BACKOFF_MIN_MS, BACKOFF_MAX_MS, clock.random);
     // A put that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
-    timeLeft(delayMs + 2 * (host.now() - sentMs));
-    if (delayMs > 0) await bounded(new Promise<void>((resolve) => host.after(delayMs, resolve)));
+    timeLeft(delayMs + 2 * (clock.now() - sentMs));
+    if (delayMs > 0) await bounded(new Promise<void>((resolve) => clock.after(delayMs, resolve)));
   }
 };
 

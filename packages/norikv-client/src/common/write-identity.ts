@@ -15,6 +15,7 @@ export class WriteIdentity {
   /** A ring with one byte per sequence from the floor upwards; 1 means resolved. The length is a power of two. */
   #resolved = new Uint8Array(1024);
 
+  // biome-ignore lint/style/noRestrictedGlobals: clients with equally seeded random sources must not share an ID
   constructor(clientId: Uint8Array = crypto.getRandomValues(new Uint8Array(LIMITS.clientIdBytes))) {
     this.clientId = clientId;
   }

@@ -1,6 +1,7 @@
-import { clearTimeout, setTimeout } from 'nori-observe/time';
+import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import { ANY_SHARD, type Operation, STATE } from '../operation.js';
+import type { ResolvedOptions } from '../options.js';
 import type { Channel } from '../transport/channel.js';
 import { TICK_MS, uploadMs } from '../transport/channel-health.js';
 import type { ClusterMap } from './cluster-map.js';
@@ -14,6 +15,7 @@ const OVERDUE_CHECK_TICKS = 5;
 
 /** The dispatcher, as seen by the components that move operations between channels. */
 export interface Resender {
+  readonly options: ResolvedOptions;
   now(): number;
   /** Sends an operation again after it was removed from the channel `from`: on `via`, or else by its usual route. */
   resend(operation: Operation, from: Channel, why: string, via?: Channel): void;
@@ -36,9 +38,9 @@ export class Failover {
   readonly #routes: Routes;
   readonly #map: ClusterMap;
   readonly #budget: RetryBudget;
-  #leaderTimer: NodeJS.Timeout | undefined;
+  #leaderTimer: ClientTimer | undefined;
   /** Runs only while operations are in flight or a node is avoided. */
-  #healthTimer: NodeJS.Timeout | undefined;
+  #healthTimer: ClientTimer | undefined;
   #ticks = 0;
   #closed = false;
 
@@ -73,18 +75,19 @@ export class Failover {
 
   /** Starts the health ticks, which stop by themselves. */
   watchHealth(): void {
-    if (this.#healthTimer === undefined && !this.#closed) this.#healthTimer = setTimeout(this.#tick, TICK_MS).unref();
+    if (this.#healthTimer !== undefined || this.#closed) return;
+    this.#healthTimer = this.#host.options.clock.setTimer(TICK_MS, this.#tick, UNREF);
   }
 
   close(): void {
     this.#closed = true;
-    clearTimeout(this.#leaderTimer);
-    clearTimeout(this.#healthTimer);
+    this.#leaderTimer?.cancel();
+    this.#healthTimer?.cancel();
   }
 
   #checkLeadersSoon(): void {
     if (this.#leaderTimer !== undefined || this.#closed) return;
-    this.#leaderTimer = setTimeout(this.#checkLeaders, DEPOSED_DELAY_MS).unref();
+    this.#leaderTimer = this.#host.options.clock.setTimer(DEPOSED_DELAY_MS, this.#checkLeaders, UNREF);
   }
 
   /** Operations on proxy connections stay there: the forwarding node follows the leader itself. */

@@ -1,4 +1,4 @@
-import { clearTimeout, setTimeout } from 'nori-observe/time';
+import { type ClientTimer, UNREF } from '../clock.js';
 import type { RetryBudget } from '../common/retry.js';
 import type { Operation } from '../operation.js';
 import type { Channel } from '../transport/channel.js';
@@ -25,7 +25,7 @@ export class HedgedReads {
   readonly #budget: RetryBudget;
   /** Unsettled stale reads. The timer runs only while there are any. */
   #pending = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: ClientTimer | undefined;
   #dueMs = 0;
 
   constructor(host: Resender, routes: Routes, map: ClusterMap, budget: RetryBudget) {
@@ -61,7 +61,7 @@ export class HedgedReads {
   }
 
   close(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   #otherThan(channel: Channel, { shard, hedges }: Operation): Channel | undefined {
@@ -78,8 +78,7 @@ export class HedgedReads {
 
   #schedule(): void {
     this.#dueMs = this.#host.now() + CHECK_EVERY_MS;
-    this.#timer = setTimeout(this.#check, CHECK_EVERY_MS);
-    this.#timer.unref();
+    this.#timer = this.#host.options.clock.setTimer(CHECK_EVERY_MS, this.#check, UNREF);
   }
 
   readonly #check = (): void => {

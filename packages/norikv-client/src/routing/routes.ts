@@ -162,8 +162,9 @@ export class Routes {
   #anyChannel(): Channel {
     const choice = best([...this.#channels.values()]);
     if (choice.length === 0) return this.open(this.#endpoints[0]!);
-    const at = Math.floor(Math.random() * choice.length);
-    const other = (at + 1 + Math.floor(Math.random() * (choice.length - 1))) % choice.length;
+    const { random } = this.#host.options;
+    const at = Math.floor(random() * choice.length);
+    const other = (at + 1 + Math.floor(random() * (choice.length - 1))) % choice.length;
     return choice[choice[other]!.pending < choice[at]!.pending ? other : at]!;
   }
 
@@ -182,7 +183,7 @@ export class Routes {
       isUsable && !isDraining && !this.#proxies.has(address) && !(health.isAvoided && avoided !== undefined);
     const candidates = best([...this.#channels.values()].filter(isCandidate));
     // Choose at random, so that clients spread over the nodes.
-    const direct = candidates[Math.floor(Math.random() * candidates.length)];
+    const direct = candidates[Math.floor(this.#host.options.random() * candidates.length)];
     if (direct === undefined) return avoided;
     const proxy = new Channel(direct.address, this.#host, this.#listener, true);
     if (direct.health.isAvoided) proxy.health.avoid();

@@ -31,7 +31,7 @@ export class WatchRoutes {
   }
 
   readonly open: StreamOpener<GrpcWatchStream> = (request, previous) =>
-    new GrpcWatchStream(this.#connections, this.#target(request, previous?.address), request);
+    new GrpcWatchStream(this.#options.clock, this.#connections, this.#target(request, previous?.address), request);
 
   close(): void {
     this.#isClosed = true;
@@ -58,7 +58,7 @@ export class WatchRoutes {
     const others = own.filter(({ address }) => address !== avoided);
     const choices = [others.filter(isHealthy), own.filter(({ isUsable }) => isUsable), others, own];
     const choice = choices.find(({ length }) => length > 0)!;
-    this.#turn = (this.#turn ?? Math.floor(Math.random() * choice.length)) + 1;
+    this.#turn = (this.#turn ?? Math.floor(this.#options.random() * choice.length)) + 1;
     return choice[this.#turn % choice.length]!.address;
   }
 

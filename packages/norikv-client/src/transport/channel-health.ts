@@ -1,4 +1,4 @@
-import { monotonic } from 'nori-observe/time';
+import type { ClientClock } from '../clock.js';
 
 /** The period of {@link ChannelHealth.tick}. */
 export const TICK_MS = 50;
@@ -38,6 +38,7 @@ export class ChannelHealth {
   isFrozen = false;
   /** The node gets only the operations for which it is the leader, while there is a better one. */
   isAvoided = false;
+  readonly #clock: ClientClock;
   #connection: Probed | undefined;
   #receivedMs = 0;
   #quietMs = 0;
@@ -47,6 +48,10 @@ export class ChannelHealth {
   /** The fastest response on this connection. */
   #roundTripMs = 0;
   #lastCheck: { readonly isReady: boolean; readonly atMs: number } | undefined;
+
+  constructor(clock: ClientClock) {
+    this.#clock = clock;
+  }
 
   /** Starts watching a new connection, or with undefined stops. Avoidance continues across connections. */
   attach(connection: Probed | undefined, handshakeMs = 0): void {
@@ -70,7 +75,7 @@ export class ChannelHealth {
   /** Whether the node is ready, by a recent health check. Without one, starts one and returns undefined. */
   readiness(): boolean | undefined {
     const last = this.#lastCheck;
-    if (last !== undefined && monotonic() - last.atMs < READINESS_MS) return last.isReady;
+    if (last !== undefined && this.#clock.monotonic() - last.atMs < READINESS_MS) return last.isReady;
     if (this.#connection !== undefined && this.#frozenAfterMs === undefined) void this.#probe(this.#connection, 0);
     return undefined;
   }
@@ -97,7 +102,7 @@ export class ChannelHealth {
     if (connection !== this.#connection) return;
     this.#frozenAfterMs = undefined;
     this.#quietMs = 0;
-    this.#lastCheck = { isReady, atMs: monotonic() };
+    this.#lastCheck = { isReady, atMs: this.#clock.monotonic() };
     if (isReady && this.#avoidedMs < AVOID_MS) return;
     this.#avoidedMs = 0;
     this.isAvoided = !isReady;

@@ -1,5 +1,5 @@
-import { clearTimeout, nextTick, setImmediate, setTimeout } from 'nori-observe/time';
 import { CLUSTER_ID_HEADER, OPERATION_KIND, type ClusterView as ViewMessage } from 'norikv-protocol';
+import { type ClientClock, type ClientTimer, nextTick, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import { backoffMs } from '../common/retry.js';
 import type { ChannelStats } from '../common/types.js';
@@ -81,7 +81,8 @@ export interface ChannelListener {
 export class Channel implements OperationHolder, PipelineHost {
   readonly address: string;
   readonly isProxy: boolean;
-  readonly health = new ChannelHealth();
+  readonly clock: ClientClock;
+  readonly health: ChannelHealth;
   /** When the node last reported that a request is still arriving. */
   uploadProgressMs = 0;
   readonly #host: ChannelHost;
@@ -91,9 +92,9 @@ export class Channel implements OperationHolder, PipelineHost {
   #draining = false;
   #connection: Connection | undefined;
   #pipeline: Pipeline | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: ClientTimer | undefined;
   /** Set during the grace period of the first connection. */
-  #graceTimer: NodeJS.Timeout | undefined;
+  #graceTimer: ClientTimer | undefined;
   #scheduled = false;
   /** Consecutive connections that delivered no result. */
   #failures = 0;
@@ -112,13 +113,15 @@ export class Channel implements OperationHolder, PipelineHost {
   constructor(address: string, host: ChannelHost, listener: ChannelListener, isProxy = false) {
     this.address = address;
     this.isProxy = isProxy;
+    this.clock = host.options.clock;
+    this.health = new ChannelHealth(this.clock);
     this.#host = host;
     this.#listener = listener;
-    this.#graceTimer = setTimeout(() => {
+    const endGrace = (): void => {
       this.#graceTimer = undefined;
       if (this.#state !== 'ready') listener.onSlowConnect();
-    }, CONNECT_GRACE_MS);
-    this.#graceTimer.unref();
+    };
+    this.#graceTimer = this.clock.setTimer(CONNECT_GRACE_MS, endGrace, UNREF);
     this.#connect();
   }
 
@@ -291,8 +294,8 @@ export class Channel implements OperationHolder, PipelineHost {
   /** Closes the channel permanently. The dispatcher must settle queued and in-flight operations. */
   close(): void {
     this.#state = 'closed';
-    clearTimeout(this.#timer);
-    clearTimeout(this.#graceTimer);
+    this.#timer?.cancel();
+    this.#graceTimer?.cancel();
     this.#pipeline?.close();
     this.#connection?.close();
     this.#pipeline = undefined;
@@ -423,14 +426,14 @@ export class Channel implements OperationHolder, PipelineHost {
   }
 
   #reconnectLater(wasReady: boolean): void {
-    const { reconnectDelayMinMs, reconnectDelayMaxMs, credentials } = this.#host.options;
+    const { reconnectDelayMinMs, reconnectDelayMaxMs, credentials, random } = this.#host.options;
     // Reconnect immediately after a working connection. One that never delivered a result counts as a failure.
     const atOnce = wasReady && this.#failures === 0;
     this.#failures++;
-    let delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, Math.random);
+    let delayMs = atOnce ? 0 : backoffMs(this.#failures, reconnectDelayMinMs, reconnectDelayMaxMs, random);
     // TLS handshakes are expensive for a node, so clients that lost their connections together spread them out.
-    if (atOnce && credentials.tls !== false) delayMs = Math.random() * reconnectDelayMinMs;
-    this.#timer = setTimeout(() => this.#connect(), delayMs);
+    if (atOnce && credentials.tls !== false) delayMs = random() * reconnectDelayMinMs;
+    this.#timer = this.clock.setTimer(delayMs, () => this.#connect());
   }
 
   #schedule(): void {
@@ -439,7 +442,7 @@ export class Channel implements OperationHolder, PipelineHost {
     // A nextTick scheduled from a microtask runs after all microtasks, so it batches every caller that one response has
     // woken.
     if (this.#pipeline.inFlight.rows === 0 || !this.#host.isBatching) nextTick(this.#flushFirst);
-    else setImmediate(this.#flushScheduled);
+    else this.clock.nextTurn(this.#flushScheduled);
   }
 
   readonly #flushFirst = (): void => {

@@ -2,7 +2,6 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
 import { Code, ConnectError, createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
-import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
 import {
   Admin,
   type ClusterView,
@@ -12,6 +11,7 @@ import {
   PORTS,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from 'norikv-protocol';
+import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
 import { rotatedLookup } from './rotated-lookup.js';
@@ -49,13 +49,14 @@ export class Connection {
   /** For the cluster watch, health checks and the status call, which share the session with the pipeline. */
   readonly #transport: Transport;
   readonly #options: ResolvedOptions;
+  readonly #clock: ClientClock;
   readonly #events: ConnectionEvents;
   readonly #session: ClientHttp2Session;
   readonly #aborted = new AbortController();
   /** Open streams other than the pipeline. */
   readonly #calls = new Set<ClientHttp2Stream>();
-  #timer: NodeJS.Timeout | undefined;
-  #receivedMs = monotonic();
+  #timer: ClientTimer | undefined;
+  #receivedMs: number;
   readonly #address: string;
   #headers: Readonly<Record<string, string>> = {};
   #awaitsToken = false;
@@ -80,6 +81,8 @@ export class Connection {
   ) {
     this.#address = address;
     this.#options = options;
+    this.#clock = options.clock;
+    this.#receivedMs = options.clock.monotonic();
     this.#events = events;
     // URL normalizes the address: it lowercases the host and drops port 80.
     const { origin: plainOrigin, hostname, port } = new URL(`http://${address}`);
@@ -94,7 +97,7 @@ export class Connection {
           ? options.dial({ ...target, noDelay: true, keepAlive: true })
           : this.#dialTls({ ...target, ...tls }),
     });
-    this.#timer = setTimeout(() => this.#timeOut(1), options.connectTimeoutMs);
+    this.#timer = this.#clock.setTimer(options.connectTimeoutMs, () => this.#timeOut(1));
     this.#session.on('connect', () => {
       // The event is emitted a tick late, so the session may already be destroyed.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(WINDOW_BYTES);
@@ -118,7 +121,7 @@ export class Connection {
 
   /** Records incoming traffic, which postpones the next ping. */
   noteReceived(): void {
-    this.#receivedMs = monotonic();
+    this.#receivedMs = this.#clock.monotonic();
   }
 
   /** When anything last arrived, in monotonic milliseconds. */
@@ -154,10 +157,10 @@ export class Connection {
   /** Closes the connection without calling `onEnd`. Idempotent. */
   close(): void {
     this.#ended = true;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     // Deferred because this may run inside an HTTP/2 receive callback. Node.js 20 corrupts its heap or hangs when
     // streams are reset there.
-    setImmediate(() => {
+    this.#clock.nextTurn(() => {
       this.#aborted.abort();
       // Close the streams before destroying the session, for two reasons. Streams destroyed with the session end
       // without an error, so their callers would wait until the deadline. And Node.js 20 resets them while others are
@@ -180,7 +183,7 @@ export class Connection {
   #timeOut(timeouts: number): void {
     const { connectTimeoutMs } = this.#options;
     if (timeouts < this.#timeoutsMax && !this.#awaitsToken) {
-      this.#timer = setTimeout(() => this.#timeOut(timeouts + 1), connectTimeoutMs);
+      this.#timer = this.#clock.setTimer(connectTimeoutMs, () => this.#timeOut(timeouts + 1));
       return;
     }
     const within = `within ${timeouts * connectTimeoutMs} ms`;
@@ -246,7 +249,7 @@ export class Connection {
         }
       }
       // Only the watch has ended. A session failure is reported by the session's own events.
-      if (!this.#ended) await new Promise((resolve) => setTimeout(resolve, WATCH_RETRY_MS).unref());
+      if (!this.#ended) await new Promise<void>((resolve) => this.#clock.setTimer(WATCH_RETRY_MS, resolve, UNREF));
     }
   }
 
@@ -267,7 +270,7 @@ export class Connection {
     if (this.#ended) return;
     if (!this.#ready) {
       this.#ready = true;
-      clearTimeout(this.#timer);
+      this.#timer?.cancel();
       this.#schedulePing(this.#options.pingIntervalMs);
       this.#events.onReady(this.#session, this.#headers);
     }
@@ -275,31 +278,31 @@ export class Connection {
   }
 
   #schedulePing(delayMs: number): void {
-    this.#timer = setTimeout(() => {
-      const silentMs = monotonic() - this.#receivedMs;
+    this.#timer = this.#clock.setTimer(delayMs, () => {
+      const silentMs = this.#clock.monotonic() - this.#receivedMs;
       const left = this.#options.pingIntervalMs - silentMs;
       if (left > 0) this.#schedulePing(left);
       else this.#ping();
-    }, delayMs);
+    });
   }
 
   #ping(): void {
-    const sentMs = monotonic();
+    const sentMs = this.#clock.monotonic();
     const onReply = (error: Error | null): void => {
       // A draining connection has its own timeout.
       if (this.#ended || this.#isDraining || error !== null) return;
-      clearTimeout(this.#timer);
+      this.#timer?.cancel();
       this.noteReceived();
       this.#schedulePing(this.#options.pingIntervalMs);
     };
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#clock.setTimer(this.#options.pingTimeoutMs, () => {
       // If this process was paused, the reply may be waiting in the socket. Let I/O run first.
-      setImmediate(() => {
+      this.#clock.nextTurn(() => {
         if (this.#ended) return;
         if (this.#receivedMs >= sentMs) this.#schedulePing(this.#options.pingIntervalMs);
         else this.#end(new Error(`No reply to a ping within ${this.#options.pingTimeoutMs} ms`));
       });
-    }, this.#options.pingTimeoutMs);
+    });
     try {
       this.#session.ping(onReply);
     } catch (error) {
@@ -310,12 +313,9 @@ export class Connection {
   #drain(): void {
     if (this.#ended) return;
     this.#isDraining = true;
-    setImmediate(() => this.#aborted.abort());
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(
-      () => this.#end(new Error('The node did not finish draining in time')),
-      this.#options.connectTimeoutMs,
-    );
+    this.#clock.nextTurn(() => this.#aborted.abort());
+    this.#timer?.cancel();
+    this.#timer = this.#clock.setTimer(this.#options.connectTimeoutMs, () => this.#end(new Error('The node did not finish draining in time')));
     this.#events.onDraining();
   }
 

@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants } from 'node:http2';
-import { now as wallNow } from 'nori-observe/time';
 import { LIMITS, MessageSplitter, ProtocolError } from 'norikv-protocol';
+import type { ClientClock } from '../clock.js';
 import type { WriteIdentity } from '../common/write-identity.js';
 import { type Operation, STATE } from '../operation.js';
 import { FrameReader, type ResultListener } from './frame-reader.js';
@@ -33,6 +33,7 @@ export interface StreamEnd {
 /** The channel, as seen by its pipeline. */
 export interface PipelineHost extends ResultListener {
   readonly identity: WriteIdentity;
+  readonly clock: ClientClock;
   /** The node's address. */
   readonly address: string;
   readonly inFlightBytesMax: number;
@@ -125,7 +126,7 @@ export class Pipeline {
     if (this.#ended) return;
     const writer = this.#writer;
     const now = Math.floor(this.#host.now());
-    const wallMs = wallNow();
+    const wallMs = this.#host.clock.now();
     for (;;) {
       if (!this.#hasRoom()) {
         this.#blocked = true;

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, constants, type OutgoingHttpHeaders } from 'node:http2';
-import { clearTimeout, setTimeout } from 'nori-observe/time';
+import type { ClientClock, ClientTimer } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
 import { Connection } from './connection.js';
@@ -17,17 +17,19 @@ export class WatchConnection {
   /** Resolves when streams can be opened, and rejects if the connection fails first. */
   readonly ready: Promise<void>;
   readonly #address: string;
+  readonly #clock: ClientClock;
   readonly #onClose: () => void;
   readonly #streams = new Set<ClientHttp2Stream>();
   #connection: Connection | undefined;
   #session: ClientHttp2Session | undefined;
   #streamsMax = 1;
   #isRetired = false;
-  #idleTimer: NodeJS.Timeout | undefined;
+  #idleTimer: ClientTimer | undefined;
 
   /** @param failures how many connections to the address have failed in a row */
   constructor(address: string, options: ResolvedOptions, failures: number, onClose: () => void) {
     this.#address = address;
+    this.#clock = options.clock;
     this.#onClose = onClose;
     this.ready = new Promise((resolve, reject) => {
       this.#connection = new Connection(
@@ -73,7 +75,7 @@ export class WatchConnection {
       [constants.HTTP2_HEADER_TE]: 'trailers',
       [constants.HTTP2_HEADER_USER_AGENT]: 'norikv-client',
     });
-    clearTimeout(this.#idleTimer);
+    this.#idleTimer?.cancel();
     this.#connection!.adopt(stream);
     this.#streams.add(stream);
     stream.on('close', () => {
@@ -97,7 +99,7 @@ export class WatchConnection {
   close(): void {
     this.#isRetired = true;
     this.#streams.clear();
-    clearTimeout(this.#idleTimer);
+    this.#idleTimer?.cancel();
     this.#connection?.close();
     this.#connection = undefined;
     this.#onClose();
@@ -106,7 +108,7 @@ export class WatchConnection {
   #closeIfUnused(): void {
     if (this.#streams.size > 0) return;
     if (this.#isRetired) this.close();
-    else this.#idleTimer = setTimeout(() => this.close(), IDLE_MS);
+    else this.#idleTimer = this.#clock.setTimer(IDLE_MS, () => this.close());
   }
 }
 

@@ -1,7 +1,7 @@
 import { type ClientHttp2Stream, constants } from 'node:http2';
 import { create, toBinary } from '@bufbuild/protobuf';
-import { setImmediate } from 'nori-observe/time';
 import { CLUSTER_ID_HEADER, frameMessage, LIMITS, MessageSplitter, WatchRequestSchema } from 'norikv-protocol';
+import type { ClientClock } from '../clock.js';
 import type { WatchStream } from '../common/change-feed.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { WatchRequest } from '../common/watch-request.js';
@@ -22,6 +22,7 @@ export interface WatchTarget {
 export class GrpcWatchStream implements WatchStream {
   /** Empty until the node is chosen. */
   address = '';
+  readonly #clock: ClientClock;
   readonly #messages: Uint8Array[] = [];
   #connection: WatchConnection | undefined;
   #stream: ClientHttp2Stream | undefined;
@@ -30,7 +31,8 @@ export class GrpcWatchStream implements WatchStream {
   #error: unknown;
   #reader: { resolve(message: Uint8Array | undefined): void; reject(error: unknown): void } | undefined;
 
-  constructor(connections: WatchConnections, target: Promise<WatchTarget>, request: WatchRequest) {
+  constructor(clock: ClientClock, connections: WatchConnections, target: Promise<WatchTarget>, request: WatchRequest) {
+    this.#clock = clock;
     this.#open(connections, target, request).catch((error) => this.#end(error));
   }
 
@@ -45,7 +47,7 @@ export class GrpcWatchStream implements WatchStream {
     this.#lose('the watch was closed');
     const stream = this.#stream;
     // Deferred for the same reason as in `Connection.close`. A paused stream would never finish closing.
-    if (stream !== undefined) setImmediate(() => stream.resume().close(constants.NGHTTP2_CANCEL));
+    if (stream !== undefined) this.#clock.nextTurn(() => stream.resume().close(constants.NGHTTP2_CANCEL));
     // The connection may be dead, or its cluster watch may use a dropped token.
     if (failure?.code === 'DEADLINE_EXCEEDED' || failure?.code === 'UNAUTHENTICATED') this.#connection?.retire();
   }

@@ -58,7 +58,7 @@ const after = (delayMs: number, callback: () => void): (() => void) => {
   return () => clearTimeout(timer);
 };
 
-const CLOCK: Clock = { now: () => performance.now(), wallNow: () => Date.now(), after };
+const CLOCK: Clock = { now: () => performance.now(), wallNow: () => Date.now(), after, random: () => Math.random() };
 
 /**
  * A client for one NoriKV cluster, over `fetch`. Share one instance per page, worker or isolate. It holds no
@@ -173,13 +173,10 @@ export class NoriClient {
     // Browsers lose the active span at the first `await`.
     const traceparent = activeTraceparent();
     const host: UpdateHost = {
-      timeoutMs: this.#context.options.timeoutMs,
       get: (...args) => this.#get(...args, traceparent),
       put: (...args) => this.#put(...args, traceparent),
-      now: () => performance.now(),
-      after,
     };
-    return runUpdate(host, key, updater, checkCall(options, UPDATE, extra));
+    return runUpdate(this.#scope, host, key, updater, checkCall(options, UPDATE, extra));
   }
 
   /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */

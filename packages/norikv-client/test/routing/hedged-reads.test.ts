@@ -38,8 +38,7 @@ test('stale reads go to another replica until an unresponsive leader responds ag
   expect(retries).toBeGreaterThan(0);
   const rows = leader.rows.length;
   for (let i = 0; i < 100; i++) expect(['2', '3']).toContain(await read(STALE));
-  // Some may reach the leader if this process is so slow that the other replicas also seem unresponsive.
-  expect(leader.rows.length - rows).toBeLessThan(20);
+  expect(leader.rows).toHaveLength(rows);
   const fresh = read();
   leader.onRows = undefined;
   for (const answer of held) answer();

@@ -1,7 +1,7 @@
 // Isolated, frozen and foreign nodes. Unless a test says otherwise, the client is configured with one of three nodes.
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { errorDetail, type FakeNode } from '../support/fake-node.js';
-import { connect, failure, startNode, until } from '../support/harness.js';
+import { clock, connect, failure, sleep, startNode, until } from '../support/harness.js';
 
 const SHARDS = 16;
 const ledBy = (node: number, term: bigint) => ({
@@ -143,7 +143,7 @@ describe('a frozen node', () => {
     const client = await connect(node);
     await client.get('a');
     node.silent = true;
-    node.onRows = (rows, call) => void setTimeout(() => call.respond(rows), 900);
+    node.onRows = (rows, call) => void clock.setTimer(900, () => call.respond(rows));
     await client.put('a', '1');
     expect([node.rows.length, node.connections]).toEqual([2, 1]);
   });
@@ -164,12 +164,12 @@ test('operations that a responsive node holds are forwarded by another, within t
 test('an operation stays on a node that is still receiving it', async () => {
   const [leader, ...others] = await cluster();
   const client = await connect([leader, ...others]);
-  leader.onRows = (rows, call) => {
-    const reports = setInterval(() => call.send(new Uint8Array(0)), 100);
-    setTimeout(() => {
-      clearInterval(reports);
-      call.respond(rows);
-    }, 2_600);
+  leader.onRows = async (rows, call) => {
+    for (let reports = 0; reports < 26; reports++) {
+      await sleep(100);
+      call.send(new Uint8Array(0));
+    }
+    call.respond(rows);
   };
   await client.put('a', '1');
   expect(others.flatMap(({ rows }) => rows)).toEqual([]);

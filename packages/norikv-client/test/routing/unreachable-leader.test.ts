@@ -2,7 +2,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { errorDetail, type FakeNode, type ViewInit } from '../support/fake-node.js';
-import { afterwards, connect, failure, startNode, text, until } from '../support/harness.js';
+import { afterwards, clock, connect, failure, startNode, text, until } from '../support/harness.js';
 
 /** An address that refuses connections until `open` is called, and then proxies them to `target`. */
 const forwarding = async (target: FakeNode) => {
@@ -12,7 +12,7 @@ const forwarding = async (target: FakeNode) => {
     const onward = new (socket.constructor as typeof Socket)().connect(Number(port), host!);
     for (const each of [socket, onward]) {
       sockets.add(each);
-      each.on('error', () => {});
+      each.setNoDelay(true).on('error', () => {});
     }
     socket.pipe(onward).pipe(socket);
   });
@@ -123,7 +123,7 @@ test('a slow forwarded operation is not resent', async () => {
   acceptForwarded(node, address);
   const client = await connect(node);
   node.onRows = (rows, call) => {
-    if (rows[0]!.isProxy) setTimeout(() => call.respond(rows), 500);
+    if (rows[0]!.isProxy) clock.setTimer(500, () => call.respond(rows));
     else call.respond(rows);
   };
   await client.put('a', '1');

@@ -164,6 +164,7 @@ export class FakeNode {
   /** Listens, on the same port as before if it has listened before. */
   async listen(): Promise<void> {
     const server: Http2Server = this.tls === undefined ? createServer() : createSecureServer(this.tls);
+    server.on('connection', (socket) => socket.setNoDelay(true));
     server.on('session', (session) => {
       this.connections++;
       this.#sessions.add(session);

@@ -64,6 +64,7 @@ export class ScriptedClient implements RecipeClient {
         const timer = this.clock.setTimer(delayMs, callback);
         return () => timer.cancel();
       },
+      random: Math.random,
     },
     10_000,
     this.warn,

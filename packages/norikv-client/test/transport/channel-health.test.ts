@@ -1,10 +1,11 @@
+import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ChannelHealth, TICK_MS } from '../../src/transport/channel-health.js';
 
 const watched = (handshakeMs = 0) => {
   const probes: ((isReady: boolean) => void)[] = [];
   const connection = { receivedMs: 0, checkHealth: () => new Promise<boolean>((resolve) => probes.push(resolve)) };
-  const health = new ChannelHealth();
+  const health = new ChannelHealth(new VirtualClock());
   health.attach(connection, handshakeMs);
   const pass = (ms: number, inFlightBytes = 100): void => {
     for (let passed = 0; passed < ms; passed += TICK_MS) health.tick(inFlightBytes);

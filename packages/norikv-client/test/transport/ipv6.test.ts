@@ -2,7 +2,7 @@
 import { createServer, type ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import { NoriClient } from '../../src/index.js';
+import { connect } from '../support/harness.js';
 
 test('the :authority header keeps the brackets of an IPv6 address', async () => {
   const authorities: string[] = [];
@@ -16,7 +16,7 @@ test('the :authority header keeps the brackets of an IPv6 address', async () => 
   await new Promise<void>((resolve) => server.listen(0, '::1', resolve));
   const { port } = server.address() as AddressInfo;
   try {
-    const connecting = NoriClient.connect({ endpoints: [`[::1]:${port}`], timeoutMs: 500 });
+    const connecting = connect([], { endpoints: [`[::1]:${port}`], timeoutMs: 500 });
     await expect(connecting).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     expect(new Set(authorities)).toEqual(new Set([`[::1]:${port}`]));
   } finally {

@@ -1,9 +1,10 @@
-// The web client against a fake cluster with injected faults.
+// The web client against a fake cluster with injected faults, in faked time.
 import { type ContextManager, context, ROOT_CONTEXT, trace } from '@opentelemetry/api';
-import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { NoriError } from '../../src/common/errors.js';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
 import { FakeWeb, noResponse, refusal, silence, type WebRequest } from '../support/fake-web.js';
+import { settled, timed } from './timed.js';
 
 const [A, B] = ['http://a.example', 'https://b.example/kv'];
 
@@ -19,14 +20,8 @@ const failure = async (promise: Promise<unknown>): Promise<NoriError> =>
     (error) => error,
   );
 
-/** Like `failure`, but advances fake timers past the deadline. */
-const failureInTime = async (start: () => Promise<unknown>, timeMs = 10_200): Promise<NoriError> => {
-  vi.useFakeTimers();
-  const error = failure(start());
-  await vi.advanceTimersByTimeAsync(timeMs);
-  vi.useRealTimers();
-  return error;
-};
+/** Like `failure`, but advances the faked timers. */
+const failureInTime = (promise: Promise<unknown>): Promise<NoriError> => failure(settled(promise));
 
 const writes = ({ requests }: FakeWeb): WebRequest[] => requests.filter(({ identity }) => identity !== undefined);
 
@@ -40,6 +35,10 @@ const once = (matches: (request: WebRequest) => boolean, then: NonNullable<FakeW
   };
 };
 const isWrite = ({ identity }: WebRequest): boolean => identity !== undefined;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+});
 
 afterEach(() => {
   vi.useRealTimers();
@@ -113,7 +112,7 @@ test('rejects invalid arguments by name without sending a request', async () => 
 
 test('concurrent updates of an absent key all count', async () => {
   const { db } = await start();
-  const results = await Promise.all([1, 2, 3].map(() => db.updateJson<number>('n', (count = 0) => count + 1)));
+  const results = await settled(Promise.all([1, 2, 3].map(() => db.updateJson<number>('n', (count = 0) => count + 1))));
   expect(results.map(({ value }) => value).sort()).toEqual([1, 2, 3]);
   expect(await db.getJson('n')).toBe(3);
 });
@@ -172,7 +171,7 @@ describe('endpoints', () => {
   test('are URLs or host:port, and also paths in a page', async () => {
     const asked = async (endpoints: NoriClientOptions['endpoints']) => {
       const { web, db } = await start(noResponse, { endpoints });
-      await failureInTime(() => db.get('a'));
+      await failureInTime(db.get('a'));
       return [...new Set(web.urls)].sort();
     };
     expect(await asked(['db1', 'HTTP://a:1/, https://b/kv/', new URL('http://c')])).toEqual([
@@ -213,7 +212,7 @@ describe('a write', () => {
       return noResponse();
     });
     const { web, db } = await start(lost);
-    await db.put('a', 'one', { ifAbsent: true });
+    await settled(db.put('a', 'one', { ifAbsent: true }));
     await db.put('b', 'two');
     const sent = writes(web).map(({ identity }) => identity!);
     expect(sent.map(({ sequence, floor }) => [sequence, floor])).toEqual([
@@ -232,7 +231,7 @@ describe('a write', () => {
     ['NOT_LEADER', 'NOT_LEADER'],
   ] as const)('that always gets %s ends with %s', async (code, expected) => {
     const { web, db } = await start((request) => (isWrite(request) ? refusal(code) : undefined));
-    const error = await failureInTime(() => db.put('a', 'one'));
+    const error = await failureInTime(db.put('a', 'one'));
     expect(error.code).toBe(expected);
     expect(error.details.attempts).toHaveLength(writes(web).length);
     expect(writes(web).length).toBeGreaterThan(1);
@@ -240,12 +239,13 @@ describe('a write', () => {
 
   test('without a response fails with OUTCOME_UNKNOWN at its deadline', async () => {
     const { db } = await start((request) => (isWrite(request) ? silence(request) : undefined));
-    expect(await failureInTime(() => db.put('a', 'one'))).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+    const { code, ms } = await timed(db.put('a', 'one'));
+    expect([code, ms >= 10_000, ms <= 10_200]).toEqual(['OUTCOME_UNKNOWN', true, true]);
   });
 
   test('is retried after RESOURCE_EXHAUSTED only if the node gives a delay', async () => {
     const full = once(isWrite, () => refusal('RESOURCE_EXHAUSTED', undefined, 20));
-    await (await start(full)).db.put('a', 'one');
+    await settled((await start(full)).db.put('a', 'one'));
     const { db } = await start((request) => (isWrite(request) ? refusal('RESOURCE_EXHAUSTED') : undefined));
     expect(await failure(db.put('a', 'one'))).toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
   });
@@ -255,8 +255,9 @@ describe('a request blocked by the browser', () => {
   test('fails within three seconds, before any write is sent, and names the likely cause', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
     const { web, db } = await start(noResponse, { endpoints: 'http://127.0.0.1:7447' });
-    const error = await failureInTime(() => db.put('a', 'one'), 3_000);
+    const error = await timed(db.put('a', 'one'));
     expect(error.code).toBe('UNAVAILABLE');
+    expect(error.ms).toBeLessThanOrEqual(3_000);
     expect(error.message).toMatch(/Failed to fetch.*--allowed-origins https:\/\/app\.example/);
     expect(writes(web)).toEqual([]);
   });
@@ -264,18 +265,22 @@ describe('a request blocked by the browser', () => {
   test('names mixed content as the cause only where it applies', async () => {
     vi.stubGlobal('location', { href: 'https://app.example/' });
     const { db } = await start(noResponse);
-    expect((await failureInTime(() => db.get('a'))).message).toMatch(/TLS proxy/);
+    expect((await failureInTime(db.get('a'))).message).toMatch(/TLS proxy/);
     const own = await start(noResponse, { endpoints: '/kv' });
-    expect((await failureInTime(() => own.db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
+    expect((await failureInTime(own.db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
     vi.unstubAllGlobals();
-    expect((await failureInTime(() => db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
+    expect((await failureInTime(db.get('a'))).message).not.toMatch(/allowed-origins|TLS/);
   });
 });
 
 describe('proxies', () => {
   test('that cannot reach a node are retried', async () => {
-    const { db } = await start(once(isWrite, () => new Response('<html>', { status: 502 })));
-    await db.put('a', 'one');
+    const badGateway = vi.fn(() => new Response('<html>', { status: 502 }));
+    const { web, db } = await start(once(isWrite, badGateway));
+    await settled(db.put('a', 'one'));
+    expect(badGateway).toHaveBeenCalledOnce();
+    expect(writes(web).map(({ identity }) => identity!.sequence)).toEqual([1n, 1n]);
+    expect(await db.getString('a')).toBe('one');
   });
 
   test.each([500, 200])(
@@ -314,7 +319,8 @@ describe('edge functions, where one client serves many requests,', () => {
   test('do not queue behind the calls of other requests', async () => {
     const { web, db } = await start(silence);
     const others = Promise.allSettled(Array.from({ length: 100 }, () => db.get('a')));
-    await vi.waitFor(() => expect(web.running).toBe(64));
+    await vi.advanceTimersByTimeAsync(0);
+    expect(web.running).toBe(64);
     web.on = undefined;
     expect(await db.get('a')).toBeUndefined();
     await db.close();
@@ -322,10 +328,10 @@ describe('edge functions, where one client serves many requests,', () => {
   });
 
   test('may be stopped during a write without holding back the floor', async () => {
-    vi.useFakeTimers();
     const { web, db } = await start(once(isWrite, silence));
     void db.put('a', 'one');
-    await vi.waitFor(() => expect(writes(web)).toHaveLength(1));
+    await vi.advanceTimersByTimeAsync(0);
+    expect(writes(web)).toHaveLength(1);
     vi.clearAllTimers();
     vi.setSystemTime(Date.now() + 60_000);
     await db.put('b', 'two');
@@ -351,7 +357,8 @@ describe('fails immediately', () => {
     await db.get('a');
     web.on = silence;
     const all = [db.get('a'), db.put('a', 'one')].map(failure);
-    await vi.waitFor(() => expect(writes(web)).toHaveLength(1));
+    await vi.advanceTimersByTimeAsync(0);
+    expect(writes(web)).toHaveLength(1);
     await db.close();
     expect((await Promise.all(all)).map(({ code }) => code)).toEqual(['CLIENT_CLOSED', 'OUTCOME_UNKNOWN']);
     expect(await failure(db.get('a'))).toMatchObject({ code: 'CLIENT_CLOSED' });
@@ -363,7 +370,6 @@ describe('after a suspend that stopped timers and the monotonic clock', () => {
   const sleep = () => vi.setSystemTime(Date.now() + HOUR_MS);
 
   test('a response that arrived in the meantime is used', async () => {
-    vi.useFakeTimers();
     let wake = () => {};
     const { db } = await start(async (_, serve) => {
       await new Promise<void>((resolve) => (wake = resolve));
@@ -378,7 +384,6 @@ describe('after a suspend that stopped timers and the monotonic clock', () => {
   });
 
   test('an overdue operation fails within about a second', async () => {
-    vi.useFakeTimers();
     const { db } = await start(silence);
     const error = failure(db.get('a'));
     await vi.advanceTimersByTimeAsync(10);
@@ -388,7 +393,6 @@ describe('after a suspend that stopped timers and the monotonic clock', () => {
   });
 
   test('a retried write reports its true age', async () => {
-    vi.useFakeTimers();
     const lost = once(isWrite, () => {
       sleep();
       return noResponse();

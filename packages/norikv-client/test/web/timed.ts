@@ -22,3 +22,9 @@ export const timed = async (operation: Promise<unknown>): Promise<Outcome> => {
   while (outcome === undefined) await vi.advanceTimersToNextTimerAsync();
   return outcome;
 };
+
+/** Like {@link timed}, but settles as `operation` does. */
+export const settled = async <T>(operation: Promise<T>): Promise<T> => {
+  await timed(operation);
+  return operation;
+};

@@ -1,7 +1,8 @@
-// Tokens and certificate errors in the web client, against a fake `fetch`.
-import { expect, test, vi } from 'vitest';
+// Tokens and certificate errors in the web client, against a fake `fetch` and in faked time.
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NoriClient, type NoriClientOptions } from '../../src/web.js';
 import { FakeWeb, noResponse, refusal } from '../support/fake-web.js';
+import { settled } from './timed.js';
 
 const [A, B] = ['https://a.example', 'https://b.example'];
 
@@ -15,6 +16,14 @@ const start = async (options: Partial<NoriClientOptions>) => {
 const expired = (): never => {
   throw new TypeError('fetch failed', { cause: Object.assign(new Error('expired'), { code: 'CERT_HAS_EXPIRED' }) });
 };
+
+beforeEach(() => {
+  vi.useFakeTimers();
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+});
 
 test('a token is trimmed and sent through the fetch option, and a refused one is not sent again', async () => {
   await (await start({ token: '\uFEFFvalid\r\n' })).db.put('a', '1');
@@ -41,7 +50,8 @@ test('a function that throws or hangs fails only its own operations', async () =
   const { web, db } = await start({ token });
   await expect(db.put('a', '1')).rejects.toMatchObject({ code: 'UNAUTHENTICATED', cause: { message: 'sealed' } });
   token.mockImplementation(() => new Promise(() => {}));
-  const hung = await Promise.allSettled(Array.from({ length: 100 }, () => db.put('a', '1', { timeoutMs: 20 })));
+  const puts = Array.from({ length: 100 }, () => db.put('a', '1', { timeoutMs: 20 }));
+  const hung = await settled(Promise.allSettled(puts));
   const reason = { code: 'DEADLINE_EXCEEDED', message: expect.stringMatching(/token function did not return/) };
   for (const each of hung) expect(each).toMatchObject({ reason });
   expect(web.requests).toEqual([]);
@@ -61,14 +71,14 @@ test('a denied probe does not replace the write, and a denied retry leaves the o
   web.on = () => (web.requests.length === 3 ? noResponse() : refusal('PERMISSION_DENIED'));
   await expect(db.put('a', '1')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
   expect(web.methods).toEqual(['Get', 'Put']);
-  await expect(db.put('a', '1')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  await expect(settled(db.put('a', '1'))).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
 });
 
 test('a certificate error fails an operation only if every endpoint has one', async () => {
   const { web, db } = await start({ endpoints: [A, B] });
   web.on = ({ url }) => (url === A ? expired() : web.requests.length < 5 ? refusal('UNAVAILABLE') : undefined);
-  await db.put('a', '1');
+  await settled(db.put('a', '1'));
   web.on = expired;
   const error = { code: 'UNAVAILABLE', message: expect.stringMatching(/has expired. Renew/) };
-  await expect(db.put('a', '1')).rejects.toMatchObject(error);
+  await expect(settled(db.put('a', '1'))).rejects.toMatchObject(error);
 });

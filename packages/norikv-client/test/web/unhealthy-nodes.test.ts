@@ -237,7 +237,8 @@ describe('with all nodes down', () => {
   });
 
   test('a refused connection on Node.js shows that a write was not sent', async () => {
-    vi.useRealTimers();
+    // `fetch` needs real timers. The clocks stand still, so the client finds nothing overdue.
+    vi.useRealTimers().useFakeTimers({ toFake: ['Date', 'performance'] });
     const headers = { 'content-type': 'application/proto', 'norikv-cluster-id': CLUSTER_ID, connection: 'close' };
     const server = createServer((_, response) => response.writeHead(200, headers).end()).listen(0, '127.0.0.1');
     await once(server, 'listening');

@@ -1,0 +1,181 @@
+import { type CallChecker, LIVE_MAP, LOCK, UPDATE, WATCH } from './call-options.js';
+import type { ClientScope } from './client-scope.js';
+import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
+import { LockAcquisition } from './lock.js';
+import type { Lock, LockOptions } from './lock-types.js';
+import type { RecipeClient } from './recipe-client.js';
+import type { RowBuilders } from './rows.js';
+import { Transactions, type TxnSender } from './transactions.js';
+import type { Counter, IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite } from './txn-types.js';
+import type { Bytes, DeleteOptions, DeleteResult, GetOptions, GetResult, JsonResult, JsonUpdater, OperationOptions, PutOptions, PutResult, ScanEntry, ScanOptions, UpdateOptions, Updater } from './types.js';
+import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
+import { toJson, toText } from './values.js';
+import type { Watch, WatchOptions } from './watch-types.js';
+
+export const NO_OPTIONS = Object.freeze({});
+
+/** What the shared methods need from the transport of a client. */
+interface ClientBackend {
+  readonly scope: ClientScope;
+  readonly checkCall: CallChecker;
+  readonly rows: RowBuilders;
+  readonly sendTxn: TxnSender;
+  readonly watch: RecipeClient['watch'];
+  /** Returns the operations for one update. They all join the trace that is active at this call. */
+  updateHost(): UpdateHost;
+}
+
+/** The methods that the Node.js and web clients have in common. */
+export abstract class BaseClient {
+  readonly #backend: ClientBackend;
+  readonly #recipes: RecipeClient;
+  readonly #transactions: Transactions;
+
+  protected constructor(backend: ClientBackend) {
+    this.#backend = backend;
+    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.checkCall);
+    this.#recipes = {
+      scope: backend.scope,
+      get: (...args) => this.get(...args),
+      delete: (...args) => this.delete(...args),
+      txn: (...args) => this.txn(...args),
+      watch: backend.watch,
+    };
+  }
+
+  /**
+   * Writes a value and resolves to its version.
+   *
+   * @throws NoriError `ALREADY_EXISTS` or `VERSION_MISMATCH` if the condition fails, `OUTCOME_UNKNOWN` if the write may
+   *   or may not have been applied
+   */
+  abstract put(key: Bytes, value: Bytes, options?: PutOptions, extra?: never): Promise<PutResult>;
+
+  /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
+  abstract get(key: Bytes, options?: GetOptions, extra?: never): Promise<GetResult | undefined>;
+
+  /**
+   * Reads a value as a string, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid UTF-8
+   */
+  async getString(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<string | undefined> {
+    const found = await this.get(key, options, extra);
+    return found === undefined ? undefined : toText(found.value);
+  }
+
+  /**
+   * Reads a value and parses it as JSON, or undefined if the key does not exist.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value is not valid JSON
+   */
+  async getJson<T = unknown>(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<T | undefined> {
+    const found = await this.get(key, options, extra);
+    return found === undefined ? undefined : (toJson(found.value) as T);
+  }
+
+  /**
+   * Deletes a key. A missing key is not an error: `deleted` is false.
+   *
+   * @throws NoriError `VERSION_MISMATCH` or `OUTCOME_UNKNOWN`, as for {@link put}
+   */
+  abstract delete(key: Bytes, options?: DeleteOptions, extra?: never): Promise<DeleteResult>;
+
+  /**
+   * Replaces a value with the result of `updater`, atomically, and resolves to the stored entry. `updater` receives
+   * undefined for an absent key, and runs again if another write came first. If it throws, nothing is written.
+   *
+   * @throws NoriError `DEADLINE_EXCEEDED` if the update was not applied in time, `OUTCOME_UNKNOWN` as for {@link put}
+   */
+  async update(key: Bytes, updater: Updater, options: UpdateOptions = NO_OPTIONS, extra?: never): Promise<GetResult> {
+    const host = this.#backend.updateHost();
+    return runUpdate(this.#backend.scope, host, key, updater, this.#backend.checkCall(options, UPDATE, extra));
+  }
+
+  /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */
+  async updateJson<T = unknown>(
+    key: Bytes,
+    updater: JsonUpdater<T>,
+    options: UpdateOptions = NO_OPTIONS,
+    extra?: never,
+  ): Promise<JsonResult<T>> {
+    const { value, version } = await this.update(key, jsonUpdater(updater), options, extra);
+    return { value: toJson(value) as T, version };
+  }
+
+  /**
+   * Checks, reads and writes keys of one shard atomically. If a condition does not hold, nothing is written and the
+   * result has `ok: false`.
+   *
+   * @throws NoriError `CROSS_SHARD` if the keys lack a common hash tag, `OUTCOME_UNKNOWN` as for {@link put}
+   */
+  txn<const Writes extends readonly TxnWrite[] = []>(
+    txn: Txn<Writes>,
+    options: OperationOptions = NO_OPTIONS,
+    extra?: never,
+  ): Promise<TxnResult<Writes>> {
+    return this.#transactions.txn(txn, options, extra) as Promise<TxnResult<Writes>>;
+  }
+
+  /**
+   * Adds `by` to a counter, atomically, and resolves to the new value. An absent key counts as 0.
+   *
+   * @throws NoriError `OUT_OF_RANGE` if the result would be outside `min` and `max`, `NOT_A_NUMBER` if the key holds
+   *   something else, `OUTCOME_UNKNOWN` as for {@link put}
+   */
+  increment<By extends number | bigint = number>(
+    key: Bytes,
+    options: IncrementOptions<By> = NO_OPTIONS,
+    extra?: never,
+  ): Promise<Counter<By>> {
+    return this.#transactions.increment(key, options, extra) as Promise<Counter<By>>;
+  }
+
+  /**
+   * Replaces the expiry of a key, and keeps its value and version. Resolves to false if the key does not exist.
+   *
+   * @throws NoriError `VERSION_MISMATCH` or `OUTCOME_UNKNOWN`, as for {@link put}
+   */
+  touch(key: Bytes, options: TouchOptions, extra?: never): Promise<boolean> {
+    return this.#transactions.touch(key, options, extra);
+  }
+
+  /**
+   * Iterates over keys in byte order. By default each key is read linearizably with its page, but a scan is not a
+   * snapshot. Leaving the loop ends the scan. The iterator can be consumed once.
+   */
+  abstract scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
+
+  /**
+   * Iterates over the changes of keys and prefixes, in batches and in order per shard. The watch starts with the first
+   * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. Expiry causes no change.
+   *
+   * The iterator throws `COMPACTED` if the changes after its cursor are no longer available.
+   */
+  watch(options: WatchOptions, extra?: never): Watch {
+    return this.#recipes.watch(this.#backend.checkCall(options, WATCH, extra), {});
+  }
+
+  /**
+   * Keeps a copy of the watched keys in memory, and drops those that expire. Resolves when it has the initial state.
+   * Close it when you no longer need it.
+   */
+  async liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap> {
+    return WatchedMap.open(this.#recipes, this.#backend.checkCall(options, LIVE_MAP, extra));
+  }
+
+  /**
+   * Waits until it has the lock on `key`, also through an outage. The lock renews itself until it is released or lost.
+   * A holder can be paused beyond its TTL, so protect its writes with `lock.check`.
+   *
+   * @throws NoriError `DEADLINE_EXCEEDED` or `CANCELLED` if `timeoutMs` or `signal` ends the wait
+   */
+  async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
+    return new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra)).lock(options);
+  }
+
+  /** Like {@link lock}, but resolves to undefined if the lock is held. */
+  async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
+    return new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra)).tryLock(options);
+  }
+}

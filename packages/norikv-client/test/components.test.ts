@@ -3,10 +3,10 @@ import { LIMITS } from 'norikv-protocol';
 import { describe, expect, test } from 'vitest';
 import { AbortRegistry } from '../src/common/abort-registry.js';
 import { backoffMs, RetryBudget, retryDelayMs } from '../src/common/retry.js';
-import { LatencyHistogram } from '../src/latency.js';
 import { Operation, STATE } from '../src/operation.js';
 import { resolveOptions } from '../src/options.js';
 import { Slab } from '../src/slab.js';
+import { LatencyHistogram } from '../src/statistics.js';
 import { InFlight } from '../src/transport/in-flight.js';
 import { OperationQueue } from '../src/transport/operation-queue.js';
 

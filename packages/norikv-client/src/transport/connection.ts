@@ -1,4 +1,6 @@
+import dns from 'node:dns';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
+import type { TcpNetConnectOpts } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls';
 import { Code, ConnectError, createClient, type Transport } from '@connectrpc/connect';
 import { createGrpcTransport } from '@connectrpc/connect-node';
@@ -14,7 +16,6 @@ import {
 import { type ClientClock, type ClientTimer, UNREF } from '../clock.js';
 import { errorText, NoriError } from '../common/errors.js';
 import type { ResolvedOptions } from '../options.js';
-import { rotatedLookup } from './rotated-lookup.js';
 
 const WINDOW_BYTES = 8 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
@@ -326,6 +327,20 @@ export class Connection {
     this.#events.onEnd(!this.#ready && isWrongPort ? wrongPortError(error) : error);
   }
 }
+
+/**
+ * Socket options that try the addresses of a host name from the one at `offset` on. Node.js moves on to the next
+ * address only if the TCP connection fails, so a first node that is frozen or not ready would get every attempt.
+ */
+const rotatedLookup = (offset: number): Pick<TcpNetConnectOpts, 'autoSelectFamily' | 'lookup'> => ({
+  autoSelectFamily: true,
+  lookup: (host, options, callback) =>
+    dns.lookup(host, { ...options, all: true }, (error, found) => {
+      if (error !== null) return callback(error, []);
+      const first = offset % found.length;
+      callback(null, [...found.slice(first), ...found.slice(0, first)]);
+    }),
+});
 
 /** The usual cause of an HTTP/2 or ALPN error on connect is the wrong port. */
 const wrongPortError = (cause: Error): Error =>

@@ -1,14 +1,30 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
 import { type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
-import { BATCH, DELETE, GET, PUT, SCAN, WATCH_CLUSTER } from './common/call-options.js';
 import { BaseClient, NO_OPTIONS } from './common/base-client.js';
+import { BATCH, DELETE, GET, PUT, SCAN, WATCH_CLUSTER } from './common/call-options.js';
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
-import type { BatchOperation, BatchOptions, BatchResult, Bytes, ClientStats, ClusterView, DeleteOptions, DeleteResult, GetOptions, GetResult, OperationOptions, PutOptions, PutResult, ScanEntry, ScanOptions } from './common/types.js';
-import { type UpdateHost } from './common/update.js';
+import type {
+  BatchOperation,
+  BatchOptions,
+  BatchResult,
+  Bytes,
+  ClientStats,
+  ClusterView,
+  DeleteOptions,
+  DeleteResult,
+  GetOptions,
+  GetResult,
+  OperationOptions,
+  PutOptions,
+  PutResult,
+  ScanEntry,
+  ScanOptions,
+} from './common/types.js';
+import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
 import { Operation, type OperationRow } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
@@ -16,7 +32,6 @@ import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow }
 import { WatchRoutes } from './routing/watch-routes.js';
 import { scan } from './scan.js';
 import { checkCall, warn } from './warn.js';
-
 
 /**
  * A client for one NoriKV cluster. Share one instance per process: it batches concurrent operations.

@@ -7,7 +7,22 @@ import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { Transactions, type TxnSender } from './transactions.js';
 import type { Counter, IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite } from './txn-types.js';
-import type { Bytes, DeleteOptions, DeleteResult, GetOptions, GetResult, JsonResult, JsonUpdater, OperationOptions, PutOptions, PutResult, ScanEntry, ScanOptions, UpdateOptions, Updater } from './types.js';
+import type {
+  Bytes,
+  DeleteOptions,
+  DeleteResult,
+  GetOptions,
+  GetResult,
+  JsonResult,
+  JsonUpdater,
+  OperationOptions,
+  PutOptions,
+  PutResult,
+  ScanEntry,
+  ScanOptions,
+  UpdateOptions,
+  Updater,
+} from './types.js';
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
 import { toJson, toText } from './values.js';
 import type { Watch, WatchOptions } from './watch-types.js';

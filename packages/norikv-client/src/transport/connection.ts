@@ -316,7 +316,9 @@ export class Connection {
     this.#isDraining = true;
     this.#clock.nextTurn(() => this.#aborted.abort());
     this.#timer?.cancel();
-    this.#timer = this.#clock.setTimer(this.#options.connectTimeoutMs, () => this.#end(new Error('The node did not finish draining in time')));
+    this.#timer = this.#clock.setTimer(this.#options.connectTimeoutMs, () =>
+      this.#end(new Error('The node did not finish draining in time')),
+    );
     this.#events.onDraining();
   }
 

@@ -2,8 +2,8 @@
 import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
-import { DELETE, GET, optionChecker, PUT, SCAN } from '../common/call-options.js';
 import { BaseClient, NO_OPTIONS } from '../common/base-client.js';
+import { DELETE, GET, optionChecker, PUT, SCAN } from '../common/call-options.js';
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
@@ -11,11 +11,30 @@ import { invalidArgument, NoriError } from '../common/errors.js';
 import { unpooledRows } from '../common/rows.js';
 import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../common/scan-pages.js';
 import { withOwnValues } from '../common/transactions.js';
-import type { Bytes, DeleteOptions, DeleteResult, GetOptions, GetResult, OperationOptions, PutOptions, PutResult, ScanEntry, ScanOptions } from '../common/types.js';
-import { type UpdateHost } from '../common/update.js';
+import type {
+  Bytes,
+  DeleteOptions,
+  DeleteResult,
+  GetOptions,
+  GetResult,
+  OperationOptions,
+  PutOptions,
+  PutResult,
+  ScanEntry,
+  ScanOptions,
+} from '../common/types.js';
+import type { UpdateHost } from '../common/update.js';
 import { Call, type Rpc } from './call.js';
 import { CallContext, type PendingCall } from './call-context.js';
-import { deleteRequest, getRequest, type Identity, putRequest, responses, scanRequest, txnRequest } from './messages.js';
+import {
+  deleteRequest,
+  getRequest,
+  type Identity,
+  putRequest,
+  responses,
+  scanRequest,
+  txnRequest,
+} from './messages.js';
 import { type NoriClientOptions, resolveOptions } from './options.js';
 import { FetchWatchStream } from './watch-stream.js';
 

@@ -8,8 +8,11 @@ import { afterwards, connect, startNode } from '../support/harness.js';
 
 const ADDRESSES = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }));
 
-const resolve = (_host: string, _options: unknown, callback: (...args: unknown[]) => void): void =>
-  process.nextTick(callback, null, ADDRESSES);
+const { lookup: systemLookup } = dns;
+
+/** Other hosts are left to the system, because the clock's server looks up its own address. */
+const resolve = (host: string, ...rest: [options: unknown, callback: (...args: unknown[]) => void]): void =>
+  host === 'all.test' ? process.nextTick(rest[1], null, ADDRESSES) : Reflect.apply(systemLookup, dns, [host, ...rest]);
 
 // Other systems have only one loopback address.
 test.skipIf(platform() !== 'linux').each(['has stopped', 'drops connections', 'is frozen'])(

@@ -1,12 +1,13 @@
 // Validates a node's certificate, key and CA bundle together. Every error names the file and the fix.
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
+import { duplexPair } from 'node:stream';
+import { connect, createServer } from 'node:tls';
 import { shown } from '../../config/text.js';
 import { CredentialsError, type TlsCredentials } from '../../ports/credentials.js';
 import { buildChain, isAmong, isSelfSigned, nameOf, notAfterMs, notBeforeMs } from './certificate-chain.js';
 import type { CredentialFile } from './credential-file.js';
 import { parseCertificates, parsePrivateKey } from './pem.js';
-import { trialHandshake } from './trial-handshake.js';
 
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
@@ -157,4 +158,34 @@ const usageProblem = (leaf: X509Certificate, path: string, user: CertificateUser
   if (!usages.includes(SERVER_AUTH)) return lacks('serverAuth', 'which every node needs');
   if (user.hasPeers && !usages.includes(CLIENT_AUTH)) return lacks('clientAuth', 'which a node needs to dial peers');
   return undefined;
+};
+
+/**
+ * Lets OpenSSL judge the credentials, in a handshake with itself in memory. It knows rules that the checks above do not
+ * repeat: key sizes, signature algorithms, path lengths and name constraints.
+ *
+ * Resolves with OpenSSL's objection, or with undefined if the handshake succeeds.
+ * @param isMutual also presents the certificate as a TLS client, as a peer does
+ */
+const trialHandshake = async (tls: TlsCredentials, isMutual: boolean): Promise<string | undefined> => {
+  const [near, far] = duplexPair();
+  try {
+    await new Promise<void>((resolve, reject) => {
+      const server = createServer({ ...tls, requestCert: isMutual, rejectUnauthorized: false }, (socket) => {
+        socket.on('error', reject);
+        if (isMutual && !socket.authorized) reject(new Error(`as a client: ${socket.authorizationError}`));
+        else resolve();
+      });
+      server.on('tlsClientError', reject);
+      server.emit('connection', far);
+      const verify = { rejectUnauthorized: tls.ca !== '', checkServerIdentity: () => undefined };
+      connect({ ...tls, ...verify, socket: near }).on('error', reject);
+    });
+    return undefined;
+  } catch (error) {
+    return (error as { reason?: string }).reason ?? (error as Error).message;
+  } finally {
+    near.destroy();
+    far.destroy();
+  }
 };

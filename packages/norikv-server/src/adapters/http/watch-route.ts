@@ -1,17 +1,20 @@
 import type { ServerResponse } from 'node:http';
 import type { Clock } from 'nori-io';
+import { LIMITS } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
 import type { Logger } from '../../ports/logger.js';
 import { WatchBudget } from '../requests/watch-budget.js';
 import { WatchCall, type Watches } from '../requests/watch-call.js';
-import { parseQuery } from './query.js';
+import { bytesElement, decodeBody, durationOf, knownFields, listOf, parseStrictJson, shown } from './json-body.js';
+import { bytesParameters, choiceParameter, durationParameter, parseQuery } from './query.js';
 import { errorBody } from './reply.js';
 import { batchJson } from './result-json.js';
 import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { WATCH_ROUTE } from './routes.js';
-import { watchOfBody, watchOfQuery } from './watch-query.js';
+
+const FIELDS = ['keys', 'prefixes', 'initial', 'cursor', 'progressIntervalMs'];
 
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -124,4 +127,42 @@ const readQuery = async (response: ServerResponse, search: string, context: Rout
   if (method === 'POST') parseQuery(search, WATCH_ROUTE.POST);
   const query = method === 'POST' ? watchOfBody(await readJsonBody(response, 'watch', context)) : watchOfQuery(search);
   return { ...query, cursor: (headers['last-event-id'] as string | undefined) || query.cursor };
+};
+
+const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
+
+/** An empty cursor needs `initial`, since starting at the present would skip the changes after a lost cursor. */
+const toCursor = (cursor: string | undefined, initial: boolean): string => {
+  if (cursor?.trim() === '' && !initial) throw invalid('cursor is empty: omit it, or set initial to true');
+  return cursor?.trim() ?? '';
+};
+
+/** Parses the query of `GET /watch`. The node checks the limits. @throws NodeError `INVALID_ARGUMENT` */
+const watchOfQuery = (search: string): WatchQuery => {
+  const query = parseQuery(search, WATCH_ROUTE.GET, ['key', 'prefix']);
+  const initial = choiceParameter('initial', query.get('initial'), ['true', 'false'], 'false') === 'true';
+  const standard = `omit it for ${LIMITS.watchProgressMsDefault}`;
+  return {
+    keys: bytesParameters(search, 'key'),
+    prefixes: bytesParameters(search, 'prefix'),
+    initial,
+    cursor: toCursor(query.get('cursor'), initial),
+    progressIntervalMs: durationParameter('progress_interval_ms', query.get('progress_interval_ms'), standard),
+  };
+};
+
+/** Parses the body of `POST /watch`. @throws NodeError `INVALID_ARGUMENT` */
+const watchOfBody = (body: Uint8Array): WatchQuery => {
+  const fields = knownFields(parseStrictJson(decodeBody(body), 'The body'), FIELDS);
+  const initial = fields.get('initial') ?? false;
+  const cursor = fields.get('cursor') ?? undefined;
+  if (typeof initial !== 'boolean') throw invalid(`initial is ${shown(initial)}: must be true or false`);
+  if (cursor !== undefined && typeof cursor !== 'string') throw invalid(`cursor is ${shown(cursor)}: must be a string`);
+  return {
+    keys: listOf(fields, 'keys', LIMITS.watchRangesMax, (given) => bytesElement(given, 'key')),
+    prefixes: listOf(fields, 'prefixes', LIMITS.watchRangesMax, (given) => bytesElement(given, 'prefix')),
+    initial,
+    cursor: toCursor(cursor, initial),
+    progressIntervalMs: durationOf(fields, 'progressIntervalMs'),
+  };
 };

@@ -1,11 +1,13 @@
 // One bench run: write the keys, warm up, measure, report.
 import { type Clock, systemClock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
+import { forEachConcurrently, withRetries } from '../bulk.js';
 import { runClosedLoop, runOpenLoop } from './loops.js';
 import type { BenchPlan, OperationName } from './plan.js';
-import { deleteKeys, type PreloadProgress, preload } from './preload.js';
 import { type OperationResult, Recorder } from './recorder.js';
 import { Workload } from './workload.js';
+
+const PRELOAD_CALLERS = 512;
 
 export interface BenchReport {
   readonly plan: BenchPlan;
@@ -121,3 +123,32 @@ const everySecond = (clock: Clock, fn: () => void): { stop(): void } => {
 
 /** `12,345`. */
 export const formatCount = (count: number): string => Math.round(count).toLocaleString('en-US');
+
+/** Progress of a preload. */
+interface PreloadProgress {
+  written: number;
+}
+
+/** @throws the error of a key that could not be written, after retrying transient errors */
+const preload = (
+  client: NoriClient,
+  workload: Workload,
+  keys: number,
+  clock: Clock,
+  progress: PreloadProgress,
+): Promise<void> =>
+  forEachConcurrently(keysOf(workload, keys), PRELOAD_CALLERS, async (key) => {
+    const value = workload.nextValue();
+    await withRetries(() => client.put(key, value), clock);
+    progress.written++;
+  });
+
+/** Deletes every key of the plan, whether or not this run wrote it. */
+const deleteKeys = (client: NoriClient, workload: Workload, keys: number, clock: Clock): Promise<void> =>
+  forEachConcurrently(keysOf(workload, keys), PRELOAD_CALLERS, async (key) => {
+    await withRetries(() => client.delete(key), clock);
+  });
+
+function* keysOf(workload: Workload, keys: number): Generator<Uint8Array> {
+  for (let at = 0; at < keys; at++) yield workload.keyAt(at);
+}

@@ -1,13 +1,17 @@
 // Runs `norikv export`. Rows go to stdout in every output format, so the count goes to stderr.
+import { nodeFileSystem, systemClock } from 'nori-io';
+import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines } from '../../backup/transfer/export-lines.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
+import { openDestination } from '../backup/destination.js';
 import { ProgressLine } from '../backup/progress.js';
+import { parseAt, selectBackup } from '../backup/time.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { writeOut } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
-import { type BackupChoice, withBackupKeys } from './backup-keys.js';
 import { withOutcome } from './outcome.js';
+import { withTempDir } from './temp-dir.js';
 
 const INCOMPLETE = 'The export is incomplete.';
 
@@ -47,4 +51,35 @@ export const runExport = async (
     ? withClient(session, (client) => print(client.scan({ prefix, withExpiry: true })))
     : withBackupKeys(backup, prefix, print));
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : `Exported ${keys} key${keys === 1 ? '' : 's'}.`);
+};
+
+/** The source of `norikv export --from`. */
+interface BackupChoice {
+  readonly from: string;
+  readonly at: string | undefined;
+  readonly tempDir: string;
+}
+
+async function* flatten(batches: AsyncIterable<readonly KeyRow[]>): AsyncGenerator<KeyRow> {
+  for await (const rows of batches) yield* rows;
+}
+
+/** Runs `use` with the keys of a backup. */
+const withBackupKeys = async <T>(
+  { from, at, tempDir }: BackupChoice,
+  prefix: string,
+  use: (keys: AsyncIterable<KeyRow>) => Promise<T>,
+): Promise<T> => {
+  if (at !== undefined) parseAt(at);
+  const [{ Repository }, { readKeys }] = await Promise.all([
+    import('../../backup/repository/repository.js'),
+    import('../../backup/restore/read-keys.js'),
+  ]);
+  const repository = await Repository.open(await openDestination(from));
+  const reader = await repository.read((await selectBackup(repository, at)).id);
+  return withTempDir(tempDir, (dir) =>
+    use(
+      flatten(readKeys({ reader, prefix: Buffer.from(prefix), tempDir: dir, fs: nodeFileSystem, clock: systemClock })),
+    ),
+  );
 };

@@ -1,6 +1,6 @@
 import { type Clock, crc32c } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
-import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import { type GroupId, META_GROUP, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   HoldRequest,
@@ -21,8 +21,9 @@ import { noIntactReplica } from '../store/replica-damage.js';
 import type { Store } from '../store/store.js';
 import { appliedPosition } from './applied-position.js';
 import { HeldSnapshot } from './held-snapshot.js';
-import { checkGroups, checkHoldRequests, checkLogRanges, checkSession, checkSnapshotRead } from './hold-arguments.js';
 import { HoldSessions } from './hold-sessions.js';
+
+const SESSION_LENGTH_MAX = 128;
 
 /** A response has at most this much, or a single entry of up to 6 MiB. Either fits in a peer frame of 8 MiB. */
 const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
@@ -285,3 +286,55 @@ export class ReplicaHolds implements ReplicaAccess {
 
 const bytesOf = (entries: readonly LogEntry[]): number =>
   entries.reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, 0);
+
+// --- Arguments, which come from the network. Each check throws `INVALID_ARGUMENT`.
+
+const checkSession = (session: string): void => {
+  if (session.length > 0 && session.length <= SESSION_LENGTH_MAX) return;
+  throw invalid(`a session ID has 1 to ${SESSION_LENGTH_MAX} characters, not ${session.length}`);
+};
+
+/** Accepts distinct data groups, and so at most 1,024. The meta group is not served. */
+const checkGroups = (groups: readonly GroupId[]): void => {
+  const seen = new Set<GroupId>();
+  for (const group of groups) {
+    checkInteger('group', group, 1, SHARD_COUNT);
+    if (seen.has(group)) throw invalid(`group ${group} is named twice`);
+    seen.add(group);
+  }
+};
+
+const checkHoldRequests = (requests: readonly HoldRequest[]): void => {
+  checkGroups(requests.map(({ group }) => group));
+  for (const { after } of requests) if (after !== undefined) checkPosition(after);
+};
+
+const checkLogRanges = (ranges: readonly LogRange[], bytesMax: number): void => {
+  checkGroups(ranges.map(({ group }) => group));
+  checkInteger('bytesMax', bytesMax, 1);
+  for (const { afterIndex, through } of ranges) {
+    checkPosition(through);
+    checkInteger('afterIndex', afterIndex, 0, through.index);
+  }
+};
+
+const checkSnapshotRead = ({ group, position, offset, bytesMax }: SnapshotRead): void => {
+  checkGroups([group]);
+  checkPosition(position);
+  checkInteger('offset', offset, 0);
+  checkInteger('bytesMax', bytesMax, 1);
+};
+
+const checkPosition = ({ term, index }: LogPosition): void => {
+  checkInteger('term', term, 0);
+  checkInteger('index', index, 0);
+};
+
+/** By default, one more than the value is still a safe integer. */
+const checkInteger = (name: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER - 1): void => {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
+};
+
+const invalid = (why: string): NodeError =>
+  new NodeError('INVALID_ARGUMENT', `Invalid backup request: ${why}. Nothing was changed.`);

@@ -1,5 +1,6 @@
 // Retries and bounded concurrency for commands that write many keys.
 import type { Clock } from 'nori-io';
+import { sleep } from '../core/time/waiting.js';
 
 const ATTEMPTS_MAX = 100;
 const PAUSE_MS = 100;
@@ -12,7 +13,7 @@ export const withRetries = async <T>(work: () => Promise<T>, clock: Clock): Prom
       return await work();
     } catch (error) {
       if (attempt >= ATTEMPTS_MAX || !TRANSIENT.has((error as { code?: unknown }).code)) throw error;
-      await new Promise<void>((resolve) => clock.setTimer(PAUSE_MS, resolve));
+      await sleep(clock, PAUSE_MS);
     }
   }
 };

@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
+import { sleep } from '../../core/time/waiting.js';
 import type { CredentialSet, Credentials, CredentialsError } from '../../ports/credentials.js';
 import type { Logger } from '../../ports/logger.js';
 import { type CertificateUser, checkCertificate, type NodeCertificate } from './certificate-check.js';
@@ -116,7 +117,7 @@ export class CredentialsDirectory implements Credentials {
     return this.#inTurn(async () => {
       const files = await read(this.#options);
       if (!files.equals(this.#files)) {
-        await new Promise<void>((resolve) => this.#options.clock.setTimer(SETTLE_MS, resolve));
+        await sleep(this.#options.clock, SETTLE_MS);
         if (!files.equals(await read(this.#options))) return;
       } else if (this.#failures.length === 0) return;
       await this.#load(files);

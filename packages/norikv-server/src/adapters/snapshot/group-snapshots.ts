@@ -1,5 +1,6 @@
 import { type Clock, type FileSystem, IoError } from 'nori-io';
 import { type Lsm, LsmError } from 'nori-lsm';
+import { sleepUnref } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport, ReceivedGroup, StorageSnapshots } from '../../ports/storage.js';
@@ -109,7 +110,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
       } catch (error) {
         if (!(error instanceof LsmError && error.code === 'LSM_NO_SPACE')) throw error;
       }
-      await new Promise<void>((resolve) => this.#clock.setTimer(RETRY_AFTER_MS, resolve, { unref: true }));
+      await sleepUnref(this.#clock, RETRY_AFTER_MS);
     }
   }
 

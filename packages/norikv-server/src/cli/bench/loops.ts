@@ -3,6 +3,7 @@
 // scheduled start, which avoids coordinated omission.
 import type { Clock } from 'nori-io';
 import type { NoriClient } from 'norikv-client';
+import { sleep } from '../../core/time/waiting.js';
 import type { OperationName } from './plan.js';
 import type { Recorder } from './recorder.js';
 import type { Workload } from './workload.js';
@@ -43,14 +44,11 @@ export const runClosedLoop = async (context: LoopContext, callers: number): Prom
       const startMs = context.clock.monotonic();
       if (startMs >= context.endMs) return;
       const done = await perform(context, context.workload.nextOperation(), startMs);
-      if (!done) await pause(context.clock);
+      if (!done) await sleep(context.clock, PAUSE_AFTER_ERROR_MS);
     }
   };
   await Promise.all(Array.from({ length: callers }, call));
 };
-
-const pause = (clock: Clock): Promise<void> =>
-  new Promise((resolve) => clock.setTimer(PAUSE_AFTER_ERROR_MS, () => resolve()));
 
 /**
  * Starts `ratePerS` operations per second until `endMs`, with at most `inFlightMax` in flight. Resolves, once all have

@@ -7,6 +7,7 @@ import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { UserDirectory } from '../../ports/users.js';
+import { sleep } from '../time/waiting.js';
 import { CONFIRM_MS_MAX, type CutParticipant, PAUSE_MS_MAX } from './cut-participant.js';
 import { CutReports } from './cut-reports.js';
 
@@ -171,7 +172,7 @@ export class CutCoordinator {
   async #backOff(round: number): Promise<void> {
     const { clock, participant } = this.#deps;
     if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
-    await new Promise<void>((resolve) => clock.setTimer(Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round), resolve));
+    await sleep(clock, Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round));
   }
 }
 

@@ -5,7 +5,7 @@ import { type CutStep, decodeCutStep, encodeLogEnds, type LogEnd } from '../../d
 import type { LogHistory } from '../../ports/log-history.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Store } from '../store/store.js';
-import { within } from '../time/waiting.js';
+import { sleep, within } from '../time/waiting.js';
 
 /** The longest that one attempt delays writes, even if its coordinator dies. */
 export const PAUSE_MS_MAX = 250;
@@ -129,7 +129,7 @@ export class CutParticipant {
     const isPending = ({ group, term, index }: LogEnd): boolean =>
       this.#log.leaderTerm(group) === term && (this.#store.position(group)?.index ?? 0) < index;
     while (!this.#isClosed && this.#clock.monotonic() < deadlineMs && current.some(isPending)) {
-      await new Promise<void>((resolve) => this.#clock.setTimer(APPLIED_POLL_MS, resolve));
+      await sleep(this.#clock, APPLIED_POLL_MS);
     }
     return current.filter((end) => this.#isApplied(end));
   }

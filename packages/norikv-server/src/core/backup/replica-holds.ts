@@ -19,6 +19,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { noIntactReplica } from '../store/replica-damage.js';
 import type { Store } from '../store/store.js';
+import { sleep } from '../time/waiting.js';
 import { appliedPosition } from './applied-position.js';
 import { HeldSnapshot } from './held-snapshot.js';
 import { HoldSessions } from './hold-sessions.js';
@@ -279,7 +280,7 @@ export class ReplicaHolds implements ReplicaAccess {
     const { clock } = this.#deps;
     const deadlineMs = clock.monotonic() + timeoutMs;
     while (!this.#isClosed && !isDone() && clock.monotonic() < deadlineMs) {
-      await new Promise<void>((resolve) => clock.setTimer(POLL_INTERVAL_MS, resolve));
+      await sleep(clock, POLL_INTERVAL_MS);
     }
   }
 }

@@ -14,6 +14,7 @@ import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvOperations } from '../../ports/kv.js';
+import { sleep } from '../time/waiting.js';
 import { FailoverWatch } from './failover-watch.js';
 import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
 
@@ -115,7 +116,7 @@ export class ForwardingLoop {
       const delayMs = failure.isCallFailure ? backoffMs : RETRY_DELAY_MS;
       if (failure.isCallFailure) callFailures++;
       if (clock.monotonic() + delayMs >= untilMs) throw failure.error;
-      await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
+      await sleep(clock, delayMs);
     }
   }
 

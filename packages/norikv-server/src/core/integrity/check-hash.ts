@@ -7,6 +7,7 @@ import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
 import type { GroupStateMachine } from '../store/group-state-machine.js';
+import { sleepUnref } from '../time/waiting.js';
 
 /** Entries are hashed in batches of this size, because each call of the hash function has a fixed cost. */
 const BATCH_BYTES = 64 * 1024;
@@ -128,7 +129,7 @@ class Pacer {
       const waitMs = this.#sinceMs + this.#dueMs - nowMs;
       this.#sinceMs = nowMs + Math.max(0, waitMs);
       this.#dueMs = 0;
-      if (waitMs > 0) return new Promise((resolve) => clock.setTimer(waitMs, resolve, { unref: true }));
+      if (waitMs > 0) return sleepUnref(clock, waitMs);
     }
     this.#slicer.read(bytes);
     return this.#slicer.pause();

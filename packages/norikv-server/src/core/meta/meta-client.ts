@@ -9,6 +9,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import { sleep } from '../time/waiting.js';
 import { MetaGroup, MetaProposal } from './meta-group.js';
 
 const CALL_TIMEOUT_MS = 3_000;
@@ -66,7 +67,7 @@ export class MetaClient {
             cause: error,
           });
         }
-        await new Promise<void>((resolve) => clock.setTimer(RETRY_DELAY_MS, resolve));
+        await sleep(clock, RETRY_DELAY_MS);
       }
     }
   }

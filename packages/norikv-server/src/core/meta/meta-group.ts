@@ -16,6 +16,7 @@ import type {
   ReplicatedStateMachine,
   StagedGroup,
 } from '../../ports/replicated-log.js';
+import { sleepUnref } from '../time/waiting.js';
 
 const FORMAT = 1;
 /** How often the save of a received snapshot is retried while the disk is full. */
@@ -224,7 +225,7 @@ export class MetaGroup implements ReplicatedStateMachine {
         return await this.#file.save(bytes);
       } catch (error) {
         if (this.#isClosed || !(error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')) throw error;
-        await new Promise<void>((resolve) => this.#clock.setTimer(SPACE_INTERVAL_MS, resolve, { unref: true }));
+        await sleepUnref(this.#clock, SPACE_INTERVAL_MS);
       }
     }
   }

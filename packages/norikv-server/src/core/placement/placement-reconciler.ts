@@ -8,6 +8,7 @@ import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
 import type { MetaClient } from '../meta/meta-client.js';
+import { sleepUnref } from '../time/waiting.js';
 import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
 import type { MetaPlacement } from './meta-placement.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
@@ -235,7 +236,7 @@ export class PlacementReconciler extends PeriodicTask {
         // Usually the previous configuration change is still in progress.
         if (steps === STEPS_MAX - 1) throw error;
       }
-      await new Promise<void>((resolve) => clock.setTimer(STEP_DELAY_MS, resolve, { unref: true }));
+      await sleepUnref(clock, STEP_DELAY_MS);
     }
   }
 

@@ -25,6 +25,7 @@ import type {
 import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
 import { HistoryRetention } from '../history/history-retention.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
+import { sleepUnref, within } from '../time/waiting.js';
 import { ApplyPrefetcher } from './apply-prefetcher.js';
 import { type DecodedEntry, decodeEntry } from './decoded-entry.js';
 import { DurabilityTracker } from './durability-tracker.js';
@@ -389,7 +390,7 @@ export class Store implements StoreStateMachine {
       } catch (error) {
         const mayPass = this.#storage.isFull || this.#storage.integrity.damage().length > 0;
         if (this.#writes.isStopped || (this.#mustWait && !mayPass)) throw error;
-        await new Promise<void>((resolve) => this.#clock.setTimer(RETRY_AFTER_MS, resolve, { unref: true }));
+        await sleepUnref(this.#clock, RETRY_AFTER_MS);
       }
     }
   }
@@ -545,9 +546,8 @@ export class Store implements StoreStateMachine {
    * @param options `timeoutMs` limits the wait for the flush. Default: no limit
    */
   async close(options: { readonly flush: boolean; readonly timeoutMs?: number }): Promise<unknown> {
-    await this.#withTimeout(DRAIN_TIMEOUT_MS, this.drain());
-    const flushed = options.flush ? this.#storage.flush() : undefined;
-    const unflushed = await this.#withTimeout(options.timeoutMs, flushed).catch((error: unknown) => error);
+    await within(this.#clock, DRAIN_TIMEOUT_MS, this.drain());
+    const unflushed = options.flush ? await this.#flushWithin(options.timeoutMs) : undefined;
     try {
       await this.#log.close();
     } finally {
@@ -557,17 +557,14 @@ export class Store implements StoreStateMachine {
     return unflushed;
   }
 
-  /** Resolves when `work` does, or with an error after the timeout. */
-  async #withTimeout(timeoutMs: number | undefined, work: Promise<void> | undefined): Promise<Error | undefined> {
-    if (work === undefined || timeoutMs === undefined) return work as Promise<undefined> | undefined;
-    let timer: TimerHandle | undefined;
-    const timeout = new Promise<Error>((resolve) => {
-      timer = this.#clock.setTimer(timeoutMs, () => resolve(new Error(`Timed out after ${timeoutMs} ms`)));
-    });
+  /** Resolves with the error of a flush that has failed or timed out. */
+  async #flushWithin(timeoutMs: number | undefined): Promise<unknown> {
     try {
-      return (await Promise.race([work, timeout])) ?? undefined;
-    } finally {
-      timer?.cancel();
+      const flushed = this.#storage.flush().then(() => true);
+      const isFlushed = await (timeoutMs === undefined ? flushed : within(this.#clock, timeoutMs, flushed));
+      return isFlushed ? undefined : new Error(`Timed out after ${timeoutMs} ms`);
+    } catch (error) {
+      return error;
     }
   }
 }

@@ -20,9 +20,14 @@ export const within = <T>(clock: Clock, timeoutMs: number, work: Promise<T>): Pr
   });
 
 export const sleep = (clock: Clock, durationMs: number, signal?: AbortSignal): Promise<void> => {
+  if (signal === undefined) return new Promise((resolve) => clock.setTimer(durationMs, resolve));
   let timer: TimerHandle;
   const elapsed = new Promise<void>((resolve) => {
     timer = clock.setTimer(durationMs, resolve);
   });
   return abortable(elapsed, signal).finally(() => timer.cancel());
 };
+
+/** Like {@link sleep}, but does not keep the process alive. */
+export const sleepUnref = (clock: Clock, durationMs: number): Promise<void> =>
+  new Promise((resolve) => clock.setTimer(durationMs, resolve, { unref: true }));

@@ -5,7 +5,7 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { MetaGroup } from '../meta/meta-group.js';
-import { within } from '../time/waiting.js';
+import { sleep, within } from '../time/waiting.js';
 
 const REFRESH_TIMEOUT_MS = 1_500;
 /** The least time between the starts of two refreshes. Any client can cause one, with an unknown token. */
@@ -62,7 +62,7 @@ export class UserReplica {
   refresh(): Promise<boolean> {
     this.#nextRefresh ??= this.#lastRefresh.then(async () => {
       const delayMs = this.#lastRefreshStartMs + REFRESH_INTERVAL_MS - this.#clock.monotonic();
-      if (delayMs > 0) await new Promise<void>((resolve) => this.#clock.setTimer(delayMs, resolve));
+      if (delayMs > 0) await sleep(this.#clock, delayMs);
       this.#nextRefresh = undefined;
       this.#lastRefreshStartMs = this.#clock.monotonic();
       return (await within(this.#clock, REFRESH_TIMEOUT_MS, this.#catchUp()).catch(() => false)) ?? false;

@@ -133,7 +133,7 @@ export class StoreCluster {
   /** Writes to a group on the node that should lead it. */
   put(group: GroupId, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY, key = Uint8Array.of(1)): TrackedWrite {
     const write: TrackedWrite = { outcome: 'pending' };
-    this.node(this.#hostsOf(group)[0]!).store.write(group, {
+    this.node(this.#hostsOf(group)[0]!).store.writes.write(group, {
       operations: [{ kind: 'put', key, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 }],
       identity: undefined,
       deadlineMs,

@@ -151,7 +151,7 @@ export class DamagedCluster {
     await Promise.all(keys.map(({ key, value }) => this.client.put(key, value)));
     for (const { store } of this.nodes) {
       for (const { group } of keys) await eventually(() => store.reads.followerBarrier(group));
-      await store.flush();
+      await store.storage.flush();
     }
     return keys;
   }
@@ -164,7 +164,7 @@ export class DamagedCluster {
       const stored = { key, group, value: new Uint8Array(randomBytes(1_000)) };
       await this.client.put(key, stored.value);
       await eventually(() => store.reads.followerBarrier(group));
-      await store.flush();
+      await store.storage.flush();
       await node.flip(stored);
       await store.storage.whenWritable().catch(() => {});
       if (store.storage.isStalledByDamage) return stored;

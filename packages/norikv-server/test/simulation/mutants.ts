@@ -329,7 +329,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'cut-without-a-pause',
     'backups',
     'The leaders keep proposing during a cut, so its positions are from different instants.',
-    patch('core/backup/cut-participant', 'resume: this.#store.pauseProposals()', 'resume: () => {}'),
+    patch('core/backup/cut-participant', 'resume: this.#store.writes.pause()', 'resume: () => {}'),
     patch('core/backup/cut-participant', ' && end.index === index', ''),
   ),
   mutant(

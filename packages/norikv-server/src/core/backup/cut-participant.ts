@@ -86,7 +86,7 @@ export class CutParticipant {
   async #pause(attempt: string): Promise<LogEnd[]> {
     if (!this.#pauses.has(attempt)) {
       const expiry = this.#clock.setTimer(PAUSE_MS_MAX, () => this.#resume(attempt));
-      this.#pauses.set(attempt, { resume: this.#store.pauseProposals(), expiry });
+      this.#pauses.set(attempt, { resume: this.#store.writes.pause(), expiry });
     }
     // Proposals from before the pause would otherwise move the ends after they were reported.
     await within(this.#clock, PAUSE_MS_MAX, this.#history.whenAppended(this.#ledGroups()));

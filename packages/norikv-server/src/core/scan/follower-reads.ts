@@ -86,7 +86,7 @@ export class FollowerReads {
     const followed = new Set<GroupId>();
     for (let at = 0; at < router.groupCount; at++) {
       const group = groupIdAt(at);
-      if (store.mayLead(group)) continue;
+      if (store.log.mayLead(group)) continue;
       if (store.isActive(group)) followed.add(group);
       else if (!peers.hostsOf(group).includes(peers.nodeId)) return new Set();
     }

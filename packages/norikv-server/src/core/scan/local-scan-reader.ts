@@ -171,7 +171,7 @@ export class LocalScanReader {
   checkReplicas(): void {
     const { store } = this.reading;
     for (const { group, index } of this.#sources) {
-      if (!store.isActive(group) || (store.position(group)?.index ?? 0) < index) throw store.notLeader(group);
+      if (!store.isActive(group) || (store.position(group)?.index ?? 0) < index) throw store.log.notLeader(group);
     }
   }
 

@@ -24,7 +24,7 @@ export const serveReadIndexes = async (
     throw new NodeError('INVALID_ARGUMENT', 'Cannot decode the read index request of another node.', { cause });
   }
   const led: GroupId[] = [];
-  for (let at = 0; at < SHARD_COUNT; at++) if (store.mayLead(groupIdAt(at))) led.push(groupIdAt(at));
+  for (let at = 0; at < SHARD_COUNT; at++) if (store.log.mayLead(groupIdAt(at))) led.push(groupIdAt(at));
   // Respond before the caller stops waiting, so that one group without a quorum does not cost it the others.
   const { readable } = await readableGroups(store, led, consistency, BARRIER_MS_MAX / 2, clock);
   return encodeReadIndexes(

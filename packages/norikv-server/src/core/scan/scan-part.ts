@@ -54,7 +54,7 @@ export const selectReadable = (
   const readable: GroupId[] = [];
   for (const group of groups) {
     const isReadable =
-      consistency === 'stale_ok' ? isFreshEnough(group, maxStalenessMs, store, peers) : store.mayLead(group);
+      consistency === 'stale_ok' ? isFreshEnough(group, maxStalenessMs, store, peers) : store.log.mayLead(group);
     if (isReadable && !isAvoided(group, consistency, store)) readable.push(group);
     // A coordinator whose meta state lags may take this node for the initial replica that it has replaced.
     else if (store.isBlank(group) && peers.initialHostsOf(group).includes(peers.nodeId)) onBlank(group);

@@ -128,7 +128,7 @@ const readGroups = async (
   const { consistency, maxStalenessMs } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
   const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
-  const isFollowed = (group: GroupId): boolean => !store.mayLead(group) && store.damage.of(group) === undefined;
+  const isFollowed = (group: GroupId): boolean => !store.log.mayLead(group) && store.damage.of(group) === undefined;
   const usable = indexes.filter((each) => isFollowed(each.group) && hasApplied(store, each));
   const limits = partLimits.of(limit, peers.reachable().length + 1, asksWhole);
   const withExpiry = query.withExpiry === true;

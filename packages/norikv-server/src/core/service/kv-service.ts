@@ -110,7 +110,7 @@ export class KvService implements KvNode {
       return;
     }
     if (consistency === 'stale_ok' && !hasReplica(group, store, peers)) {
-      sink.failed(tag, store.notLeader(group));
+      sink.failed(tag, store.log.notLeader(group));
       return;
     }
     store.reads.get(group, key, consistency, deadlineMs, sink, tag);
@@ -120,7 +120,7 @@ export class KvService implements KvNode {
     const backend = this.#backend;
     const group = backend === undefined ? starting() : this.#admit(request, backend.router);
     if (group instanceof NodeError) failRequest(request, group);
-    else backend!.store.write(group, request);
+    else backend!.store.writes.write(group, request);
   }
 
   /** Validates a write and returns its group, or the error. */
@@ -170,7 +170,7 @@ export class KvService implements KvNode {
       return store.reads.txns.read(group, txn, deadlineMs);
     }
     this.writes[shard]! += txn.writes.length;
-    return new Promise((resolve, reject) => store.write(group, new TxnWriteRequest(request, resolve, reject)));
+    return new Promise((resolve, reject) => store.writes.write(group, new TxnWriteRequest(request, resolve, reject)));
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
@@ -216,7 +216,7 @@ export class KvService implements KvNode {
   async flush(): Promise<void> {
     if (this.#backend === undefined) throw starting();
     try {
-      await this.#backend.store.flush();
+      await this.#backend.store.storage.flush();
     } catch (error) {
       throw asNodeError(error);
     }

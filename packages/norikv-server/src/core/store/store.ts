@@ -206,6 +206,14 @@ export class Store implements StoreStateMachine {
     return this.#storage;
   }
 
+  get log(): Pick<ReplicatedLog, 'mayLead' | 'notLeader'> {
+    return this.#log;
+  }
+
+  get writes(): Pick<ProposalQueue, 'write' | 'pause'> {
+    return this.#writes;
+  }
+
   get reads(): ReadPath {
     return this.#reads;
   }
@@ -229,11 +237,6 @@ export class Store implements StoreStateMachine {
     if (isChanged) this.onRefusalChanged();
   }
 
-  /** Proposes nothing until the returned function is called, once. Writes wait in their queues. */
-  pauseProposals(): () => void {
-    return this.#writes.pause();
-  }
-
   /** Whether this node has applied state of the group. */
   isActive(group: GroupId): boolean {
     return this.#groups[group] !== undefined && !this.#dropping.has(group);
@@ -247,16 +250,6 @@ export class Store implements StoreStateMachine {
   /** Whether this node has never had a replica of the group, so it has neither voted nor stored anything. */
   isBlank(group: GroupId): boolean {
     return this.#groups[group] === undefined && this.#log.isBlank(group);
-  }
-
-  /** The error for a request to a group that this node does not lead. */
-  notLeader(group: GroupId): NodeError {
-    return this.#log.notLeader(group);
-  }
-
-  /** A cached, cheaper form of {@link Store.leads}. */
-  mayLead(group: GroupId): boolean {
-    return this.#log.mayLead(group);
   }
 
   /** Whether this node believes that it leads the group. */
@@ -277,11 +270,6 @@ export class Store implements StoreStateMachine {
   /** The groups that have applied state on this node, ascending. */
   *activeGroups(): IterableIterator<GroupId> {
     for (const machine of this.#groups) if (machine !== undefined) yield machine.group;
-  }
-
-  /** Queues a write for the next proposal batch, or fails it. */
-  write(group: GroupId, request: WriteRequest): void {
-    this.#writes.write(group, request);
   }
 
   /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
@@ -533,11 +521,6 @@ export class Store implements StoreStateMachine {
     this.#maintenance?.cancel();
     this.#reclaimer.stop();
     return this.#writes.drain();
-  }
-
-  /** Flushes the memtables. */
-  flush(): Promise<void> {
-    return this.#storage.flush();
   }
 
   /**

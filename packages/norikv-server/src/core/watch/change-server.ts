@@ -25,7 +25,7 @@ const LOCATE_WAIT_MS = 100;
 const CONFIRMED_MS = 500;
 
 export interface ChangeServerDependencies extends ChangeReaderDependencies {
-  readonly store: Pick<Store, 'reads' | 'leads' | 'isBlank' | 'notLeader'>;
+  readonly store: Pick<Store, 'reads' | 'leads' | 'isBlank' | 'log'>;
 }
 
 /**
@@ -75,7 +75,7 @@ export class ChangeServer {
     const hasLease = store.reads.leases();
     const leased = new Set(groups.filter((group) => store.leads(group) && hasLease(group)));
     const unleased = groups.filter((group) => store.leads(group) && !leased.has(group));
-    const unused = groups.filter((group) => store.isBlank(group) && store.notLeader(group).leader === undefined);
+    const unused = groups.filter((group) => store.isBlank(group) && store.log.notLeader(group).leader === undefined);
     const barriers = [...unleased, ...unused.slice(0, STARTS_MAX)].map((group) => this.#barrier(group));
     if (barriers.length > 0) await within(clock, LOCATE_WAIT_MS, Promise.all(barriers));
     const sinceMs = clock.monotonic() - CONFIRMED_MS;

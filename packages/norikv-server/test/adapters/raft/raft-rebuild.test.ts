@@ -112,7 +112,7 @@ test('entries that wait for a paused replica do not ask for flushes', async () =
   const { store, log } = cluster.node('n3');
   const paused = await pause('n3');
   cluster.put(GROUP, VALUE);
-  await cluster.complete(store.flush());
+  await cluster.complete(store.storage.flush());
   await cluster.pass(2000);
   expect(log.stats().neededBytes).toBe(0);
   paused.resume();

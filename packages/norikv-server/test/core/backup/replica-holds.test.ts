@@ -57,7 +57,7 @@ const values = (count: number, bytes = 100): Uint8Array[] => {
 };
 
 const flush = async (opened = node): Promise<void> => {
-  await done(opened.store.flush());
+  await done(opened.store.storage.flush());
   await cluster.pass(1_000);
 };
 

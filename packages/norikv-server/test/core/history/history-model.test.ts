@@ -93,7 +93,7 @@ const run = async (seed: number, seen: Set<string>): Promise<void> => {
 
   const act = async (step: number): Promise<void> => {
     const choice = rng.int(20);
-    if (choice < 3) await group.complete(group.fixture.store.flush());
+    if (choice < 3) await group.complete(group.fixture.store.storage.flush());
     else if (choice < 4) {
       await group.repair(group.snapshot());
       if (requiredAfter < group.applied.index) requiredAfter = group.applied.index;

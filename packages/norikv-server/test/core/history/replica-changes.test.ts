@@ -16,7 +16,7 @@ let group: RecordedGroup;
 afterEach(() => group.close());
 
 const barrier = () => group.complete(group.history.barrier(GROUP, NEVER));
-const flush = () => group.complete(group.fixture.store.flush());
+const flush = () => group.complete(group.fixture.store.storage.flush());
 const records = async (): Promise<number[]> => [...(await group.effects.read(GROUP, 0, 2 ** 40)).keys()];
 
 const tables = async (): Promise<string[]> =>

@@ -58,7 +58,7 @@ const unused = (): never => {
 };
 
 const write = (key: string, value: Uint8Array | undefined, ttlMs = 0): void =>
-  cluster.node('n1').store.write(GROUP, {
+  cluster.node('n1').store.writes.write(GROUP, {
     operations: [
       {
         kind: value === undefined ? 'delete' : 'put',

@@ -27,7 +27,7 @@ let router: Router;
 
 /** This node leads no group, and none of its groups is blank. */
 const idle = {
-  mayLead: () => false,
+  log: { mayLead: () => false },
   leads: () => false,
   isBlank: () => false,
   isActive: () => true,

@@ -179,7 +179,7 @@ test('a part holds the first keys of the range and reports whether more follow',
   const { node, store } = fixture;
   const keys = Array.from({ length: 300 }, (_, i) => `k${String(i * 3).padStart(4, '0')}`);
   for (const key of rng.shuffle([...keys])) await put(node, key, `value of ${key}`);
-  await store.flush();
+  await store.storage.flush();
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, SHARD_COUNT));
   const peers = {
     nodeId: 'n1',

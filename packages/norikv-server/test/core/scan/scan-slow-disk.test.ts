@@ -19,7 +19,7 @@ const coldStore = async (isDeleted: (i: number) => boolean = () => false, valueO
   fixture = await openFixture({ fs, clock, blockCacheBytes: 0, memtableBytes: 16 * 1024 * 1024, tableReads });
   const { node, store } = fixture;
   await Promise.all(ALL.map((i) => put(node, keyOf(i), valueOfKey(i))));
-  await store.flush();
+  await store.storage.flush();
   await Promise.all(ALL.filter(isDeleted).map((i) => remove(node, keyOf(i))));
   const held: (() => void)[] = [];
   const hold = (): void => {

@@ -82,7 +82,7 @@ test('a transaction waits for the feature level, and fails if it cannot be raise
 
 test('a transaction that is cancelled or late while it is queued is not applied', async () => {
   const { node, store, clock } = await open();
-  const resume = store.pauseProposals();
+  const resume = store.writes.pause();
   const request = requestOf({ writes: [incrementOf('k')] });
   const results = Promise.allSettled([node.txn(request), node.txn({ ...request, deadlineMs: clock.monotonic() + 1 })]);
   request.cancelled = true;

@@ -64,7 +64,7 @@ test.each(['tables', 'memtable'])(
     await start();
     await fill('session', 500, 2000, TTL_MS);
     await put(fixture.node, 'kept', 'v');
-    if (where === 'tables') await fixture.store.flush();
+    if (where === 'tables') await fixture.store.storage.flush();
     await idleUntilBelow(20_000);
     expect(await scanAll(fixture.node)).toEqual([['kept', 'v']]);
     await idle(20);
@@ -89,7 +89,7 @@ test('a few keys with a long TTL do not keep the expired ones', async () => {
   await start();
   await fill('session', 500, 2000, TTL_MS);
   await fill('licence', 10, 10, YEAR_MS);
-  await fixture.store.flush();
+  await fixture.store.storage.flush();
   await idleUntilBelow(20_000);
   expect(await scanAll(fixture.node)).toHaveLength(10);
 });
@@ -98,7 +98,7 @@ test('a few large expired values among many small live keys are reclaimed', asyn
   await start();
   await fill('upload', 20, 60_000, TTL_MS);
   await fill('user', 1000, 10, 0);
-  await fixture.store.flush();
+  await fixture.store.storage.flush();
   await idleUntilBelow(100_000);
   expect(await scanAll(fixture.node)).toHaveLength(1000);
 });
@@ -107,10 +107,10 @@ test('expired values above a larger live table are reclaimed, and the values the
   await start();
   await fill('user', 2500, 1000, 0);
   await fill('session', 1, 10, TTL_MS);
-  await fixture.store.flush();
+  await fixture.store.storage.flush();
   const liveBytes = usedBytes();
   await fill('user', 100, 5000, TTL_MS);
-  await fixture.store.flush();
+  await fixture.store.storage.flush();
   await idleUntilBelow(liveBytes + 50_000);
   expect(await get(fixture.node, 'user0{0}')).toBeUndefined();
   expect(await scanAll(fixture.node)).toHaveLength(2400);
@@ -125,7 +125,7 @@ test.each([
   for (const prefix of ['flushed', 'in memory']) {
     await fill(prefix, 300, 2000, 0);
     await fill(`${prefix} session`, count, 2000, ttlMs);
-    if (prefix === 'flushed') await fixture.store.flush();
+    if (prefix === 'flushed') await fixture.store.storage.flush();
   }
   await idle(2);
   const writes = countWrites();

@@ -25,7 +25,7 @@ test.each([
   for (let i = 1; i < 20; i++) await put(fixture.node, 'key', `${i}`);
   const group = [...fixture.store.activeGroups()][0]!;
   const count = async () => (await fixture.history.read(group, first.index, first.index + 19, 2 ** 20))?.length;
-  await fixture.store.flush();
+  await fixture.store.storage.flush();
   await idle(clock);
   expect([await count(), fixture.log.stats().neededBytes]).toEqual([each.expected, 0]);
   await fixture.store.close({ flush: true });

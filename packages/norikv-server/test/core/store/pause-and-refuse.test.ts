@@ -27,7 +27,7 @@ test('writes and time entries wait until the last of overlapping pauses ends', a
   const { index } = store.position(GROUP)!;
   // Its batch is already scheduled when the pause begins.
   const write = cluster.put(GROUP, VALUE);
-  const [first, second] = [store.pauseProposals(), store.pauseProposals()];
+  const [first, second] = [store.writes.pause(), store.writes.pause()];
   const settled: unknown[] = [];
   store.commitTime(GROUP, 1, Number.POSITIVE_INFINITY, (error) => settled.push(error));
   await cluster.pass(100);

@@ -191,7 +191,7 @@ test('a new replica starts empty when it is requested right after a crash during
   const first = await openFixture({ fs, replicaIdOf: () => 1 });
   for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'old');
   const [group] = [...first.log.localReplicas()].map((held) => held.group).filter((each) => each !== META_GROUP);
-  await first.store.flush();
+  await first.store.storage.flush();
   let died: MemoryFileSystem | undefined;
   fs.onOperation = ({ path }) => {
     if (path.includes('/tables/')) died ??= fs.kill();

@@ -1,4 +1,4 @@
-import type { Clock, TimerHandle } from 'nori-io';
+import type { Clock } from 'nori-io';
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
@@ -16,6 +16,7 @@ import type { GroupStateMachine } from '../store/group-state-machine.js';
 import type { Store, StoreObserver } from '../store/store.js';
 import { type Capture, captureGroup, captureMeta, type Hasher } from './check-hash.js';
 import type { CheckRecord } from './check-record.js';
+import { ExpiringSessions } from './expiring-sessions.js';
 
 /** A session ends after this long without a step, as when its coordinator has died. */
 export const SESSION_IDLE_MS = 30_000;
@@ -49,7 +50,6 @@ interface Session {
   readonly totals: { keys: number; bytes: number };
   report: ReplicaReport;
   capture?: Capture | undefined;
-  expiry?: TimerHandle;
   /** A time entry of this session is in flight. */
   isCommitting?: boolean;
 }
@@ -67,12 +67,15 @@ interface Session {
  */
 export class CheckParticipant implements StoreObserver {
   readonly #deps: CheckParticipantDependencies;
-  /** By ID. */
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions: ExpiringSessions<string, Session>;
   #isClosed = false;
 
   constructor(deps: CheckParticipantDependencies) {
     this.#deps = deps;
+    this.#sessions = new ExpiringSessions(deps.clock, SESSION_IDLE_MS, (session) => {
+      session.abort.abort();
+      release(session);
+    });
   }
 
   get isClosed(): boolean {
@@ -96,15 +99,13 @@ export class CheckParticipant implements StoreObserver {
     if (step.kind === 'arm' && !this.#sessions.has(step.session)) {
       const refusal = this.#refusalToArm(step.group, step.timeMs);
       if (refusal !== undefined) return refusal;
-      this.#sessions.set(step.session, this.#arm(step.group, step.timeMs));
+      this.#sessions.add(step.session, this.#arm(step.group, step.timeMs));
     }
-    const session = this.#sessions.get(step.session);
+    const session = this.#sessions.renew(step.session);
     if (session === undefined) {
       return replicaReport('lost', { reason: 'the node restarted, or the replica was replaced, during the check' });
     }
     if (step.kind === 'finish') return this.#finish(step.session, session, step.verdict);
-    session.expiry?.cancel();
-    session.expiry = this.#deps.clock.setTimer(SESSION_IDLE_MS, () => this.#end(step.session), { unref: true });
     const { state } = session.report;
     if (state === 'waiting' && this.#deps.repairs.isDamaged(session.group)) return damaged();
     if (state === 'waiting' && step.kind === 'poll') this.#commitTime(session);
@@ -132,11 +133,11 @@ export class CheckParticipant implements StoreObserver {
 
   onEntryApplied(machine: GroupStateMachine): void {
     if (this.#sessions.size === 0) return;
-    for (const session of this.#sessions.values()) this.#captureIfDue(session, machine);
+    for (const [, session] of this.#sessions.entries()) this.#captureIfDue(session, machine);
   }
 
   onStateReplaced(group: GroupId): void {
-    for (const [id, session] of this.#sessions) if (session.group === group) this.#end(id);
+    for (const [id, session] of this.#sessions.entries()) if (session.group === group) this.#sessions.end(id);
     this.#deps.record.forget(group);
   }
 
@@ -184,7 +185,7 @@ export class CheckParticipant implements StoreObserver {
   }
 
   async #finish(id: string, { group, report }: Session, verdict: ReplicaVerdict): Promise<ReplicaReport> {
-    this.#end(id);
+    this.#sessions.end(id);
     if (verdict !== 'unchecked' && report.state === 'hashed')
       await this.#deps.record.record(group, report.index, verdict);
     return replicaReport('done');
@@ -201,19 +202,10 @@ export class CheckParticipant implements StoreObserver {
     return replicaReport('rebuilding', { reason: repair?.reason ?? '' });
   }
 
-  #end(id: string): void {
-    const session = this.#sessions.get(id);
-    if (session === undefined) return;
-    this.#sessions.delete(id);
-    session.expiry?.cancel();
-    session.abort.abort();
-    release(session);
-  }
-
   /** Ends all sessions, and fails later steps. It must precede the store's close. */
   close(): void {
     this.#isClosed = true;
-    for (const id of this.#sessions.keys()) this.#end(id);
+    this.#sessions.endAll();
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Clock, TimerHandle } from 'nori-io';
+import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -16,6 +16,7 @@ import { appliedPosition } from '../backup/applied-position.js';
 import { HeldSnapshot } from '../backup/held-snapshot.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
+import { ExpiringSessions } from './expiring-sessions.js';
 
 /** Each open snapshot has about 16 MiB of temporary tables. */
 const SESSIONS_MAX = 8;
@@ -46,7 +47,6 @@ interface Session {
   readonly snapshot: HeldSnapshot;
   /** Becomes inactive when the replica is removed or replaced. */
   readonly pin: LogPin;
-  expiry: TimerHandle | undefined;
 }
 
 /**
@@ -60,7 +60,7 @@ interface Session {
  */
 export class RepairSource {
   readonly #deps: RepairSourceDependencies;
-  readonly #sessions = new Map<number, Session>();
+  readonly #sessions: ExpiringSessions<number, Session>;
   readonly #sentBytes: Counter;
   /** When the rate limit admits the next response, on the monotonic clock. */
   #nextSendMs = 0;
@@ -68,6 +68,10 @@ export class RepairSource {
 
   constructor(deps: RepairSourceDependencies) {
     this.#deps = deps;
+    this.#sessions = new ExpiringSessions(deps.clock, SESSION_IDLE_MS, ({ pin, snapshot }) => {
+      pin.release();
+      snapshot.close();
+    });
     this.#sentBytes = deps.meter.counter('norikv_repair_sent_bytes_total', undefined, {
       help: 'Snapshot bytes sent to nodes that repair their replicas.',
     });
@@ -89,7 +93,7 @@ export class RepairSource {
       case 'read':
         return this.#read(step.session, step.offset);
       case 'close':
-        this.#drop(step.session);
+        this.#sessions.end(step.session);
         return NO_BYTES;
     }
   }
@@ -97,7 +101,7 @@ export class RepairSource {
   /** Drops all sessions and opens no more. Call it before the store closes. */
   close(): void {
     this.#isClosed = true;
-    for (const id of this.#sessions.keys()) this.#drop(id);
+    this.#sessions.endAll();
   }
 
   #offer(group: GroupId, indexMin: number): RepairOffer {
@@ -124,21 +128,19 @@ export class RepairSource {
     let id = 1 + Math.floor(random() * 2 ** 48);
     while (this.#sessions.has(id)) id++;
     const snapshot = new HeldSnapshot(store.snapshot(group, offer.position, true));
-    const session: Session = { group, snapshot, pin: history.pin(group, offer.position.index + 1)!, expiry: undefined };
-    this.#sessions.set(id, session);
-    this.#renew(id);
+    this.#sessions.add(id, { group, snapshot, pin: history.pin(group, offer.position.index + 1)! });
     return { ...offer, session: id };
   }
 
   async #read(id: number, offset: number): Promise<Uint8Array> {
-    const session = this.#renew(id);
+    const session = this.#sessions.renew(id);
     const bytes = await session?.snapshot.read(offset, REPAIR_READ_BYTES);
     if (session === undefined || bytes === undefined || !session.pin.isActive || this.#deps.isSuspect(session.group)) {
-      this.#drop(id);
+      this.#sessions.end(id);
       throw new NodeError('UNAVAILABLE', 'The snapshot is no longer open on this node.');
     }
     await this.#pace(bytes.length);
-    this.#renew(id);
+    this.#sessions.renew(id);
     this.#sentBytes.inc(bytes.length);
     return bytes;
   }
@@ -149,22 +151,5 @@ export class RepairSource {
     const waitMs = Math.max(0, this.#nextSendMs - nowMs);
     this.#nextSendMs = nowMs + waitMs + (1000 * bytes) / bytesPerSecond;
     if (waitMs > 0) await sleep(clock, waitMs);
-  }
-
-  /** Restarts a session's idle time. Undefined: there is no such session. */
-  #renew(id: number): Session | undefined {
-    const session = this.#sessions.get(id);
-    if (session === undefined) return undefined;
-    session.expiry?.cancel();
-    session.expiry = this.#deps.clock.setTimer(SESSION_IDLE_MS, () => this.#drop(id), { unref: true });
-    return session;
-  }
-
-  #drop(id: number): void {
-    const session = this.#sessions.get(id);
-    this.#sessions.delete(id);
-    session?.expiry?.cancel();
-    session?.pin.release();
-    session?.snapshot.close();
   }
 }

@@ -1,9 +1,10 @@
 // The encoding of the steps of a consistency check, and of their responses (docs/formats/peer-call.md).
 
-import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../cluster/groups.js';
+import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { readGroup } from './group-id.js';
 
 // In these lists, the position is the number on the wire.
 const KINDS = ['arm', 'poll', 'hash', 'finish', 'rebuild'] as const;
@@ -122,10 +123,4 @@ const readChoice = <T>(choices: readonly T[], from: ByteReader): T => {
   const number = from.u8();
   if (number >= choices.length) throw new RangeError(`${number} is none of ${choices.join(', ')}`);
   return choices[number]!;
-};
-
-const readGroup = (from: ByteReader): GroupId => {
-  const group = from.varint();
-  if (group >= GROUP_COUNT_MAX) throw new RangeError(`${group} is not a group`);
-  return asGroupId(group);
 };

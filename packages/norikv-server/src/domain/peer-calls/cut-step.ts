@@ -1,9 +1,10 @@
 // The encoding of the steps of a consistent cut, and of their responses (docs/formats/peer-call.md).
 
-import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../cluster/groups.js';
+import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { readDataGroup } from './group-id.js';
 
 /** The position is the number on the wire. */
 const KINDS = ['locate', 'pause', 'resume'] as const;
@@ -39,7 +40,7 @@ export const decodeCutStep = (bytes: Uint8Array): CutStep => {
   const from = new ByteReader(bytes);
   const kind = KINDS[from.u8()];
   if (kind === undefined) throw new RangeError('unknown step');
-  if (kind === 'locate') return { kind, start: readList(from, readGroup) };
+  if (kind === 'locate') return { kind, start: readList(from, readDataGroup) };
   const attempt = readText(from);
   return kind === 'pause' ? { kind, attempt } : { kind, attempt, ends: readList(from, readEnd) };
 };
@@ -68,10 +69,8 @@ const readList = <T>(from: ByteReader, readItem: (from: ByteReader) => T): T[] =
   return items;
 };
 
-const readGroup = (from: ByteReader): GroupId => {
-  const group = from.varint();
-  if (group < 1 || group >= GROUP_COUNT_MAX) throw new RangeError(`${group} is not a data group`);
-  return asGroupId(group);
-};
-
-const readEnd = (from: ByteReader): LogEnd => ({ group: readGroup(from), term: from.varint(), index: from.varint() });
+const readEnd = (from: ByteReader): LogEnd => ({
+  group: readDataGroup(from),
+  term: from.varint(),
+  index: from.varint(),
+});

@@ -1,11 +1,12 @@
 // The requests with which the node that serves a watch reads from replicas (docs/formats/peer-call.md).
-import { asGroupId, type GroupId, SHARD_COUNT } from '../cluster/groups.js';
+import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { keyText, readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { Version } from '../kv/version.js';
 import type { Change } from '../watch/change.js';
 import { KeyRanges, keyBytes } from '../watch/key-ranges.js';
+import { readDataGroup } from './group-id.js';
 
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
@@ -93,12 +94,6 @@ const readChoice = <T>(from: ByteReader, choices: readonly T[]): T => {
   return choice;
 };
 
-const readGroup = (from: ByteReader): GroupId => {
-  const group = from.varint();
-  if (group < 1 || group > SHARD_COUNT) throw new RangeError(`${group} is not a data group`);
-  return asGroupId(group);
-};
-
 export const writePosition = ({ term, index }: Version, to: ByteWriter): void => {
   to.varint(term);
   to.varint(index);
@@ -143,7 +138,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
   if (step === 'locate') return { step, groups: decodeGroups(from.bytes(from.remaining)) };
   const caller = readText(from);
   if (step === 'pin') {
-    return { step, caller, indexes: new Map(readList(from, () => [readGroup(from), from.varint()] as const)) };
+    return { step, caller, indexes: new Map(readList(from, () => [readDataGroup(from), from.varint()] as const)) };
   }
   const readTexts = (): string[] => readList(from, () => keyText(from.blob()));
   return {
@@ -153,7 +148,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     bytesMax: from.varint(),
     ranges: new KeyRanges(readTexts(), readTexts()),
     groups: readList(from, () => {
-      const group = readGroup(from);
+      const group = readDataGroup(from);
       const flags = from.u8();
       const after = (flags & FLAG.hasPosition) === 0 ? undefined : readPosition(from);
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
@@ -171,7 +166,7 @@ export const encodeGroups = (groups: readonly GroupId[]): Uint8Array => {
 /** @throws RangeError */
 export const decodeGroups = (bytes: Uint8Array): GroupId[] => {
   const from = new ByteReader(bytes);
-  return readList(from, () => readGroup(from));
+  return readList(from, () => readDataGroup(from));
 };
 
 /** The response to `read`. */
@@ -216,7 +211,7 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
     return { term, index, changes: readList(from, readChange), bytes: remaining - from.remaining };
   };
   return readList(from, () => ({
-    group: readGroup(from),
+    group: readDataGroup(from),
     status: readChoice(from, STATUSES),
     position: readPosition(from),
     appliedIndex: from.varint(),

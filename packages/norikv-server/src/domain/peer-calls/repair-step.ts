@@ -1,9 +1,10 @@
 // The encoding of the steps of a repair, and of their responses (docs/formats/peer-call.md).
 
 import { decodeGroupConfig, encodeGroupConfig, type GroupConfig } from '../cluster/group-config.js';
-import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../cluster/groups.js';
+import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import { readDataGroup } from './group-id.js';
 
 /** A `read` returns exactly this many bytes, or fewer at the end of the snapshot. */
 export const REPAIR_READ_BYTES = 512 * 1024;
@@ -51,9 +52,9 @@ export const decodeRepairStep = (bytes: Uint8Array): RepairStep => {
   const kind = STEP_KINDS[from.u8()];
   switch (kind) {
     case 'probe':
-      return { kind, group: readGroup(from) };
+      return { kind, group: readDataGroup(from) };
     case 'open':
-      return { kind, group: readGroup(from), indexMin: from.varint() };
+      return { kind, group: readDataGroup(from), indexMin: from.varint() };
     case 'read':
       return { kind, session: from.varint(), offset: from.varint() };
     case 'close':
@@ -88,10 +89,4 @@ export const decodeRepairOffer = (bytes: Uint8Array): RepairOffer => {
     session: from.varint(),
     position: { term: from.varint(), index: from.varint(), config: decodeGroupConfig(from) },
   };
-};
-
-const readGroup = (from: ByteReader): GroupId => {
-  const group = from.varint();
-  if (group < 1 || group >= GROUP_COUNT_MAX) throw new RangeError(`${group} is not a data group`);
-  return asGroupId(group);
 };

@@ -4,6 +4,10 @@ import { type VersionFields, WIRE } from './field-reader.js';
 /** Returns a buffer of exactly that size, which need not be zeroed. */
 export type Allocate = (size: number) => Uint8Array;
 
+/** The encoded size of a non-negative integer. */
+export const varintSize = (n: number): number =>
+  n < 0x80 ? 1 : n < 0x4000 ? 2 : n < 0x200000 ? 3 : n < 0x10000000 ? 4 : 4 + varintSize(n / 0x10000000);
+
 /**
  * The output of {@link encodeFields}, which passes over a message twice: the first pass only measures it, and the
  * second fills the buffer. Field numbers must be below 16, so that a tag is one byte.

@@ -2,6 +2,7 @@
 // value copied once. The bytes equal those of protobuf-es, which a property test checks. Avoiding its growing buffer
 // and the copy after the prefix saves about two thirds of the time for frames with values (bench/frames.mjs).
 import { toBinary } from '@bufbuild/protobuf';
+import { varintSize } from './field-writer.js';
 import { MESSAGE_PREFIX_BYTES, writeMessagePrefix } from './framing.js';
 import { type ErrorDetail, ErrorDetailSchema } from './gen/norikv/v1/types_pb.js';
 import type { OperationColumns } from './operation-frame.js';
@@ -22,8 +23,6 @@ export interface ResultColumns {
 
 const DELIMITED = 2;
 const FIXED64 = 1;
-
-const varintSize = (n: number): number => (n < 0x80 ? 1 : n < 0x4000 ? 2 : n < 0x200000 ? 3 : n < 0x10000000 ? 4 : 5);
 
 const delimitedSize = (tagBytes: number, length: number): number =>
   length === 0 ? 0 : tagBytes + varintSize(length) + length;

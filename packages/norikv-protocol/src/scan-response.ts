@@ -1,5 +1,6 @@
 // A hand-written codec for `ScanResponse`. Reflection and 64-bit integers would cost more than reading the page.
 import { FieldReader, type VersionFields } from './field-reader.js';
+import { varintSize } from './field-writer.js';
 
 /** One entry of a `ScanResponse`. */
 export interface ScanResponseEntry {
@@ -29,12 +30,6 @@ const TAG = {
   index: 0x10,
 } as const;
 const NO_BYTES = new Uint8Array(0);
-
-const varintSize = (value: number): number => {
-  let size = 1;
-  for (let limit = 0x80; value >= limit; limit *= 0x80) size++;
-  return size;
-};
 
 // Fields with default values are omitted, except for the optional expiry.
 const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));

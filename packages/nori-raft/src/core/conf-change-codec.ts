@@ -6,6 +6,7 @@
 // change has exactly one encoding.
 import { corruptState, RaftError } from '../errors.js';
 import type { ConfChange, ConfChangeStep, ConfChangeTransition, ConfChangeType } from '../types.js';
+import { varintSize, writeVarint } from '../varint.js';
 
 const VERSION = 1;
 const STEPS_MAX = 0xffff_ffff;
@@ -92,23 +93,6 @@ function readVarint(reader: Reader): number {
     if (reader.at - start === 8) throw corrupt(start, 'a number is longer than 8 bytes');
     scale *= 0x80;
   }
-}
-
-function writeVarint(out: Uint8Array, offset: number, value: number): number {
-  let at = offset;
-  let rest = value;
-  while (rest >= 0x80) {
-    out[at++] = (rest % 0x80) + 0x80;
-    rest = Math.floor(rest / 0x80);
-  }
-  out[at++] = rest;
-  return at;
-}
-
-function varintSize(value: number): number {
-  let size = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size++;
-  return size;
 }
 
 function corrupt(offset: number, why: string): RaftError {

@@ -1,8 +1,9 @@
 // Encodes the deduplication table for marks and snapshots (docs/formats/raft-outcomes.md). Decoding is strict: the
 // result is within the limits, is consistent, and encodes to the same bytes.
 import { corruptState, RaftError, REPLACE_REPLICA } from '../../errors.js';
+import { varintSize } from '../../varint.js';
 import { badFrame, WireReader } from '../wire/wire-reader.js';
-import { varintSize, WireWriter } from '../wire/wire-writer.js';
+import { WireWriter } from '../wire/wire-writer.js';
 import { type EvictedGeneration, type EvictedState, GENERATIONS } from './evicted-clients.js';
 import {
   CLOCK_MARGIN_MS,

@@ -4,8 +4,9 @@
 //
 // Without an identity, the payload follows the flags directly. Every request has exactly one encoding.
 import { RaftError } from '../../errors.js';
+import { varintSize } from '../../varint.js';
 import { badFrame, WireReader } from '../wire/wire-reader.js';
-import { varintSize, WireWriter } from '../wire/wire-writer.js';
+import { WireWriter } from '../wire/wire-writer.js';
 
 /** A request's idempotency key (client ID and sequence), with the client's retry state. */
 export interface RequestIdentity {

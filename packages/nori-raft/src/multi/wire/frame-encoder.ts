@@ -2,6 +2,7 @@
 // allocation and entry data is copied once.
 import { RaftError } from '../../errors.js';
 import type { Entry, Message, MessageType } from '../../types.js';
+import { varintSize } from '../../varint.js';
 import {
   ACK_STATUSES,
   COLUMNS,
@@ -20,7 +21,7 @@ import {
   type SnapshotChunk,
 } from './frame-format.js';
 import { snapshotHeadSize, writeSnapshotHead } from './snapshot-head-codec.js';
-import { varintSize, WireWriter, zigzag } from './wire-writer.js';
+import { WireWriter, zigzag } from './wire-writer.js';
 
 const TYPE_CODES = new Map(FRAME_TYPES.map((type, code) => [type, code]));
 

@@ -1,9 +1,10 @@
 // Encodes snapshot metadata (index, term, configuration) inside frames; see docs/formats/raft-frame.md.
 import { RaftError } from '../../errors.js';
 import type { ConfState } from '../../types.js';
+import { varintSize } from '../../varint.js';
 import type { SnapshotHead } from './frame-format.js';
 import { badFrame, type WireReader } from './wire-reader.js';
-import { varintSize, type WireWriter } from './wire-writer.js';
+import type { WireWriter } from './wire-writer.js';
 
 const AUTO_LEAVE = 1;
 

@@ -1,6 +1,7 @@
 // The columns of an outgoing `norikv.v1.ResultFrame`. They are filled row by row, then encoded directly as a gRPC
 // message or converted to a message object for connect-node.
 import { create, toBinary } from '@bufbuild/protobuf';
+import { varintSize, writeVarint } from 'nori-io';
 import {
   type ErrorDetail,
   ErrorDetailSchema,
@@ -31,9 +32,6 @@ const TAG = {
   expiryRows: 0x42,
   expiries: 0x4a,
 } as const;
-
-const varintBytes = (value: number): number =>
-  value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x200000 ? 3 : value < 0x10000000 ? 4 : 5;
 
 /** Results of one frame. Rows are added with {@link add}; {@link clear} starts the next frame. */
 export class ResultColumns {
@@ -79,7 +77,7 @@ export class ResultColumns {
     if (this.#count === this.#capacity) this.#grow();
     const row = this.#count++;
     this.#ids[row] = id;
-    this.#idBytes += varintBytes(id);
+    this.#idBytes += varintSize(id);
     this.#statuses[row] = status;
     this.#terms[row] = term;
     this.#indexes[row] = index;
@@ -92,10 +90,10 @@ export class ResultColumns {
     if (expiresAtMs > 0) {
       this.#expiriesMs[this.#expiryRows.length] = expiresAtMs;
       this.#expiryRows.push(this.#count - 1);
-      this.#expiryRowBytes += varintBytes(this.#count - 1);
+      this.#expiryRowBytes += varintSize(this.#count - 1);
     }
     this.#values.push(value);
-    this.#valueBytes += 1 + varintBytes(value.length) + value.length;
+    this.#valueBytes += 1 + varintSize(value.length) + value.length;
   }
 
   /** Adds the row of an operation that failed. */
@@ -139,16 +137,16 @@ export class ResultColumns {
     const count = this.#count;
     const errors = this.#errors.map((error) => toBinary(ErrorDetailSchema, error));
     let length = this.#valueBytes;
-    length += 1 + varintBytes(this.#idBytes) + this.#idBytes;
-    length += 1 + varintBytes(count) + count;
-    length += 1 + varintBytes(count * 8) + count * 8;
-    if (this.#term > 0) length += 1 + varintBytes(this.#term);
-    if (this.#term < 0) length += 1 + varintBytes(count * 8) + count * 8;
-    for (const error of errors) length += 1 + varintBytes(error.length) + error.length;
+    length += 1 + varintSize(this.#idBytes) + this.#idBytes;
+    length += 1 + varintSize(count) + count;
+    length += 1 + varintSize(count * 8) + count * 8;
+    if (this.#term > 0) length += 1 + varintSize(this.#term);
+    if (this.#term < 0) length += 1 + varintSize(count * 8) + count * 8;
+    for (const error of errors) length += 1 + varintSize(error.length) + error.length;
     const expiries = this.#expiryRows.length;
     if (expiries > 0) {
-      length += 1 + varintBytes(this.#expiryRowBytes) + this.#expiryRowBytes;
-      length += 1 + varintBytes(expiries * 8) + expiries * 8;
+      length += 1 + varintSize(this.#expiryRowBytes) + this.#expiryRowBytes;
+      length += 1 + varintSize(expiries * 8) + expiries * 8;
     }
     const target = buffers.take(MESSAGE_PREFIX_BYTES + length);
     writeMessagePrefix(target, 0, length);
@@ -181,17 +179,6 @@ export class ResultColumns {
     return at;
   }
 }
-
-const writeVarint = (target: Uint8Array, offset: number, value: number): number => {
-  let at = offset;
-  let rest = value;
-  while (rest >= 0x80) {
-    target[at++] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-  }
-  target[at++] = rest;
-  return at;
-};
 
 const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint8Array): number => {
   target[offset] = tag;

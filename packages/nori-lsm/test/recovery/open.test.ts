@@ -197,7 +197,12 @@ test('missing options, and options of the wrong type, are rejected', async () =>
 });
 
 test('creation can be interrupted at any step and repeated', async () => {
-  for (let at = 0; at < 60; at++) {
+  const intact = new MemoryFileSystem();
+  let steps = 0;
+  intact.onOperation = () => void steps++;
+  await (await open(intact)).close();
+  expect(steps).toBeGreaterThan(5);
+  for (let at = 0; at < steps; at++) {
     const fs = new MemoryFileSystem();
     let left = at;
     let crashed: MemoryFileSystem | undefined;
@@ -206,10 +211,14 @@ test('creation can be interrupted at any step and repeated', async () => {
     };
     const db = await open(fs);
     await db.close();
-    if (crashed === undefined) break;
-    const again = await open(crashed);
+    expect(crashed, `a crash at step ${at}`).toBeDefined();
+    const again = await open(crashed!);
     await again.put('a', 'b');
     await again.close();
+    const reopened = await open(crashed!);
+    expect(text(reopened.getSync('a')), `after a crash at step ${at}`).toBe('b');
+    expect((await reopened.verify()).problems).toEqual([]);
+    await reopened.close();
   }
 });
 

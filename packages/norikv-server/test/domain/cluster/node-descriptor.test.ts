@@ -36,11 +36,28 @@ test('decodes only the version and shard count of another protocol version', () 
 
 test('arbitrary bytes decode to a descriptor or to undefined', () => {
   const rng = new Rng(seedFromEnv());
+  let decoded = 0;
   for (let i = 0; i < 2000; i++) {
     const bytes = rng.chance(0.5) ? rng.bytes(rng.int(100)) : encodeDescriptor(CARD);
     if (bytes.length > 0) bytes[rng.int(bytes.length)] = rng.int(256);
-    decodeDescriptor(bytes);
+    const descriptor = decodeDescriptor(bytes);
+    if (descriptor === undefined) continue;
+    decoded++;
+    expect(descriptor).toMatchObject({
+      protocolVersion: expect.any(Number),
+      shardCount: expect.any(Number),
+      phase: expect.stringMatching(/^(blank|accepted|formed|joining|applying)$/),
+      clusterId: expect.any(String),
+      members: expect.any(String),
+      version: expect.any(String),
+      http: expect.any(String),
+      stores: descriptor.stores.map(() => ({ client: expect.any(String), peer: expect.any(String) })),
+      groups: expect.any(Number),
+    });
   }
+  // Most changes of one byte leave a descriptor, and nearly all random bytes are none.
+  expect(decoded).toBeGreaterThan(200);
+  expect(decoded).toBeLessThan(1200);
 });
 
 test('a joining node has accepted no proposal', () => {

@@ -123,6 +123,14 @@ export class TestNode {
     }, from);
   }
 
+  /** Waits for the first handshake in a direction to end, whether it succeeds or fails. */
+  outcome(direction: 'in' | 'out', from = 0): Promise<PeerEvent> {
+    return this.events.find((event) => {
+      if (event.type === 'dial-failed') return direction === 'out';
+      return (event.type === 'connected' || event.type === 'refused') && event.direction === direction;
+    }, from);
+  }
+
   /** Waits until this node can send to `peer`. */
   async connectedTo(peer: NodeId, from = 0): Promise<void> {
     await this.#connected(peer, 'out', from);

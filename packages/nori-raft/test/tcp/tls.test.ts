@@ -4,9 +4,9 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { encodeHello, encodeReply } from '../../src/tcp/handshake-codec.js';
 import { parsePeerAddress } from '../../src/tcp/peer-address.js';
-import type { PeerTlsOptions } from '../../src/tcp-transport.js';
+import type { PeerEvent, PeerTlsOptions } from '../../src/tcp-transport.js';
 import { hasOpenssl, makeCertificates } from '../helpers/certificates.js';
-import { BareServer, BareSocket, introduce, startNodes, TestNode, tcpHandles } from '../helpers/tcp-nodes.js';
+import { BareServer, BareSocket, introduce, TestNode, tcpHandles } from '../helpers/tcp-nodes.js';
 
 /** Certificates that a host name check accepts for the node `n1.db`, or that name an ID with an unusual form. */
 const ODD_NAMES = {
@@ -27,6 +27,26 @@ const GREETING = Buffer.concat([
   Uint8Array.of(1, 0, 0, 0, 7),
 ]);
 
+const meet = async (...nodes: TestNode[]): Promise<void> => {
+  for (const node of nodes) await node.start();
+  introduce(...nodes);
+};
+
+/** Starts nodes, and expects both lanes to connect in both directions without a failed attempt. */
+const connect = async (...nodes: TestNode[]): Promise<void> => {
+  await meet(...nodes);
+  const expectConnected = async ({ events }: TestNode): Promise<void> => {
+    const failures = (): PeerEvent[] => events.items.filter(({ type }) => type !== 'connected');
+    await events.until(() => failures().length > 0 || events.items.length >= 4 * (nodes.length - 1));
+    expect(failures()).toEqual([]);
+  };
+  await Promise.all(nodes.map(expectConnected));
+};
+
+/** Checks the first outcome. A wait for the expected event would hang on any other. */
+const expectOutcome = async (node: TestNode, direction: 'in' | 'out', expected: Partial<PeerEvent>): Promise<void> =>
+  expect(await node.outcome(direction), `${node.transport.nodeId}, ${direction}`).toMatchObject(expected);
+
 describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs openssl)', () => {
   let certificates: ReturnType<typeof makeCertificates<Name>>;
   let others: ReturnType<typeof makeCertificates<'a' | 'b'>>;
@@ -41,7 +61,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     const before = await tcpHandles();
     const a = new TestNode('a', { tls: certificates.a });
     const b = new TestNode('b', { tls: certificates.b });
-    await startNodes(a, b);
+    await connect(a, b);
     const large = new Uint8Array(3_000_000).fill(7);
     a.transport.send('b', 'bulk', large);
     b.transport.send('a', 'control', Uint8Array.of(1));
@@ -57,12 +77,18 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
   test('a node that comes back is found again', async () => {
     const a = new TestNode('a', { tls: certificates.a });
     const b = new TestNode('b', { tls: certificates.b });
-    await startNodes(a, b);
+    await connect(a, b);
     const { address } = b;
     const from = a.events.items.length;
     await b.transport.close();
     const again = await new TestNode('b', { tls: certificates.b, listen: address }).start();
     introduce(a, again);
+    // Dials fail until the node is back.
+    const verdict = await a.events.find(
+      (event) => (event.type === 'connected' || event.type === 'refused') && event.direction === 'out',
+      from,
+    );
+    expect(verdict).toMatchObject({ type: 'connected', peer: 'b', encrypted: true });
     await a.connectedTo('b', from);
   });
 
@@ -72,14 +98,14 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await a.start();
     await wrong.start();
     introduce(a, wrong);
-    expect(await a.event('refused', { direction: 'in' })).toMatchObject({ by: 'us', peer: 'b', reason: 'certificate' });
-    expect(await wrong.event('refused', { direction: 'out' })).toMatchObject({ by: 'peer', reason: 'certificate' });
-    expect((await a.event('dial-failed', { peer: 'b' })).detail).toContain('altnames');
+    await expectOutcome(a, 'in', { type: 'refused', by: 'us', peer: 'b', reason: 'certificate' });
+    await expectOutcome(wrong, 'out', { type: 'refused', by: 'peer', reason: 'certificate' });
+    await expectOutcome(a, 'out', { type: 'dial-failed', peer: 'b', detail: expect.stringContaining('altnames') });
   });
 
   test('any certificate of the authority serves when names are not checked', async () => {
     const tls = { ...certificates.c, checkNodeName: false };
-    await startNodes(new TestNode('a', { tls }), new TestNode('b', { tls }));
+    await connect(new TestNode('a', { tls }), new TestNode('b', { tls }));
   });
 
   test('a node with a certificate of another authority is refused', async () => {
@@ -88,9 +114,9 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     await b.start();
     await stranger.start();
     introduce(stranger, b);
-    expect(await b.event('refused', { reason: 'tls' })).toMatchObject({ by: 'us', peer: undefined });
+    await expectOutcome(b, 'in', { type: 'refused', reason: 'tls', by: 'us', peer: undefined });
     expect(b.transport.counters.connects).toBe(0);
-    await b.event('dial-failed', { peer: 'a' });
+    await expectOutcome(b, 'out', { type: 'dial-failed', peer: 'a' });
   });
 
   test('a client without a certificate is refused', async () => {
@@ -101,16 +127,16 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       checkServerIdentity: () => undefined,
     });
     const bare = new BareSocket(socket);
+    await expectOutcome(b, 'in', { type: 'refused', reason: 'tls', tlsProblem: 'untrusted' });
     await bare.closed;
-    await b.event('refused', { reason: 'tls' });
   });
 
   test('a client without TLS is refused', async () => {
     const b = await new TestNode('b', { tls: certificates.b }).start();
     const bare = await BareSocket.dial(b.address);
     bare.socket.write('NORIPEER');
+    await expectOutcome(b, 'in', { type: 'refused', reason: 'tls', tlsProblem: 'plaintext' });
     await bare.closed;
-    await b.event('refused', { reason: 'tls' });
   });
 
   test('close does not wait for unfinished TLS handshakes', async () => {
@@ -136,14 +162,8 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
   test('unfinished TLS handshakes count toward the limit', async () => {
     const b = await new TestNode('b', { tls: certificates.b, connectTimeoutMs: 60_000 }).start();
     for (let i = 0; i <= 256; i++) (await BareSocket.dial(b.address)).socket.write(Uint8Array.of(0x16));
-    await b.event('refused', { reason: 'busy' });
+    await expectOutcome(b, 'in', { type: 'refused', reason: 'busy' });
   });
-
-  const meet = async (dialler: TestNode, acceptor: TestNode): Promise<void> => {
-    await dialler.start();
-    await acceptor.start();
-    introduce(dialler, acceptor);
-  };
 
   describe('a greeting and a frame', () => {
     const victim = async (mode: PeerTlsOptions['mode'] = 'require'): Promise<TestNode> => {
@@ -157,7 +177,8 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       bare.socket.write(GREETING);
       return bare;
     };
-    const expectUnharmed = async (b: TestNode, bare: BareSocket): Promise<void> => {
+    const expectUnharmed = async (b: TestNode, bare: BareSocket, from = 0): Promise<void> => {
+      expect(await b.outcome('in', from)).toMatchObject({ type: 'refused', by: 'us', reason: 'tls' });
       await bare.closed;
       expect(await bare.answer()).toMatchObject({ verdict: 'certificate', clusterId: '', incarnation: '' });
       expect(b.transport.counters).toMatchObject({ connects: 0, framesReceived: 0 });
@@ -166,13 +187,15 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     test('arrive with the right certificate', async () => {
       const b = await victim();
       dial(b, certificates.a);
-      await b.frames.find(() => true);
+      await expectOutcome(b, 'in', { type: 'connected', peer: 'a', encrypted: true });
+      expect(await b.frames.find(() => true)).toEqual({ from: 'a', lane: 'control', frame: Uint8Array.of(7) });
     });
 
     test('arrive in plaintext only before the mode is require', async () => {
       const [lenient, strict] = [await victim('prefer'), await victim()];
       (await BareSocket.dial(lenient.address)).socket.write(GREETING);
-      await lenient.frames.find(() => true);
+      await expectOutcome(lenient, 'in', { type: 'connected', peer: 'a' });
+      expect((await lenient.frames.find(() => true)).frame).toEqual(Uint8Array.of(7));
       const bare = await BareSocket.dial(strict.address);
       bare.socket.write(GREETING);
       await expectUnharmed(strict, bare);
@@ -188,7 +211,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       const first = dial(b, {});
       const [session] = await once(first.socket, 'session');
       await expectUnharmed(b, first);
-      await expectUnharmed(b, dial(b, { session }));
+      await expectUnharmed(b, dial(b, { session }), b.events.items.length);
     });
   });
 
@@ -196,32 +219,34 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     test('plaintext against require', async () => {
       const [a, b] = [new TestNode('a'), new TestNode('b', { tls: certificates.b })];
       await meet(a, b);
-      await a.event('refused', { by: 'peer', peer: 'b', tlsProblem: 'plaintext', detail: 'TLS is required' });
-      await b.event('refused', { by: 'us', tlsProblem: 'plaintext' });
+      await expectOutcome(a, 'out', { type: 'refused', by: 'peer', peer: 'b', tlsProblem: 'plaintext' });
+      expect(await a.outcome('out')).toMatchObject({ detail: 'TLS is required' });
+      await expectOutcome(b, 'in', { type: 'refused', by: 'us', tlsProblem: 'plaintext' });
     });
 
     test('TLS against a node without it', async () => {
       const [a, b] = [new TestNode('a', { tls: { ...certificates.a, mode: 'prefer' } }), new TestNode('b')];
       await meet(a, b);
-      await a.event('dial-failed', { peer: 'b', tlsProblem: 'no-tls' });
-      await b.event('refused', { by: 'us', tlsProblem: 'no-tls' });
+      await expectOutcome(a, 'out', { type: 'dial-failed', peer: 'b', tlsProblem: 'no-tls' });
+      await expectOutcome(b, 'in', { type: 'refused', by: 'us', tlsProblem: 'no-tls' });
     });
 
     test('a foreign CA, in both directions', async () => {
       const a = new TestNode('a', { tls: { ...others.a, ca: certificates.a.ca } });
       const b = new TestNode('b', { tls: certificates.b });
       await meet(a, b);
-      await a.event('refused', { by: 'peer', direction: 'out', peer: 'b', tlsProblem: 'untrusted' });
-      await a.event('refused', { by: 'peer', direction: 'in', peer: 'b', tlsProblem: 'untrusted' });
-      await b.event('refused', { by: 'us', direction: 'in', tlsProblem: 'untrusted' });
-      await b.event('dial-failed', { peer: 'a', tlsProblem: 'untrusted' });
+      await expectOutcome(a, 'out', { type: 'refused', by: 'peer', peer: 'b', tlsProblem: 'untrusted' });
+      await expectOutcome(a, 'in', { type: 'refused', by: 'peer', peer: 'b', tlsProblem: 'untrusted' });
+      await expectOutcome(b, 'in', { type: 'refused', by: 'us', tlsProblem: 'untrusted' });
+      await expectOutcome(b, 'out', { type: 'dial-failed', peer: 'a', tlsProblem: 'untrusted' });
     });
 
     test('a certificate that is not valid for clients', async () => {
       const [a, b] = [new TestNode('server', { tls: certificates.server }), new TestNode('b', { tls: certificates.b })];
       await meet(a, b);
-      expect((await a.event('refused', { by: 'peer', tlsProblem: 'invalid' })).detail).toContain('INVALID_PURPOSE');
-      await b.event('refused', { by: 'us', tlsProblem: 'invalid' });
+      const detail = expect.stringContaining('INVALID_PURPOSE');
+      await expectOutcome(a, 'out', { type: 'refused', by: 'peer', tlsProblem: 'invalid', detail });
+      await expectOutcome(b, 'in', { type: 'refused', by: 'us', tlsProblem: 'invalid' });
     });
   });
 
@@ -232,7 +257,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     const bare = await server.accepted.find(() => true);
     await bare.received.find(() => true);
     bare.socket.destroy();
-    await a.event('dial-failed', { tlsProblem: 'closed' });
+    await expectOutcome(a, 'out', { type: 'dial-failed', tlsProblem: 'closed' });
   });
 
   describe('names', () => {
@@ -248,20 +273,21 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     ] as const;
 
     test.each(LOOSE)('by default, %s may use the certificate %s', async (nodeId, name) => {
-      await startNodes(...pair(nodeId, name, true));
+      await connect(...pair(nodeId, name, true));
     });
 
     test.each([...LOOSE, ['n1.db', 'comma'] as const])('exact: %s may not use the certificate %s', async (id, name) => {
       const [a, b] = pair(id, name, 'exact');
       await meet(a, b);
-      await a.event('refused', { by: 'peer', direction: 'out', tlsProblem: 'misnamed' });
-      await a.event('refused', { by: 'peer', direction: 'in', tlsProblem: 'misnamed' });
-      expect((await b.event('dial-failed', { tlsProblem: 'misnamed' })).detail).toContain(`DNS:${id} is needed`);
+      await expectOutcome(a, 'out', { type: 'refused', by: 'peer', tlsProblem: 'misnamed' });
+      await expectOutcome(a, 'in', { type: 'refused', by: 'peer', tlsProblem: 'misnamed' });
+      const detail = expect.stringContaining(`DNS:${id} is needed`);
+      await expectOutcome(b, 'out', { type: 'dial-failed', tlsProblem: 'misnamed', detail });
       expect(b.transport.counters.connects).toBe(0);
     });
 
     test('exact: an ID that looks like an IP address is a DNS name', async () => {
-      await startNodes(...pair('10.0.0.1', 'numeric', 'exact'));
+      await connect(...pair('10.0.0.1', 'numeric', 'exact'));
     });
   });
 
@@ -272,7 +298,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
   ] as const)('the modes %s and %s work together', async (first, second, sendsTls, receivesTls) => {
     const a = new TestNode('a', first === 'off' ? {} : { tls: { ...certificates.a, mode: first } });
     const b = new TestNode('b', { tls: { ...certificates.b, mode: second } });
-    await startNodes(a, b);
+    await connect(a, b);
     a.transport.send('b', 'control', Uint8Array.of(1));
     b.transport.send('a', 'bulk', Uint8Array.of(2));
     await Promise.all([a.frames.find(() => true), b.frames.find(() => true)]);
@@ -287,10 +313,11 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     test('applies a new certificate to new connections, and keeps the open ones', async () => {
       const a = new TestNode('a', { tls: { ...certificates.c, checkNodeName: false } });
       const lenient = new TestNode('c', { tls: { ...certificates.c, checkNodeName: false } });
-      await startNodes(a, lenient);
+      await connect(a, lenient);
       const b = await new TestNode('b', { tls: certificates.b }).start();
+      const from = a.events.items.length;
       introduce(a, b, lenient);
-      await a.event('refused', { peer: 'b', tlsProblem: 'misnamed' });
+      expect(await a.outcome('out', from)).toMatchObject({ type: 'refused', peer: 'b', tlsProblem: 'misnamed' });
       a.transport.setCertificates(certificates.a);
       await a.connectedTo('b');
       await a.connectedFrom('b');
@@ -301,7 +328,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       const [a, ...peers] = (['a', 'b', 'c'] as const).map(
         (id) => new TestNode(id, { tls: certificates[id], ...PATIENT }),
       );
-      await startNodes(a!, ...peers);
+      await connect(a!, ...peers);
       const from = a!.events.items.length;
       a!.transport.setCertificates({ ...certificates.a, ca: certificates.a.ca + others.a.ca });
       await a!.events.until(() => a!.events.items.length >= from + 16);
@@ -320,7 +347,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       const a = new TestNode('a', { tls: { ...certificates.a, ca }, ...PATIENT });
       const b = new TestNode('b', { tls: { ...others.b, ca } });
       const c = new TestNode('c', { tls: { ...certificates.c, ca } });
-      await startNodes(a, b, c);
+      await connect(a, b, c);
       const from = a.events.items.length;
       a.transport.setCertificates(certificates.a);
       for (const lane of ['control', 'bulk'] as const) {
@@ -328,7 +355,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       }
       await a.connectedTo('c', from);
       await a.connectedFrom('c', from);
-      await b.event('refused', { by: 'peer', peer: 'a', tlsProblem: 'untrusted' });
+      expect(await b.event('refused', { by: 'peer' })).toMatchObject({ peer: 'a', tlsProblem: 'untrusted' });
       expect(a.events.items.slice(from).filter(({ type, peer }) => type === 'connected' && peer === 'b')).toEqual([]);
     });
 
@@ -340,7 +367,8 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       await once(bare.socket, 'secureConnect');
       b.transport.setCertificates(certificates.b);
       bare.socket.write(GREETING);
-      await b.event('disconnected', { peer: 'a', reason: 'renewed' });
+      await expectOutcome(b, 'in', { type: 'connected', peer: 'a' });
+      expect(await b.event('disconnected')).toMatchObject({ peer: 'a', reason: 'renewed' });
     });
 
     test('changes nothing if it throws', async () => {
@@ -350,7 +378,7 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
           expect.objectContaining({ code: 'RAFT_INVALID_OPTION' }),
         );
       }
-      await startNodes(a, new TestNode('b', { tls: certificates.b }));
+      await connect(a, new TestNode('b', { tls: certificates.b }));
       expect(() => new TestNode('c').transport.setCertificates(certificates.c)).toThrow('without the option tls');
     });
   });

@@ -51,8 +51,14 @@ export class StoreCluster {
     for (const nodeId of nodeIds) this.#nodes.set(nodeId, await this.complete(this.#open(nodeId)));
   }
 
-  async #open(nodeId: string): Promise<OpenedStore> {
-    const fs = new MemoryFileSystem();
+  /** Kills a node, and starts it again on its disk. */
+  async restart(nodeId: string): Promise<void> {
+    const fs = this.disk(nodeId).kill();
+    await this.complete(this.node(nodeId).store.close({ flush: false }));
+    this.#nodes.set(nodeId, await this.complete(this.#open(nodeId, fs)));
+  }
+
+  async #open(nodeId: string, fs = new MemoryFileSystem()): Promise<OpenedStore> {
     this.#disks.set(nodeId, fs);
     for (const dir of ['/raft', '/tables']) await fs.mkdir(dir);
     const settings: StoreSettings = {

@@ -1,7 +1,7 @@
 // The exchange between a repairing replica and its sources, on real stores in virtual time.
 import { noopMeter } from 'nori-observe';
 import { Rng } from 'nori-testkit';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ReplicaRepair } from '../../../src/core/integrity/repair.js';
 import { RepairSlots } from '../../../src/core/integrity/repair-slots.js';
 import { RepairSource } from '../../../src/core/integrity/repair-source.js';
@@ -179,6 +179,105 @@ test('a repair ends without a trace when its replica leaves the node', async () 
   await until(() => retiring !== undefined && status().damaged.length === 0);
   await cluster.pass(2_000);
   expect([status().repaired, store.isActive(GROUP), store.damage.of(GROUP)]).toEqual([0, false, undefined]);
+});
+
+describe('a table that is corrupted between its creation and its installation', () => {
+  const VALUE = new Uint8Array(2_000).fill(8);
+  const storage = () => cluster.node('n3').store.storage;
+  const flush = (nodeId = 'n3'): Promise<void> => cluster.complete(cluster.node(nodeId).store.storage.flush());
+  const tableCount = (): number =>
+    storage()
+      .stats()
+      .levelTables.reduce((sum, tables) => sum + tables, 0);
+  let failure: Error | undefined;
+
+  beforeEach(() => {
+    failure = undefined;
+    void cluster.node('n3').log.failed.then((error) => {
+      failure = error;
+    });
+  });
+
+  /** Flips a bit in a new table of n3, after `skipped` others, when it is synced. Its `path` is then set. */
+  const corruptNewTable = (part: 'footer' | 'data', skipped = 0): { path?: string } => {
+    const fs = cluster.disk('n3');
+    const corrupted: { path?: string } = {};
+    let left = skipped;
+    fs.onOperation = async ({ kind, path }) => {
+      if (kind !== 'datasync' || !/^\/tables\/\d+\.sst$/.test(path) || left-- !== 0) return;
+      const offset = part === 'data' ? 500 : (await fs.stat(path))!.sizeBytes - 20;
+      const file = fs.openSync(path, 'write');
+      const byte = new Uint8Array(1);
+      await file.read(byte, offset);
+      file.writeSync(Uint8Array.of(byte[0]! ^ 1), offset);
+      await file.close();
+      corrupted.path = path;
+    };
+    return corrupted;
+  };
+
+  test('fails its flush, which is repeated from the memtable', async () => {
+    const corrupted = corruptNewTable('footer');
+    await expect(flush()).rejects.toMatchObject({ code: 'LSM_CORRUPT_TABLE' });
+    expect([tableCount(), valueOn('n3')]).toEqual([0, 7]);
+    await until(() => tableCount() === 1);
+    expect([valueOn('n3'), status().damaged, status().repaired, failure]).toEqual([7, [], 0, undefined]);
+    expect(await cluster.disk('n3').stat(corrupted.path!)).toBeDefined();
+    await cluster.restart('n3');
+    expect([valueOn('n3'), await cluster.disk('n3').stat(corrupted.path!)]).toEqual([7, undefined]);
+  });
+
+  test('fails its compaction, which is repeated from its inputs', async () => {
+    const L0_TRIGGER = 8;
+    const corrupted = corruptNewTable('footer', L0_TRIGGER);
+    for (let i = 1; i <= L0_TRIGGER; i++) {
+      await put(Uint8Array.of(i));
+      await flush();
+    }
+    await until(() => corrupted.path !== undefined);
+    await cluster.pass(100);
+    expect([tableCount(), valueOn('n3')]).toEqual([L0_TRIGGER, L0_TRIGGER]);
+    await until(() => tableCount() < L0_TRIGGER);
+    expect([valueOn('n3'), status().damaged, status().repaired, failure]).toEqual([L0_TRIGGER, [], 0, undefined]);
+  });
+
+  test('is installed if only a data block is corrupt, and is repaired once it is read', async () => {
+    await put(VALUE);
+    corruptNewTable('data');
+    await flush();
+    expect(() => valueOn('n3')).toThrow(expect.objectContaining({ code: 'CORRUPTION' }));
+    await repaired();
+    expect([valueOn('n3'), failure]).toEqual([8, undefined]);
+  });
+
+  test('fails the copy of a repair, which starts over', async () => {
+    corruptNewTable('footer');
+    rebuildDiverged();
+    await repaired();
+    expect([opened().length, failure]).toEqual([2, undefined]);
+  });
+
+  test.each([
+    ['belongs to a Raft snapshot', 0],
+    ['is flushed for a Raft snapshot', 1],
+  ])('stops the node if it %s, and the node catches up after a restart', async (_, skipped) => {
+    const others = ['n1', 'n2'];
+    for (const other of others) cluster.network.disconnect('n3', other);
+    await put(VALUE);
+    // The others give up on n3, and truncate their logs.
+    await cluster.pass(320_000);
+    for (const other of others) await flush(other);
+    await cluster.pass(20_000);
+    const corrupted = corruptNewTable('footer', skipped);
+    for (const other of others) cluster.network.reconnect('n3', other);
+    await until(() => failure !== undefined || valueOn('n3') !== 7);
+    expect(valueOn('n3')).toBe(7);
+    expect(failure?.message).toMatch(/\.sst/);
+    expect(corrupted.path).toBeDefined();
+    await cluster.restart('n3');
+    await until(() => valueOn('n3') === 8);
+    expect(storage().integrity.damage()).toEqual([]);
+  });
 });
 
 test('a source limits its sessions, expires abandoned ones, and refuses an index that it lacks', async () => {

@@ -2,20 +2,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
 import type { TestCluster } from '../../packages/norikv-server/dist/testing.js';
-import { increment } from './coordination/case.js';
 import { type DriverClient, type DriverResponse, readable } from './driver.js';
-import { type Batch, type Entry, Session, type Watch } from './session.js';
+import { type Batch, Session, type Watch } from './session.js';
 
 export const FAILOVER_TIMEOUT_MS = 400_000;
-/** Per SDK. The first sends increments and transfers, and the others send puts and updates. */
-const CALLERS = 3;
+/** Per SDK. In each round, a caller sends an update, an increment, a transfer and a put at once. */
+const CALLERS = 2;
 /** Rounds that every caller completes under each fault. */
 const ROUNDS = 4;
-/**
- * Shared by all SDKs. They are also the hash tags of all other keys: a test cluster has a Raft group per shard, and
- * keys in unused groups would each wait for an election of their own.
- */
-const COUNTERS = Array.from({ length: 2 * ROUNDS }, (_, i) => `counter ${i}`);
+/** Shared by all SDKs. The keys of the puts have no hash tag, so they reach every Raft group. */
+const COUNTERS = Array.from({ length: 8 }, (_, i) => `counter ${i}`);
 
 /** Beside each counter: a key that increments count in, and two accounts between which transactions transfer 1. */
 const keysBeside = (counter: string) => ({
@@ -34,14 +30,12 @@ const follow = async (watch: Watch): Promise<void> => {
 };
 
 /** Expects that the watch has seen each value of each key once and in order, and no half of a transfer. */
-const expectExact = (sdk: string, watch: Watch, counted: ReadonlyMap<string, readonly number[]>): void => {
+const expectExact = (sdk: string, watch: Watch, counter: string, writes: number): void => {
+  const { hits, from, to } = keysBeside(counter);
   const valuesOf = (key: string, { changes }: Pick<Batch, 'changes'>) =>
     changes.filter((change) => change.key === key && change.kind === 'put').map(({ value }) => Number(value));
-  for (const { hits, from, to } of COUNTERS.map(keysBeside)) {
-    for (const key of [hits, to]) expect(valuesOf(key, watch), `${sdk}: ${key}`).toEqual(counted.get(key) ?? []);
-    const debits = watch.batches.map((batch) => valuesOf(from, batch).map((value) => -value));
-    expect(debits, sdk).toEqual(watch.batches.map((batch) => valuesOf(to, batch)));
-  }
+  for (const key of [hits, to]) expect(valuesOf(key, watch), `${sdk}: ${key}`).toEqual(oneTo(writes));
+  for (const batch of watch.batches) expect(valuesOf(from, batch), sdk).toEqual(valuesOf(to, batch).map((n) => -n));
 };
 
 /** @param clients by the name of their SDK */
@@ -49,14 +43,8 @@ export const runFailover = async (cluster: TestCluster, clients: ReadonlyMap<str
   const failures: string[] = [];
   let fault = 'no fault';
   let isStopped = false;
-  /** For each key that counts, the values that its writes returned. */
-  const counted = new Map<string, number[]>();
-  const count = (key: string, value: unknown): void => {
-    if (!counted.has(key)) counted.set(key, []);
-    counted.get(key)!.push(Number(value));
-  };
-  const session = new Session([...clients.values()][0]!);
-  await Promise.all(WATCHED.map((key) => vi.waitFor(() => session.put(key, '0'), FAILOVER_TIMEOUT_MS / 4)));
+  /** For each counter, what each round's update, increment and transfer returned. */
+  const counted = new Map(COUNTERS.map((key) => [key, [] as number[][]]));
   const watches = await Promise.all(
     [...clients].map(async ([sdk, db]) => {
       const watch = await new Session(db).started({ keys: WATCHED, progressIntervalMs: 500 });
@@ -65,11 +53,10 @@ export const runFailover = async (cluster: TestCluster, clients: ReadonlyMap<str
     }),
   );
   const callers = [...clients].flatMap(([sdk, db]) =>
-    Array.from({ length: CALLERS }, (_, i) => ({ name: `${sdk} ${i}`, db, keys: [] as string[], rounds: 0, goal: 0 })),
+    Array.from({ length: CALLERS }, (_, i) => ({ name: `${sdk} ${i}`, db, keys: [] as string[] })),
   );
 
-  const running = callers.map(async (caller, at) => {
-    const { name, db, keys } = caller;
+  const running = callers.map(async ({ name, db, keys }, at) => {
     const send = async (request: { readonly op: string; readonly [field: string]: unknown }) => {
       let response: DriverResponse;
       // On a busy machine, the two healthy nodes can lose their quorum too. The write was not applied.
@@ -79,36 +66,36 @@ export const runFailover = async (cluster: TestCluster, clients: ReadonlyMap<str
       if (error !== undefined) failures.push(`${fault}: ${name}: ${request.op}: ${error.code}: ${error.message}`);
       return response;
     };
-    const counterAt = (offset: number) => COUNTERS[(at + 2 * caller.rounds + offset) % COUNTERS.length]!;
-    const putAndUpdate = async () => {
-      const [key, counter] = [`{${counterAt(0)}} ${name} ${keys.length}`, counterAt(1)];
-      // With ifAbsent, a retry that is applied a second time would fail.
-      await send({ op: 'put', key, value: key, ifAbsent: true });
-      count(counter, readable(await send({ op: 'update', key: counter })).value);
-      keys.push(key);
-    };
-    const incrementAndTransfer = async () => {
-      const [{ hits }, { from, to }] = [keysBeside(counterAt(0)), keysBeside(counterAt(1))];
-      count(hits, (await send({ op: 'increment', key: hits })).value);
-      const { writes } = await send({ op: 'txn', writes: [increment(to), increment(from, { by: '-1' })] });
-      count(to, (writes as Entry[] | undefined)?.[0]?.value);
-    };
     while (!isStopped) {
-      await (at % CALLERS === 0 ? incrementAndTransfer() : putAndUpdate());
-      // A caller that is far ahead leaves the CPU to the others.
-      await sleep(++caller.rounds > caller.goal + ROUNDS ? 300 : 50);
+      const [key, counter] = [`${name} ${keys.length}`, COUNTERS[(at + keys.length) % COUNTERS.length]!];
+      const { hits, from, to } = keysBeside(counter);
+      const writes = [
+        { type: 'increment', key: to },
+        { type: 'increment', key: from, by: '-1' },
+      ];
+      const [updated, incremented, transferred] = await Promise.all([
+        send({ op: 'update', key: counter }),
+        send({ op: 'increment', key: hits }),
+        send({ op: 'txn', writes }),
+        // With ifAbsent, a retry that is applied a second time would fail.
+        send({ op: 'put', key, value: key, ifAbsent: true }),
+      ]);
+      const balance = (transferred.writes as { value: string }[] | undefined)?.[0]?.value;
+      counted.get(counter)!.push([readable(updated).value, incremented.value, balance].map(Number));
+      keys.push(key);
+      await sleep(100);
     }
   });
   const progress = async (name: string, rounds: number): Promise<void> => {
     fault = name;
-    for (const caller of callers) caller.goal = caller.rounds + rounds;
-    const behind = () => callers.filter((caller) => caller.rounds < caller.goal).map((caller) => caller.name);
+    const goals = callers.map(({ keys }) => keys.length + rounds);
+    const behind = () => callers.filter(({ keys }, at) => keys.length < goals[at]!).map((caller) => caller.name);
     await vi.waitFor(() => expect(behind(), name).toEqual([]), { timeout: FAILOVER_TIMEOUT_MS / 4, interval: 20 });
     expect(failures).toEqual([]);
   };
 
   try {
-    await progress('no fault', ROUNDS);
+    await progress('no fault', 1);
     await cluster.pause('n1');
     await progress('n1 frozen', ROUNDS);
     await cluster.resume('n1');
@@ -125,14 +112,17 @@ export const runFailover = async (cluster: TestCluster, clients: ReadonlyMap<str
   }
   expect(failures).toEqual([]);
 
-  for (const [key, values] of counted) {
-    expect(values.sort((a, b) => a - b)).toEqual(oneTo(values.length));
-    expect(await session.get(key)).toMatchObject({ value: `${values.length}` });
-  }
+  const session = new Session(callers[0]!.db);
   await Promise.all(WATCHED.map((key) => session.call({ op: 'delete', key })));
   await Promise.all(watches.map(({ ended, watch }) => ended.then(() => watch.close())));
   expect(failures).toEqual([]);
-  for (const { sdk, watch } of watches) expectExact(sdk, watch, counted);
+  for (const [key, rounds] of counted) {
+    for (const at of rounds[0]!.keys()) {
+      expect(rounds.map((values) => values[at]!).sort((a, b) => a - b)).toEqual(oneTo(rounds.length));
+    }
+    expect(await session.get(key)).toMatchObject({ value: `${rounds.length}` });
+    for (const { sdk, watch } of watches) expectExact(sdk, watch, key, rounds.length);
+  }
   for (const { db, keys } of callers) {
     expect(readable(await db.send({ op: 'getMany', keys }))).toMatchObject({ values: keys });
   }

@@ -13,6 +13,7 @@ import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
 import { GossipRejoin } from '../core/cluster/gossip-rejoin.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
 import { IdentityGuard } from '../core/cluster/identity-guard.js';
+import { PeerCallHandlers } from '../core/cluster/peer-call-handlers.js';
 import { logPresence } from '../core/cluster/presence-log.js';
 import { addressesToIgnore, hasMoved } from '../core/cluster/relocation.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
@@ -35,7 +36,7 @@ import type { FeatureGate } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
-import { PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
+import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { gossipSecurity, makeTransport, validAddresses } from './peer-links.js';
@@ -46,23 +47,6 @@ const JOIN_TIMEOUT_MS = 5_000;
 const DECOMMISSION_TIMEOUT_MS = 5_000;
 /** Each distinct refusal is logged once. The set is bounded, because anyone who connects can claim any node id. */
 const LOGGED_REFUSALS_MAX = 1_000;
-/** Peer calls whose handlers are installed during startup. Until then they fail with `UNAVAILABLE`. */
-const INSTALLED_METHODS: ReadonlySet<number> = new Set([
-  PEER_METHOD.scanPart,
-  PEER_METHOD.forward,
-  PEER_METHOD.report,
-  PEER_METHOD.readClock,
-  PEER_METHOD.readIndexes,
-  PEER_METHOD.awaitUsers,
-  PEER_METHOD.backupRelay,
-  PEER_METHOD.backupCut,
-  PEER_METHOD.repair,
-  PEER_METHOD.check,
-  PEER_METHOD.surveyAbsence,
-  PEER_METHOD.readChanges,
-]);
-
-type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
 
 /**
  * Wires together everything that connects a node to its cluster: gossip, the meta group, the peer transport and the
@@ -93,7 +77,7 @@ export class ClusterRuntime {
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
   readonly #loggedRefusals = new Set<string>();
-  readonly #handlers = new Map<number, CallHandler>();
+  readonly #handlers = new PeerCallHandlers();
   #onViewChange: () => void = () => {};
   #incarnation = '';
   #hasVotedEverywhere = false;
@@ -162,6 +146,8 @@ export class ClusterRuntime {
         return runtime.#transport;
       },
     });
+    this.serve(PEER_METHOD.fetchMeta, () => this.#client.handleFetch());
+    this.serve(PEER_METHOD.proposeMeta, (body) => this.#client.handleProposal(body));
     this.features = new LevelRaiser({ clock, meta, client: this.#client });
     this.#view = new ClusterViewBuilder({
       clock,
@@ -298,9 +284,9 @@ export class ClusterRuntime {
     this.serve(PEER_METHOD.awaitUsers, (body) => replica.handle(body));
   }
 
-  /** Installs the handler of one of {@link INSTALLED_METHODS}. */
+  /** Installs the handler of a peer call. */
   serve(method: PeerMethod, handler: CallHandler): void {
-    this.#handlers.set(method, handler);
+    this.#handlers.install(method, handler);
   }
 
   /** The ids of all members, this node included. Empty while the node does not know them yet. */
@@ -328,13 +314,6 @@ export class ClusterRuntime {
     return this.#view.get();
   }
 
-  #handle(method: number, body: Uint8Array): Promise<Uint8Array> {
-    if (method === PEER_METHOD.reportSlowNode)
-      return this.#placementReconciler?.handleSlowNodeReport(body) ?? stillStarting();
-    if (!INSTALLED_METHODS.has(method)) return this.#client.handle(method, body);
-    return this.#handlers.get(method)?.(body) ?? stillStarting();
-  }
-
   /** The cluster's side of `openStore`. */
   storeDependencies(): StoreCluster {
     return {
@@ -348,7 +327,7 @@ export class ClusterRuntime {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
           excludes: (peer) => this.fence.excludes(peer),
-          handler: (_from, method, body) => this.#handle(method, body),
+          handler: (_from, method, body) => this.#handlers.handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
         this.#directory.useMetaState(() => this.#meta.state);
@@ -442,13 +421,15 @@ export class ClusterRuntime {
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
-    this.#placementReconciler = new PlacementReconciler({
+    const reconciler = new PlacementReconciler({
       ...common,
       placement: this.#placement,
       log: this.#log!,
       calls: this.#transport,
     });
-    this.#placementReconciler.wake();
+    this.#placementReconciler = reconciler;
+    this.serve(PEER_METHOD.reportSlowNode, (body) => reconciler.handleSlowNodeReport(body));
+    reconciler.wake();
   }
 
   /** Starts before the join, which needs gossip to find the members. */
@@ -607,5 +588,3 @@ const openMeta = async ({ dataDir, fs, clock }: ClusterOptions, guard: IdentityG
 const hasUnknownPeers = ({ identity }: DataDir, meta: MetaGroup | undefined): boolean =>
   identity?.phase === 'joining' ||
   (identity?.phase === 'formed' && identity.members?.length !== 1 && meta?.state.settings === undefined);
-
-const stillStarting = (): Promise<never> => Promise.reject(new NodeError('UNAVAILABLE', 'The node is starting.'));

@@ -8,6 +8,7 @@ import { logTlsProblems, measureTls } from '../adapters/peer/tls-monitor.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import { securityModesOf } from '../config/security-modes.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
+import type { PeerHandler } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
 
 export const validAddresses = (directory: ClusterDirectory): ReadonlyMap<string, string> =>
@@ -30,7 +31,7 @@ export interface TransportHooks {
   /** Why a peer is refused for now, if it is. */
   readonly deferral?: (peer: string, shown: string, connected: string | undefined) => string | undefined;
   readonly excludes?: (peer: string) => boolean;
-  readonly handler: (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;
+  readonly handler: PeerHandler;
   /** Gets all events. Those with a `tlsProblem` have been logged. */
   readonly onEvent: (event: PeerEvent) => void;
 }

@@ -7,9 +7,9 @@ import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { isForwardedRead } from '../../domain/peer-calls/forwarded-operation.js';
+import { isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
 import { StartupError } from '../../domain/startup-error.js';
-import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
+import type { PeerCalls, PeerHandler, PeerMethod } from '../../ports/peer-calls.js';
 import { CallOutbox } from './call-outbox.js';
 import type { PeerSecurity } from './peer-security.js';
 
@@ -53,7 +53,6 @@ const HELD_BYTES_MAX = 32 * 1024 * 1024;
 const FIRST_CALL_IDS = 2 ** 48;
 const KIND = { request: 1, response: 2, error: 3 } as const;
 const LANES: readonly Lane[] = ['control', 'bulk'];
-const APPLICANT_METHODS: readonly number[] = [PEER_METHOD.fetchMeta, PEER_METHOD.proposeMeta];
 
 interface PendingCall {
   readonly method: PeerMethod;
@@ -348,12 +347,14 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     let lane: Lane = 'control';
     let frame: Uint8Array;
     try {
-      if (peer.in[requestLane]?.isApplicant && !APPLICANT_METHODS.includes(request.method)) {
+      if (peer.in[requestLane]?.isApplicant && !peerCallOf(request.method)?.admitsApplicants) {
         throw new NodeError('UNAVAILABLE', `Node ${peer.id} has not joined the cluster yet.`);
       }
       const body = await this.#handler(peer.id, request.method, request.body);
       // Only a read may be refused after it was executed: the caller takes a refusal to mean "not applied".
-      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isRead(request)) throw congested(this.nodeId, peer.id);
+      if (outboxes[laneOf(body)].heldBytes > HELD_BYTES_MAX && isReadCall(request.method, request.body)) {
+        throw congested(this.nodeId, peer.id);
+      }
       frame = encodeFrame({ ...request, kind: KIND.response, body });
       lane = laneOf(body);
     } catch (error) {
@@ -383,18 +384,6 @@ const watchCaller = (peer: Peer, requestLane: Lane): ((responseLane: Lane) => bo
 };
 
 const connectionEnded = ({ id }: Peer): string => `The connection to node ${id} ended.`;
-
-const READ_METHODS: readonly number[] = [
-  PEER_METHOD.fetchMeta,
-  PEER_METHOD.scanPart,
-  PEER_METHOD.report,
-  PEER_METHOD.readIndexes,
-  PEER_METHOD.backupRelay,
-  PEER_METHOD.readChanges,
-];
-
-const isRead = ({ method, body }: CallFrame): boolean =>
-  method === PEER_METHOD.forward ? isForwardedRead(body) : READ_METHODS.includes(method);
 
 const congested = (from: string, to: string): NodeError =>
   new NodeError('UNAVAILABLE', `The connection from node ${from} to node ${to} is congested. Try again later.`);

@@ -121,14 +121,16 @@ export class MetaClient {
     return MetaState.decode(await calls.call(nodeId, PEER_METHOD.fetchMeta, new Uint8Array(0), CALL_TIMEOUT_MS));
   }
 
-  /** Serves `fetchMeta` and `proposeMeta` calls. @throws NodeError, which is sent to the caller */
-  async handle(method: number, body: Uint8Array): Promise<Uint8Array> {
+  /** Serves `fetchMeta` calls. @throws NodeError */
+  async handleFetch(): Promise<Uint8Array> {
+    const { state } = this.#deps.meta;
+    if (state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node has no meta state yet.');
+    return state.encodeWithoutUsers();
+  }
+
+  /** Serves `proposeMeta` calls. @throws NodeError */
+  async handleProposal(body: Uint8Array): Promise<Uint8Array> {
     const { meta } = this.#deps;
-    if (method === PEER_METHOD.fetchMeta) {
-      if (meta.state.settings === undefined) throw new NodeError('UNAVAILABLE', 'This node has no meta state yet.');
-      return meta.state.encodeWithoutUsers();
-    }
-    if (method !== PEER_METHOD.proposeMeta) throw new NodeError('UNIMPLEMENTED', `Unknown peer call method ${method}.`);
     const control = this.#deps.control();
     if (control?.leads !== true) {
       const id = control?.leaderNode;

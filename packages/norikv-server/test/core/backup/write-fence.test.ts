@@ -9,7 +9,6 @@ import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster
 import type { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import { silentLogger } from '../../../src/ports/logger.js';
-import { PEER_METHOD } from '../../../src/ports/peer-calls.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
 
 const newFile = async (): Promise<AtomicFile> => {
@@ -81,7 +80,7 @@ test('a fenced meta leader refuses changes of users, also from other nodes, but 
   const change = { kind: 'add', name: 'shop', isAdmin: false, grants: [], tokens: [] } as const;
   const command: MetaCommand = { type: 'change-user', expectedRevision: 0, changeId: 1, change };
   await expect(client.propose(command, 60_000)).rejects.toBe(fence.error);
-  await expect(client.handle(PEER_METHOD.proposeMeta, encodeMetaCommand(command))).rejects.toBe(fence.error);
+  await expect(client.handleProposal(encodeMetaCommand(command))).rejects.toBe(fence.error);
   expect(proposed).toEqual([]);
   const node = { id: 'db1', incarnation: 'a', version: '0.1.0', gossip: '', http: '', stores: [] };
   expect((await client.propose({ type: 'register', node }, 60_000)).result).toEqual({ ok: true });

@@ -11,7 +11,6 @@ import { encodeMetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
-import { PEER_METHOD } from '../../../src/ports/peer-calls.js';
 import type { Proposal, ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import { add, bootstrapCommands, token } from '../../domain/users/samples.js';
 
@@ -72,7 +71,7 @@ test('stamps tokens with the cluster time, and gives their hashes to neither adm
   await service.change(ADD_SHOP);
   const { users } = await settle(service.list());
   expect(users).toEqual([{ name: 'shop', isAdmin: false, grants: [], tokens: [{ id: token(1).id, createdMs: 1234 }] }]);
-  expect(MetaState.decode(await client.handle(PEER_METHOD.fetchMeta, new Uint8Array(0))).users.revision).toBe(0);
+  expect(MetaState.decode(await client.handleFetch()).users.revision).toBe(0);
 });
 
 test('neither a refused change nor a retry enters the log', async () => {

@@ -1,0 +1,58 @@
+// Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
+import { Backup } from 'norikv-protocol';
+import { isForwardedRead } from './forwarded-operation.js';
+
+export interface PeerCall {
+  /** Its number on the wire. A number is never reused. */
+  readonly method: number;
+  /** Whether the callee may replace a response with `UNAVAILABLE` under congestion. The caller then retries. */
+  readonly isRead?: true | ((request: Uint8Array) => boolean);
+  /** Whether a node that has not joined the cluster yet may make the call. */
+  readonly admitsApplicants?: true;
+  /** The protobuf service that defines the requests and responses. Without one, the call has a codec of its own. */
+  readonly service?: { readonly kind: 'service' };
+}
+
+export const PEER_CALLS = {
+  /** Request: empty. Response: the callee's meta state, without the users. */
+  fetchMeta: { method: 1, isRead: true, admitsApplicants: true },
+  /** Request: a meta command. Response: its result, and the meta state after it, without the users. */
+  proposeMeta: { method: 2, admitsApplicants: true },
+  /** Request and response: scan-part.ts. */
+  scanPart: { method: 3, isRead: true },
+  /** Request and response: forwarded-operation.ts. */
+  forward: { method: 4, isRead: isForwardedRead },
+  /** Request and response: JSON, see core/monitoring/cluster-watcher.ts. */
+  report: { method: 5, isRead: true },
+  /** Request: empty. Response: clock-reading.ts. */
+  readClock: { method: 6 },
+  /** Request: a node id as UTF-8. Response: empty. See core/placement/slow-nodes.ts. */
+  reportSlowNode: { method: 7 },
+  /** Request and response: read-indexes.ts. */
+  readIndexes: { method: 8, isRead: true },
+  /** Request: a revision of the users to wait for (varint). Response: the one that the callee has stored (varint). */
+  awaitUsers: { method: 9 },
+  /** A call of `BackupNode`, relayed for a backup command. */
+  backupRelay: { method: 10, isRead: true, service: Backup },
+  /** A step of a consistent cut. Request and response: cut-step.ts. */
+  backupCut: { method: 11 },
+  /** A step of copying a replica's state for a repair. Request and response: repair-step.ts. */
+  repair: { method: 12 },
+  /** A step of a consistency check. Request and response: check-step.ts. */
+  check: { method: 13 },
+  /** Request: a node id as UTF-8. Response: absence-survey.ts. */
+  surveyAbsence: { method: 14 },
+  /** A long poll for the changes of Raft groups. Request and response: read-changes.ts. */
+  readChanges: { method: 15, isRead: true },
+} as const satisfies Readonly<Record<string, PeerCall>>;
+
+const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));
+
+/** Undefined if this release does not know the method. */
+export const peerCallOf = (method: number): PeerCall | undefined => BY_METHOD.get(method);
+
+/** See {@link PeerCall.isRead}. */
+export const isReadCall = (method: number, request: Uint8Array): boolean => {
+  const isRead = peerCallOf(method)?.isRead ?? false;
+  return typeof isRead === 'function' ? isRead(request) : isRead;
+};

@@ -10,12 +10,15 @@ import { WriteFence } from '../core/backup/write-fence.js';
 import { type BootstrapResult, ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
+import { decommission } from '../core/cluster/decommission.js';
 import { GossipRejoin } from '../core/cluster/gossip-rejoin.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
 import { IdentityGuard } from '../core/cluster/identity-guard.js';
+import { joinCluster, refusedStart } from '../core/cluster/join-cluster.js';
 import { PeerCallHandlers } from '../core/cluster/peer-call-handlers.js';
+import { PeerRefusals } from '../core/cluster/peer-refusals.js';
 import { logPresence } from '../core/cluster/presence-log.js';
-import { addressesToIgnore, hasMoved } from '../core/cluster/relocation.js';
+import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { LevelRaiser } from '../core/meta/level-raiser.js';
@@ -25,12 +28,9 @@ import { MetaReconciler } from '../core/meta/meta-reconciler.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import type { UserService } from '../core/users/user-service.js';
-import { asGroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
-import type { MetaResult, MetaState } from '../domain/cluster/meta-state.js';
 import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
-import { hasSharedName } from '../domain/cluster/seeds.js';
-import { NodeError } from '../domain/node-error.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureGate } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -42,11 +42,6 @@ import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWil
 import { gossipSecurity, makeTransport, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
-
-const JOIN_TIMEOUT_MS = 5_000;
-const DECOMMISSION_TIMEOUT_MS = 5_000;
-/** Each distinct refusal is logged once. The set is bounded, because anyone who connects can claim any node id. */
-const LOGGED_REFUSALS_MAX = 1_000;
 
 /**
  * Wires together everything that connects a node to its cluster: gossip, the meta group, the peer transport and the
@@ -76,12 +71,12 @@ export class ClusterRuntime {
   readonly #placement: MetaPlacement;
   readonly #client: MetaClient;
   readonly #view: ClusterViewBuilder;
-  readonly #loggedRefusals = new Set<string>();
+  readonly #refusals: PeerRefusals;
   readonly #handlers = new PeerCallHandlers();
   #onViewChange: () => void = () => {};
   #incarnation = '';
   #hasVotedEverywhere = false;
-  #savingIgnored: Promise<void> = Promise.resolve();
+  #whenIgnoredSaved: (() => Promise<void>) | undefined;
   #transport: NodeTransport | undefined;
   #log: RaftLog | undefined;
   #metaReconciler: MetaReconciler | undefined;
@@ -100,6 +95,7 @@ export class ClusterRuntime {
   ) {
     this.fence = fence;
     this.#guard = guard;
+    this.#refusals = new PeerRefusals(guard, options.logger);
     this.#options = options;
     this.#meta = meta;
     this.#directory = directory;
@@ -195,9 +191,14 @@ export class ClusterRuntime {
     });
     if (membership !== undefined) directory.announce({ ...advertisedAddresses(options, membership.address) });
     try {
-      const { isMoved, ignored } = await relocate(options, meta?.state, membership);
+      const { isMoved, ignored, storedAddresses } = await relocate({
+        settings: config,
+        state: meta?.state,
+        membership,
+        ignored: dataDir.identity?.ignoredAddresses ?? [],
+        logger,
+      });
       directory.ignoreStored(ignored);
-      const storedAddresses = others.flatMap(({ gossip }) => (gossip === '' || ignored.includes(gossip) ? [] : gossip));
       const join = config.join.length > 0 ? config.join : storedAddresses;
       const bootstrap = new ClusterBootstrap({
         clock: options.clock,
@@ -263,13 +264,8 @@ export class ClusterRuntime {
   }
 
   /** Starts or cancels the decommission of a node. @throws NodeError `INVALID_ARGUMENT`, `UNAVAILABLE` */
-  async decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
-    const successor = successorNumber(this.#meta.state.nodes.get(nodeId)?.incarnation ?? '');
-    const command = { type: 'decommission', id: nodeId, isLeaving, ...(successor > 0 && { successor }) } as const;
-    const { result, state } = await this.#client.propose(command, DECOMMISSION_TIMEOUT_MS);
-    if (result.ok) return { replicas: shardsOn(state, nodeId), removed: false };
-    if (isLeaving && result.code === 'NODE_REMOVED') return { replicas: 0, removed: true };
-    throw new NodeError('INVALID_ARGUMENT', result.why);
+  decommission(nodeId: string, isLeaving: boolean): Promise<Departure> {
+    return decommission(this.#client, this.#meta.state, nodeId, isLeaving);
   }
 
   /** Gives `users` the meta group, which holds them. */
@@ -417,7 +413,7 @@ export class ClusterRuntime {
       incarnation: this.#incarnation,
       mayRegister: () => !this.#isQuarantined(),
       onRegistered: () => this.#guard.confirm(),
-      onRefused: (refusal) => this.#fail(asStartupError(refusal)),
+      onRefused: (refusal) => this.#fail(refusedStart(refusal)),
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
@@ -435,7 +431,7 @@ export class ClusterRuntime {
   /** Starts before the join, which needs gossip to find the members. */
   #startGossipRejoin(): void {
     if (this.#membership === undefined) return;
-    const { clock, logger, config } = this.#options;
+    const { clock, logger, config, dataDir } = this.#options;
     const state = () => this.#meta.state;
     this.#gossip = new GossipRejoin({
       clock,
@@ -446,46 +442,26 @@ export class ClusterRuntime {
       seeds: config.join,
     });
     this.#gossip.wake();
-    if (this.#options.dataDir.identity?.ignoredAddresses !== undefined) this.#watchIgnoredAddresses();
+    const ignored = dataDir.identity?.ignoredAddresses;
+    if (ignored === undefined) return;
+    this.#whenIgnoredSaved = releaseIgnoredAddresses(ignored, {
+      directory: this.#directory,
+      save: (addresses) => dataDir.ignoreAddresses(addresses),
+      logger,
+    });
   }
 
-  /** Stops ignoring a stored address once gossip has found a member of this cluster there. */
-  #watchIgnoredAddresses(): void {
-    const { dataDir, logger } = this.#options;
-    let ignored = dataDir.identity!.ignoredAddresses!;
-    const update = (): void => {
-      const found = [...this.#directory.seen.values()].filter(({ presence }) => presence === 'alive');
-      const remaining = ignored.filter((each) => !found.some(({ address }) => address === each));
-      if (remaining.length === ignored.length) return;
-      ignored = remaining;
-      this.#directory.ignoreStored(remaining);
-      this.#savingIgnored = this.#savingIgnored
-        .then(() => dataDir.ignoreAddresses(remaining))
-        .catch((err: unknown) => logger.warn({ err }, 'Could not update the ignored addresses'));
+  #join(signal: AbortSignal): Promise<void> {
+    const deps = {
+      clusterId: this.clusterId,
+      incarnation: this.#incarnation,
+      directory: this.#directory,
+      client: this.#client,
+      meta: this.#meta,
+      identityStore: this.#options.dataDir,
+      logger: this.#options.logger,
     };
-    this.#directory.onChange(update);
-    update();
-  }
-
-  /** Proposes `join` until the meta group accepts or refuses it. */
-  async #join(signal: AbortSignal): Promise<void> {
-    const { dataDir, logger } = this.#options;
-    for (;;) {
-      signal.throwIfAborted();
-      try {
-        const node = this.#directory.describe(this.#incarnation);
-        const { result, state } = await this.#client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
-        if (!result.ok) throw asStartupError(result);
-        // In this order, so that a directory in the phase `joining` has no replicas and may apply again.
-        await dataDir.saveIdentity({ clusterId: this.clusterId, phase: 'formed' });
-        this.#meta.borrow(state);
-        this.#directory.announce({ phase: 'formed' });
-        return;
-      } catch (error) {
-        if (error instanceof StartupError) throw error;
-        logger.info({ reason: (error as Error).message }, 'Waiting to join the cluster');
-      }
-    }
+    return joinCluster(deps, signal);
   }
 
   #announcePeerAddress(bound: string): void {
@@ -495,24 +471,10 @@ export class ClusterRuntime {
   }
 
   #onPeerEvent(event: PeerEvent): void {
-    const { logger } = this.#options;
     if (event.type === 'connected' && this.#transport?.isApplicant(event.peer)) return;
     if (event.type === 'connected' && event.lane === 'control') this.#options.onPeerConnected();
     this.#quarantine?.onPeerEvent(event);
-    if (event.type !== 'refused' || event.tlsProblem !== undefined) return;
-    // Any process can dial this node, so only the verdict of a peer that this node dialled counts.
-    if (event.by === 'peer' && event.direction === 'out' && event.peer !== undefined) {
-      if (event.reason === 'incarnation') this.#guard.onOutdated(event.peer, event.incarnation ?? '');
-      if (event.reason === 'deferred') this.#guard.onDeferred(event.peer, event.detail, event.incarnation);
-    }
-    const key = `${event.peer}:${event.by}:${event.reason}`;
-    if (this.#loggedRefusals.has(key) || this.#loggedRefusals.size >= LOGGED_REFUSALS_MAX) return;
-    this.#loggedRefusals.add(key);
-    const { peer, by, reason, detail, address } = event;
-    // This is normal until gossip has spread the record of a new node.
-    if (reason === 'unknown-node')
-      logger.debug({ peer, by, reason, address }, 'A peer connection was refused because the node is not known yet');
-    else logger.warn({ peer, by, reason, detail, address }, 'A peer connection was refused');
+    if (event.type === 'refused' && event.tlsProblem === undefined) this.#refusals.handle(event);
   }
 
   /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
@@ -530,46 +492,11 @@ export class ClusterRuntime {
     this.#quarantine?.close();
     this.#view.close();
     this.#directory.close();
-    await this.#savingIgnored;
+    await this.#whenIgnoredSaved?.();
     await this.#membership?.close();
     await this.#meta.close();
   }
 }
-
-/** The number of shards whose groups have a replica on a node. */
-const shardsOn = (state: MetaState, nodeId: string): number =>
-  state.groupOfShard.filter((group) =>
-    state.descriptorOf(asGroupId(group))!.replicas.some((replica) => replica.nodeId === nodeId),
-  ).length;
-
-const asStartupError = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
-  new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
-
-/** Whether the node has moved, and which stored addresses it does not contact. */
-const relocate = async (
-  { config, dataDir, logger }: ClusterOptions,
-  state: MetaState | undefined,
-  membership: Membership | undefined,
-): Promise<{ readonly isMoved: boolean; readonly ignored: readonly string[] }> => {
-  if (state === undefined || membership === undefined) return { isMoved: false, ignored: [] };
-  const facts = {
-    nodeId: config.nodeId,
-    state,
-    address: membership.address,
-    named: config.join.length === 0 ? undefined : await membership.resolve(config.join),
-    hasSharedName: hasSharedName(config),
-    ignored: dataDir.identity?.ignoredAddresses ?? [],
-  };
-  const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
-  if (isMoved && ignored.length > 0) {
-    logger.warn(
-      { ignored, join: config.join },
-      'This node has a new address and may be a copy, so it contacts only the nodes in --join. ' +
-        'To rejoin the original cluster, name one of its running members there',
-    );
-  }
-  return { isMoved, ignored };
-};
 
 const openMeta = async ({ dataDir, fs, clock }: ClusterOptions, guard: IdentityGuard): Promise<MetaGroup> => {
   const { meta } = await dataDir.store();

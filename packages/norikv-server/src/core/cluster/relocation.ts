@@ -6,6 +6,10 @@
 //
 // A name that stands for all nodes counts as naming this address, because DNS may add the record only later.
 import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { hasSharedName, type SeedSettings } from '../../domain/cluster/seeds.js';
+import type { Logger } from '../../ports/logger.js';
+import type { Membership } from '../../ports/membership.js';
+import type { ClusterDirectory } from './cluster-directory.js';
 
 export interface RelocationFacts {
   readonly nodeId: string;
@@ -35,4 +39,82 @@ export const addressesToIgnore = (facts: RelocationFacts): readonly string[] => 
     .filter(({ id, gossip }) => id !== nodeId && gossip !== '' && !named.has(gossip))
     .map(({ gossip }) => gossip)
     .filter((gossip) => isRelocated || ignored.includes(gossip));
+};
+
+export interface RelocationDependencies {
+  readonly settings: SeedSettings & { readonly nodeId: string };
+  /** Undefined while the data directory is blank. */
+  readonly state: MetaState | undefined;
+  /** Undefined: there are no other nodes. */
+  readonly membership: Pick<Membership, 'address' | 'resolve'> | undefined;
+  /** What the previous start ignored. */
+  readonly ignored: readonly string[];
+  readonly logger: Logger;
+}
+
+export interface Relocation {
+  readonly isMoved: boolean;
+  /** The stored gossip addresses of other members that this node does not contact. */
+  readonly ignored: readonly string[];
+  /** Those that it may contact. */
+  readonly storedAddresses: readonly string[];
+}
+
+/** Decides at a start whether the node has moved, and which stored addresses it contacts. */
+export const relocate = async (deps: RelocationDependencies): Promise<Relocation> => {
+  const { settings, state, membership, logger } = deps;
+  if (state === undefined || membership === undefined) return { isMoved: false, ignored: [], storedAddresses: [] };
+  const { nodeId, join } = settings;
+  const facts = {
+    nodeId,
+    state,
+    address: membership.address,
+    named: join.length === 0 ? undefined : await membership.resolve(join),
+    hasSharedName: hasSharedName(settings),
+    ignored: deps.ignored,
+  };
+  const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
+  if (isMoved && ignored.length > 0) {
+    logger.warn(
+      { ignored, join },
+      'This node has a new address and may be a copy, so it contacts only the nodes in --join. ' +
+        'To rejoin the original cluster, name one of its running members there',
+    );
+  }
+  const storedAddresses = [...state.nodes.values()].flatMap(({ id, gossip }) =>
+    id === nodeId || gossip === '' || ignored.includes(gossip) ? [] : gossip,
+  );
+  return { isMoved, ignored, storedAddresses };
+};
+
+export interface IgnoredAddressDependencies {
+  readonly directory: Pick<ClusterDirectory, 'seen' | 'ignoreStored' | 'onChange'>;
+  /** Makes the addresses that are still ignored durable. */
+  readonly save: (addresses: readonly string[]) => Promise<void>;
+  readonly logger: Logger;
+}
+
+/**
+ * Stops ignoring a stored address once gossip has found a member of this cluster there, until the directory is closed.
+ * @returns a function that waits for the saves in flight
+ */
+export const releaseIgnoredAddresses = (
+  addresses: readonly string[],
+  { directory, save, logger }: IgnoredAddressDependencies,
+): (() => Promise<void>) => {
+  let ignored = addresses;
+  let saving = Promise.resolve();
+  const update = (): void => {
+    const found = [...directory.seen.values()].filter(({ presence }) => presence === 'alive');
+    const remaining = ignored.filter((each) => !found.some(({ address }) => address === each));
+    if (remaining.length === ignored.length) return;
+    ignored = remaining;
+    directory.ignoreStored(remaining);
+    saving = saving
+      .then(() => save(remaining))
+      .catch((err: unknown) => logger.warn({ err }, 'Could not update the ignored addresses'));
+  };
+  directory.onChange(update);
+  update();
+  return () => saving;
 };

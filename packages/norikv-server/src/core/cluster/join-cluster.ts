@@ -1,0 +1,46 @@
+// The last step of a join: a node that has obtained its id (join-request.ts) and opened its log becomes a member.
+import type { MetaResult } from '../../domain/cluster/meta-state.js';
+import { StartupError } from '../../domain/startup-error.js';
+import type { IdentityStore } from '../../ports/identity.js';
+import type { Logger } from '../../ports/logger.js';
+import type { MetaClient } from '../meta/meta-client.js';
+import type { MetaGroup } from '../meta/meta-group.js';
+import type { ClusterDirectory } from './cluster-directory.js';
+
+const JOIN_TIMEOUT_MS = 5_000;
+
+export interface JoinClusterDependencies {
+  readonly clusterId: string;
+  /** Of this node's log and start. */
+  readonly incarnation: string;
+  readonly directory: Pick<ClusterDirectory, 'describe' | 'announce'>;
+  readonly client: Pick<MetaClient, 'propose'>;
+  readonly meta: Pick<MetaGroup, 'borrow'>;
+  readonly identityStore: Pick<IdentityStore, 'saveIdentity'>;
+  readonly logger: Logger;
+}
+
+/** Proposes `join` until the meta group accepts or refuses it. @throws StartupError, or the signal's reason */
+export const joinCluster = async (deps: JoinClusterDependencies, signal: AbortSignal): Promise<void> => {
+  const { clusterId, incarnation, directory, client, meta, identityStore, logger } = deps;
+  for (;;) {
+    signal.throwIfAborted();
+    try {
+      const node = directory.describe(incarnation);
+      const { result, state } = await client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
+      if (!result.ok) throw refusedStart(result);
+      // In this order, so that a directory in the phase `joining` has no replicas and may apply again.
+      await identityStore.saveIdentity({ clusterId, phase: 'formed' });
+      meta.borrow(state);
+      directory.announce({ phase: 'formed' });
+      return;
+    } catch (error) {
+      if (error instanceof StartupError) throw error;
+      logger.info({ reason: (error as Error).message }, 'Waiting to join the cluster');
+    }
+  }
+};
+
+/** The error of a node whose join or registration the meta group has refused. */
+export const refusedStart = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
+  new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);

@@ -121,6 +121,11 @@ export const startNodeOn = async (
   }
 };
 
+type NodeListeners = ReturnType<NodeHost['ports']>;
+
+/** Returns a promise only if the next step must wait for it. */
+type TeardownStep = (() => Promise<unknown> | undefined) | (() => void);
+
 /**
  * One node, from start to stop. The start has these steps:
  *
@@ -132,8 +137,7 @@ export const startNodeOn = async (
  * 6. Compare the clock with those of the other members.
  * 7. Open the service and enable forwarding.
  *
- * Each step pushes its cleanup onto `#undo`, which a failed start runs in reverse. A graceful stop transfers
- * leaderships, drains the listeners, leaves gossip, flushes the store, and releases the directory lock last.
+ * A graceful stop and a failed start run the same list, `#teardownSteps`. A new subsystem adds its `close` there.
  */
 class NodeLifecycle {
   readonly #host: NodeHost;
@@ -153,14 +157,14 @@ class NodeLifecycle {
   readonly #telemetry: Telemetry;
   readonly #slow: SlowOperations;
   readonly #time: ClusterClock;
-  readonly #undo: (() => Promise<unknown> | unknown)[] = [];
   readonly #service: KvService;
   /** Serves callers that do not route requests to leaders themselves. */
   readonly #forwarder: RequestForwarder;
   readonly #users: UserService;
   readonly #backup: BackupService;
-  #listeners!: ReturnType<NodeHost['ports']>;
-  #dataDir!: DataDir;
+  #dataDir: DataDir | undefined;
+  #listeners: NodeListeners | undefined;
+  #stopProcessMetrics: (() => void) | undefined;
   readonly #parts: StartedParts = {};
   readonly #health: NodeHealth;
   #stopping: Promise<void> | undefined;
@@ -199,10 +203,8 @@ class NodeLifecycle {
         this.#parts.opened?.log.setLeaderEligible(status.state !== 'skewed');
       },
     });
-    this.#undo.push(() => this.#time.close());
     const parts = { nodeId, version: VERSION, registry: this.#registry, clock: this.#clock, logger: this.#logger };
     this.#telemetry = new Telemetry(dependencies.telemetry ?? {}, parts);
-    this.#undo.push(() => this.#telemetry.stop(LAST_TELEMETRY_MS));
     this.#slow = new SlowOperations({
       slowMs: config.slowOperationMs ?? 0,
       clock: this.#clock,
@@ -234,7 +236,7 @@ class NodeLifecycle {
   }
 
   async start(): Promise<RunningNode> {
-    const { nodeId, dataDir } = this.#config;
+    const { nodeId, dataDir: configuredDir } = this.#config;
     const clock = this.#clock;
     this.#parts.security = await NodeSecurity.open({
       config: this.#config,
@@ -242,28 +244,28 @@ class NodeLifecycle {
       meter: this.#meter,
       logger: this.#logger,
     });
-    this.#undo.push(() => this.#parts.security?.credentials.close());
-    const dir = await findDataDir(this.#fs, dataDir);
-    if (dir !== dataDir) {
-      this.#logger.warn({}, `The data is in ${shown(dir)}. Stop the node and rename that directory to ${dataDir}`);
+    const dir = await findDataDir(this.#fs, configuredDir);
+    if (dir !== configuredDir) {
+      this.#logger.warn(
+        {},
+        `The data is in ${shown(dir)}. Stop the node and rename that directory to ${configuredDir}`,
+      );
     }
-    this.#dataDir = await openDataDir({ fs: this.#fs, dir, nodeId, nowMs: clock.now() });
-    this.#undo.push(() => this.#dataDir.lock.release());
-    await this.#listen();
-    void this.#dataDir.lost.then((error) => this.#onDataDirLost(error));
+    const dataDir = await openDataDir({ fs: this.#fs, dir, nodeId, nowMs: clock.now() });
+    this.#dataDir = dataDir;
+    const listeners = await this.#listen();
+    void dataDir.lost.then((error) => this.#onDataDirLost(error, listeners));
     // A fatal error must also end any wait for other nodes.
     const abortOnFailure = new AbortController();
     void this.#failed.then((error) => abortOnFailure.abort(error));
     const signal = AbortSignal.any([this.#signal, abortOnFailure.signal]);
-    const cluster = await this.#openCluster(signal);
+    const cluster = await this.#openCluster(dataDir, listeners, signal);
     this.#parts.cluster = cluster;
     this.#telemetry.setClusterId(cluster.clusterId);
-    this.#undo.push(() => cluster.close());
     const time = this.#time;
     cluster.serve(PEER_METHOD.readClock, async () => encodeClockReading(time.reading()));
     cluster.serveUsers(this.#users);
-    const opened = await this.#openStore(cluster);
-    this.#undo.push(() => opened.store.close({ flush: false }));
+    const opened = await this.#openStore(dataDir, cluster);
     cluster.fence.attach({
       refuseWrites: (error) => opened.store.refuseWrites(error),
       whenAppended: () => opened.history.whenAppended(Array.from(opened.log.localReplicas(), ({ group }) => group)),
@@ -276,73 +278,100 @@ class NodeLifecycle {
     };
     await cluster.start(opened.log, onViewChange, signal);
     await time.synchronize();
-    await this.#serveIntegrity(opened, cluster);
-    await this.#serveBackups(opened, cluster);
+    await this.#serveIntegrity(dataDir, opened, cluster);
+    await this.#serveBackups(dataDir, opened, cluster);
     await this.#serve(opened, cluster);
-    const stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#health.sample(process));
-    this.#undo.push(stopProcessMetrics);
+    this.#stopProcessMetrics = this.#host.watchProcess(this.#registry, dir, (process) => this.#health.sample(process));
     this.#meter.event({ type: 'node.ready', atMs: clock.now(), nodeId });
     return {
       nodeId,
-      rpcAddress: this.#listeners.rpcAddress,
-      httpAddress: this.#listeners.httpAddress,
+      rpcAddress: listeners.rpcAddress,
+      httpAddress: listeners.httpAddress,
       failed: this.#failed,
       releaseMemory: () => opened.store.storage.releaseMemory(),
       stop: () => {
-        this.#stopping ??= this.#stop(opened, cluster, stopProcessMetrics);
+        this.#stopping ??= this.#stop();
         return this.#stopping;
       },
     };
   }
 
   /** Writes to a lost directory cannot be recovered, so stop accepting and acknowledging requests at once. */
-  #onDataDirLost(error: StartupError): void {
+  #onDataDirLost(error: StartupError, listeners: NodeListeners): void {
     this.#fail(error);
-    void this.#listeners.drain(0);
+    void listeners.drain(0);
   }
 
-  /** Closes what a failed start had opened. */
+  /** Closes what a failed start had opened. It ignores errors, because the caller reports that of the start. */
   async abandon(): Promise<void> {
-    for (const step of this.#undo.reverse()) {
+    for (const step of this.#teardownSteps(false)) {
       try {
         await step();
       } catch {}
     }
   }
 
-  async #stop(opened: OpenedStore, cluster: ClusterRuntime, stopProcessMetrics: () => void): Promise<void> {
+  async #stop(): Promise<void> {
     this.#meter.event({ type: 'node.draining', atMs: this.#clock.now(), nodeId: this.#config.nodeId });
-    stopProcessMetrics();
-    this.#parts.security?.credentials.close();
+    for (const step of this.#teardownSteps(true)) {
+      const closing = step();
+      if (closing !== undefined) await closing;
+    }
+  }
+
+  /**
+   * Everything that a node closes, in order. A step skips a part that the start has not reached.
+   * @param isGraceful false after a failed start, which does not transfer leaderships, drain, leave gossip or flush
+   */
+  #teardownSteps(isGraceful: boolean): readonly TeardownStep[] {
+    const { security, cluster, opened, integrity, backups, watches } = this.#parts;
     const { drainTimeoutMs } = this.#config;
     const untilMs = this.#clock.monotonic() + Math.max(STOP_MS, drainTimeoutMs + FLUSH_MS);
-    // These may wait for the disk, which must not delay the leadership transfers.
-    const backgroundClosed = Promise.all([this.#parts.integrity?.close(), this.#parts.backups?.close()]);
-    this.#parts.watches?.service.close();
-    // Before the drain, so that the listeners can still redirect clients to the new leaders.
-    const transfers = await opened.log.transferLeaderships();
+    const ifGraceful = (step: TeardownStep): TeardownStep[] => (isGraceful ? [step] : []);
+    let backgroundClosed: Promise<unknown> | undefined;
+    return [
+      () => this.#stopProcessMetrics?.(),
+      () => security?.credentials.close(),
+      () => {
+        // These may wait for the disk, which must not delay the leadership transfers.
+        backgroundClosed = Promise.all([integrity?.close(), backups?.close()]);
+        return isGraceful ? undefined : backgroundClosed;
+      },
+      () => watches?.service.close(),
+      // Before the drain, so that the listeners can still redirect clients to the new leaders.
+      ...ifGraceful(() => opened && this.#transferLeaderships(opened)),
+      () => (isGraceful ? this.#listeners?.drain(drainTimeoutMs) : this.#listeners?.close()),
+      () => watches?.server.close(),
+      ...ifGraceful(() => cluster?.leave()),
+      ...ifGraceful(() => backgroundClosed),
+      () => opened && (isGraceful ? this.#flushAndClose(opened, untilMs) : opened.store.close({ flush: false })),
+      () => this.#time.close(),
+      () => cluster?.close(),
+      () => this.#telemetry.stop(LAST_TELEMETRY_MS),
+      async () => {
+        try {
+          if (isGraceful) await this.#dataDir?.assertNotLost();
+        } finally {
+          await this.#dataDir?.lock.release();
+        }
+      },
+    ];
+  }
+
+  async #transferLeaderships({ log }: OpenedStore): Promise<void> {
+    const transfers = await log.transferLeaderships();
     if (transfers.handedOver > 0) this.#logger.info({ ...transfers }, 'Transferred leadership to other nodes');
-    await this.#listeners.drain(drainTimeoutMs);
-    this.#parts.watches?.server.close();
-    await cluster.leave();
-    await backgroundClosed;
-    const timeoutMs = Math.max(0, untilMs - this.#clock.monotonic());
-    const unflushed = await opened.store.close({ flush: true, timeoutMs });
+  }
+
+  async #flushAndClose({ store }: OpenedStore, untilMs: number): Promise<void> {
+    const unflushed = await store.close({ flush: true, timeoutMs: Math.max(0, untilMs - this.#clock.monotonic()) });
     if (unflushed !== undefined) {
       this.#logger.warn({ err: unflushed }, 'Memtables were not flushed. The next start replays the log');
-    }
-    this.#time.close();
-    await cluster.close();
-    await this.#telemetry.stop(LAST_TELEMETRY_MS);
-    try {
-      await this.#dataDir.assertNotLost();
-    } finally {
-      await this.#dataDir.lock.release();
     }
   }
 
   /** The listeners open before the cluster, because they serve liveness probes and gossip needs their addresses. */
-  async #listen(): Promise<void> {
+  async #listen(): Promise<NodeListeners> {
     this.#listeners = this.#host.ports({
       config: this.#config,
       node: this.#service,
@@ -361,11 +390,11 @@ class NodeLifecycle {
       tls: this.#parts.security?.frontEnd,
       credentials: this.#parts.security?.credentials,
     });
-    this.#undo.push(() => this.#listeners.close());
     await this.#listeners.listen();
+    return this.#listeners;
   }
 
-  #openCluster(signal: AbortSignal): Promise<ClusterRuntime> {
+  #openCluster(dataDir: DataDir, listeners: NodeListeners, signal: AbortSignal): Promise<ClusterRuntime> {
     return ClusterRuntime.open({
       host: this.#host,
       config: this.#config,
@@ -374,10 +403,10 @@ class NodeLifecycle {
       random: this.#random,
       meter: this.#meter,
       logger: this.#logger,
-      dataDir: this.#dataDir,
+      dataDir,
       credentials: this.#parts.security?.credentials,
-      rpcAddress: this.#listeners.rpcAddress,
-      httpAddress: this.#listeners.httpAddress,
+      rpcAddress: listeners.rpcAddress,
+      httpAddress: listeners.httpAddress,
       version: VERSION,
       newClusterId: () => toHex(this.#randomBytes(16)),
       newStartId: () => toHex(this.#randomBytes(4)),
@@ -387,11 +416,11 @@ class NodeLifecycle {
   }
 
   /** Opens the store and logs what the replay found. */
-  async #openStore(cluster: ClusterRuntime): Promise<OpenedStore> {
-    const { nodeId, dataDir, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
+  async #openStore(dataDir: DataDir, cluster: ClusterRuntime): Promise<OpenedStore> {
+    const { nodeId, memtableBytes, blockCacheBytes, logSegmentBytes, ballastBytes, fsync } = this.#config;
     const { pinnedAllowanceBytes } = this.#config;
     this.#health.watchMemoryBudget();
-    const dirs = await this.#dataDir.store();
+    const dirs = await dataDir.store();
     const settings = {
       nodeId,
       clusterId: cluster.clusterId,
@@ -408,7 +437,7 @@ class NodeLifecycle {
       ballastBytes,
       fsync,
       pacingFloorPercent: this.#config.pacingFloorPercent,
-      hasGroupPerShard: this.#dataDir.identity?.groups === undefined,
+      hasGroupPerShard: dataDir.identity?.groups === undefined,
     };
     const environment = {
       fs: this.#fs,
@@ -424,7 +453,7 @@ class NodeLifecycle {
     try {
       opened = await openStore(settings, environment, cluster.storeDependencies());
     } catch (error) {
-      throw asStartupError(dataDir, error);
+      throw asStartupError(this.#config.dataDir, error);
     }
     this.#parts.opened = opened;
     const { groups, entriesReplayed, cut } = opened.report;
@@ -443,35 +472,33 @@ class NodeLifecycle {
     return Math.floor((bytes * (1 - MEMTABLE_SPREAD * this.#random())) / 4096) * 4096;
   }
 
-  async #serveIntegrity(opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {
+  async #serveIntegrity(dataDir: DataDir, opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {
     this.#parts.integrity = await serveIntegrity({
       config: this.#config,
       opened,
       cluster,
-      checkFile: new AtomicFile(this.#fs, (await this.#dataDir.store()).lastCheck),
+      checkFile: new AtomicFile(this.#fs, (await dataDir.store()).lastCheck),
       clock: this.#clock,
       nowMs: () => this.#nowMs(),
       random: this.#random,
       meter: this.#meter,
       logger: this.#logger,
     });
-    this.#undo.push(() => this.#parts.integrity?.close());
   }
 
-  async #serveBackups(opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {
+  async #serveBackups(dataDir: DataDir, opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {
     this.#parts.backups = await serveBackups(this.#backup, {
       opened,
       cluster,
       users: this.#users,
       fs: this.#fs,
-      lastBackupPath: (await this.#dataDir.store()).lastBackup,
+      lastBackupPath: (await dataDir.store()).lastBackup,
       clock: this.#clock,
       time: this.#time,
       nowMs: () => this.#nowMs(),
       meter: this.#meter,
       logger: this.#logger,
     });
-    this.#undo.push(() => this.#parts.backups?.close());
   }
 
   async #serve(opened: OpenedStore, cluster: ClusterRuntime): Promise<void> {

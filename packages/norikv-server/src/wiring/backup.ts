@@ -48,7 +48,7 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
   const cuts = new CutCoordinator({
     participant,
     peers,
-    calls: () => cluster.calls,
+    calls: cluster.calls,
     clock,
     time,
     users,

@@ -42,7 +42,7 @@ export const serveCheck = async (deps: CheckDependencies): Promise<ServedCheck> 
   cluster.serve(PEER_METHOD.check, (body) => participant.handle(body));
   const state = () => cluster.meta.state;
   const { peers } = cluster;
-  const coordinator = new CheckCoordinator({ participant, peers, calls: () => cluster.calls, state, clock });
+  const coordinator = new CheckCoordinator({ participant, peers, calls: cluster.calls, state, clock });
   return {
     run: (request, signal) => coordinator.check(request, signal),
     status: () => record.status(),

@@ -296,7 +296,7 @@ export class ClusterRuntime {
     return this.#meta;
   }
 
-  /** Undefined: there are no other nodes. */
+  /** Undefined until the store is opened, and if there are no other nodes. It never changes afterwards. */
   get calls(): PeerCalls | undefined {
     return this.#transport;
   }

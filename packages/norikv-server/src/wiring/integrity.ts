@@ -42,7 +42,7 @@ export interface ServedIntegrity {
 /** Starts the background work, and serves the calls of other nodes. The node must know the meta state. */
 export const serveIntegrity = async (deps: IntegrityDependencies): Promise<ServedIntegrity> => {
   const { config, opened, cluster } = deps;
-  const repair = new ReplicaRepair({ ...deps, ...opened, peers: cluster.peers, calls: () => cluster.calls });
+  const repair = new ReplicaRepair({ ...deps, ...opened, peers: cluster.peers, calls: cluster.calls });
   // Before the source serves, so that it never sends a replica that is known to have diverged.
   const check = await serveCheck({
     ...deps,

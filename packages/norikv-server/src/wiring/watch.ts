@@ -43,7 +43,7 @@ export const serveWatches = ({
   const service = new WatchService({
     router,
     clusterId: hexToBytes(cluster.clusterId),
-    client: new ReplicaClient({ server, peers, calls: () => cluster.calls }),
+    client: new ReplicaClient({ server, peers, calls: cluster.calls }),
     operations: forwarder,
     features,
     refusal: () => cluster.refusal,

@@ -24,7 +24,7 @@ export interface CutCoordinatorDependencies {
   readonly participant: CutParticipant;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: () => PeerCalls | undefined;
+  readonly calls: PeerCalls | undefined;
   readonly clock: Clock;
   readonly time: ClusterTime;
   readonly users: Pick<UserDirectory, 'table' | 'refresh'>;
@@ -154,7 +154,7 @@ export class CutCoordinator {
     const { peers, participant, calls } = this.#deps;
     if (nodeId === peers.nodeId) return participant.run(step);
     // Another node is reachable only through the calls.
-    return decodeLogEnds(await calls()!.call(nodeId, PEER_METHOD.backupCut, encodeCutStep(step), timeoutMs));
+    return decodeLogEnds(await calls!.call(nodeId, PEER_METHOD.backupCut, encodeCutStep(step), timeoutMs));
   }
 
   async #retry<T>(deadlineMs: number, work: () => Promise<T>): Promise<T> {

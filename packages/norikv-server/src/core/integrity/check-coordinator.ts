@@ -33,7 +33,7 @@ export interface CheckCoordinatorDependencies {
   readonly participant: Pick<CheckParticipant, 'run' | 'isClosed'>;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: () => PeerCalls | undefined;
+  readonly calls: PeerCalls | undefined;
   readonly state: () => Pick<MetaState, 'nodes' | 'groupIds'>;
   readonly clock: Clock;
 }
@@ -206,7 +206,7 @@ export class CheckCoordinator {
     try {
       if (nodeId === peers.nodeId) return await participant.run(step);
       if (!peers.reachable().includes(nodeId)) return failed('the node is down or unreachable');
-      const response = calls()!.call(nodeId, PEER_METHOD.check, encodeCheckStep(step), timeoutOf(run, nodeId));
+      const response = calls!.call(nodeId, PEER_METHOD.check, encodeCheckStep(step), timeoutOf(run, nodeId));
       return decodeReplicaReport(await response);
     } catch (error) {
       const { code, message, isLost } = asNodeError(error);

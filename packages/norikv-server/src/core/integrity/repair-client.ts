@@ -48,13 +48,13 @@ export interface RemoteSnapshot {
 
 /** The calls for one repair of one replica. All of them reject at once when `signal` is aborted. */
 export class RepairClient {
-  readonly #calls: () => PeerCalls | undefined;
+  readonly #calls: PeerCalls | undefined;
   readonly #group: GroupId;
   readonly #signal: AbortSignal;
   /** Failed copies, by source. */
   readonly #failures = new Map<string, number>();
 
-  constructor(calls: () => PeerCalls | undefined, group: GroupId, signal: AbortSignal) {
+  constructor(calls: PeerCalls | undefined, group: GroupId, signal: AbortSignal) {
     this.#calls = calls;
     this.#group = group;
     this.#signal = signal;
@@ -123,7 +123,7 @@ export class RepairClient {
   }
 
   async #call(nodeId: string, step: RepairStep, timeoutMs: number): Promise<Uint8Array> {
-    const calls = this.#calls();
+    const calls = this.#calls;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
     return abortable(calls.call(nodeId, PEER_METHOD.repair, encodeRepairStep(step), timeoutMs), this.#signal);
   }

@@ -28,7 +28,7 @@ export interface RepairJobDependencies {
   readonly rebuild: ReplicaRebuild;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: () => PeerCalls | undefined;
+  readonly calls: PeerCalls | undefined;
   readonly clock: Clock;
   readonly reporter: RepairReporter;
   readonly slots: RepairSlots;

@@ -22,7 +22,7 @@ export interface ReplicaClientDependencies {
   readonly server: Pick<ChangeServer, 'locate' | 'pin' | 'read'>;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: () => PeerCalls | undefined;
+  readonly calls: PeerCalls | undefined;
 }
 
 /** Waits for its turn to read from a node. */
@@ -87,7 +87,7 @@ export class ReplicaClient {
   }
 
   #call(nodeId: string, request: ChangesRequest, timeoutMs: number): Promise<Uint8Array> {
-    const calls = this.#deps.calls();
+    const { calls } = this.#deps;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
     return calls.call(nodeId, PEER_METHOD.readChanges, encodeChangesRequest(request), timeoutMs);
   }

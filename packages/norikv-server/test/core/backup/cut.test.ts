@@ -47,7 +47,7 @@ const coordinatorOn = (nodeId: string, overrides: Partial<CutCoordinatorDependen
   new CutCoordinator({
     participant: participants.get(nodeId)!,
     peers: { nodeId, reachable: () => NODES.filter((other) => other !== nodeId), hostsOf },
-    calls: () => calls,
+    calls,
     clock: cluster.clock,
     time: localTime(cluster.clock),
     users: { table: UserTable.EMPTY, refresh: async () => true },

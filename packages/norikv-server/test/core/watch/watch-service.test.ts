@@ -18,7 +18,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
   const service = new WatchService({
     router: new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 4)),
     clusterId: new Uint8Array(16),
-    client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, calls: unused }),
+    client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, calls: undefined }),
     operations: { get: unused, scan: unused },
     features: { requireTransactions: () => undefined },
     refusal: unused,

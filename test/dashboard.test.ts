@@ -34,7 +34,7 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
 
   beforeAll(async () => {
     [cluster, browser] = await Promise.all([
-      startTestCluster({ nodes: 3 }),
+      startTestCluster({ nodes: 3, replicationGroups: 24 }),
       chromium.launch({ executablePath: chromiumPath ?? 'chromium', args: ['--no-sandbox'] }),
     ]);
   });
@@ -113,7 +113,7 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
   let browser: Browser;
 
   beforeAll(async () => {
-    cluster = await startTestCluster({ secure: true });
+    cluster = await startTestCluster({ secure: true, replicationGroups: 24 });
     // The browser trusts the keys of these three nodes, and no other private certificate.
     const pins = ['n1', 'n2', 'n3'].map((id) => {
       const { publicKey } = new X509Certificate(readFileSync(join(cluster.certsDir!, id, 'tls.crt')));

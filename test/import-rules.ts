@@ -62,7 +62,7 @@ const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
   'node.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'wiring'], packages: 'any', external: true },
   'index.ts': { layers: ['domain', 'ports', 'core', 'config', 'adapters', 'node.ts'], packages: 'any', external: true },
   // The public test cluster.
-  testing: { layers: ['ports', 'adapters', 'config', 'node.ts'], packages: 'any', external: true },
+  testing: { layers: ['domain', 'ports', 'adapters', 'config', 'node.ts'], packages: 'any', external: true },
   'testing.ts': { layers: ['testing'], packages: [], external: false },
   // What the backup commands do outside a node: the repository, taking backups, restoring, import and export.
   backup: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },

@@ -7,7 +7,7 @@ import { startTestCluster } from '../src/testing.js';
 const GET = { ':method': 'POST', ':path': '/norikv.v1.Kv/Get', 'content-type': 'application/json' };
 
 test('a test node can be killed while clients open HTTP/2 streams', async () => {
-  const cluster = await startTestCluster({ nodes: 1 });
+  const cluster = await startTestCluster({ nodes: 1, replicationGroups: 24 });
   try {
     await cluster.client.put('a', 'kept');
     for (let round = 0; round < 3; round++) {

@@ -11,7 +11,7 @@ const LONG_TIMEOUT = { timeoutMs: 60_000 };
 afterEach(() => vi.unstubAllEnvs());
 
 test('a secure cluster needs its token, and survives a partition and a jump in time', async () => {
-  const cluster = await startTestCluster({ secure: true });
+  const cluster = await startTestCluster({ secure: true, replicationGroups: 24 });
   try {
     const anonymous = NoriClient.connect({ ...cluster.clientOptions, token: '' });
     await expect(anonymous).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
@@ -34,7 +34,7 @@ test('a secure cluster needs its token, and survives a partition and a jump in t
 
 test('a plain cluster ignores the variables', async () => {
   for (const name of ['NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN_FILE']) vi.stubEnv(name, 'of-another-cluster');
-  const cluster = await startTestCluster({ nodes: 1 });
+  const cluster = await startTestCluster({ nodes: 1, replicationGroups: 24 });
   try {
     expect(await cluster.client.getString('a', LONG_TIMEOUT)).toBeUndefined();
   } finally {

@@ -2,6 +2,7 @@
 // keys of one shard, so that one node leads them.
 
 import { NoriClient } from 'norikv-client';
+import { loadKeyHasher } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../src/testing.js';
 
@@ -15,7 +16,7 @@ const text = (value: Uint8Array | undefined) => value && new TextDecoder().decod
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await startTestCluster({ zones: ['a', 'b', 'c'] });
+  cluster = await startTestCluster({ zones: ['a', 'b', 'c'], replicationGroups: 24 });
 });
 afterAll(() => cluster?.close());
 
@@ -36,8 +37,8 @@ const leader = async (): Promise<string> => {
     const { stores, shardLeaders, shardTerms } = (await (
       await fetch(`${cluster.httpEndpoints[0]}/meta/cluster`)
     ).json()) as View;
-    const shard = shardTerms.findIndex((term) => term > 0);
-    if (shard >= 0) return stores[shardLeaders[shard]! - 1]!.nodeId;
+    const shard = (await loadKeyHasher()).shardOf(new TextEncoder().encode('{t}'), shardTerms.length);
+    if (shardTerms[shard]! > 0) return stores[shardLeaders[shard]! - 1]!.nodeId;
     await write('any', '');
   }
 };
@@ -110,6 +111,26 @@ test('rejects invalid arguments with a clear message', async () => {
   await expect(startTestCluster({ zones: ['a b'] })).rejects.toThrow('zones must list');
   await cluster.kill('n3');
   await expect(cluster.pause('n3')).rejects.toThrow('n3 cannot be paused because it is not running.');
+});
+
+test.each([0, 1025, 2.5, Number.NaN, '24', null])('rejects replicationGroups: %o', async (given) => {
+  await expect(startTestCluster({ replicationGroups: given as number })).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    message: expect.stringContaining('replicationGroups must be an integer from 1 to 1024, but is '),
+  });
+});
+
+const healthOf = async ({ httpEndpoints }: TestCluster): Promise<unknown> =>
+  (await fetch(`${httpEndpoints[0]}/health`)).json();
+
+test('has the requested number of Raft groups, also after restarts', async () => {
+  expect(await healthOf(cluster)).toMatchObject({ groupCount: 24 });
+});
+
+test('has one Raft group per shard without replicationGroups', async () => {
+  await using perShard = await startTestCluster({ nodes: 1 });
+  await perShard.client.put('key', 'value', LONG_TIMEOUT);
+  expect(await healthOf(perShard)).toMatchObject({ groupCount: 1024 });
 });
 
 test('each node has its zone', async () => {

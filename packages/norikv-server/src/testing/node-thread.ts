@@ -4,6 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { type Clock, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
 import { openDataDir } from '../adapters/storage/data-dir.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { startNode } from '../node.js';
 import { silentLogger } from '../ports/logger.js';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
@@ -46,10 +47,12 @@ const fail = (error: unknown) => {
 
 /** Writes the cluster identity in advance. Bootstrapping by discovery would double the startup time. */
 const bootstrap = async (): Promise<void> => {
-  const { dataDir: dir, nodeId } = config;
+  const { dataDir: dir, nodeId, replicationGroups = SHARD_COUNT } = config;
   const { identity, saveIdentity, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
   const members = ports.map((_, each) => `n${each + 1}`);
-  if (identity === undefined) await saveIdentity({ clusterId, phase: 'formed', members });
+  // An identity without a number of groups means one group per shard.
+  const layout = replicationGroups === SHARD_COUNT ? {} : { groups: replicationGroups };
+  if (identity === undefined) await saveIdentity({ clusterId, phase: 'formed', members, ...layout });
   await lock.release();
 };
 

@@ -4,8 +4,10 @@ import { rmSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { freePorts, HOST } from './free-ports.js';
 import type { CertificatesData, NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
@@ -22,6 +24,11 @@ export interface TestClusterOptions {
   readonly secure?: boolean;
   /** The zone of each node, starting with `n1`; empty for none. It also sets the default of `nodes`. */
   readonly zones?: readonly string[];
+  /**
+   * The number of Raft groups, 1 to 1,024. Default: 1,024, one per shard. Clusters of `norikv start` have 24 by
+   * default, and need far fewer elections to fail over.
+   */
+  readonly replicationGroups?: number;
 }
 
 const NODES_MAX = 9;
@@ -41,6 +48,7 @@ export const startTestCluster = async ({
   zones,
   nodes = zones?.length ?? 3,
   secure = false,
+  replicationGroups = SHARD_COUNT,
 }: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
@@ -52,10 +60,14 @@ export const startTestCluster = async ({
     const why = `zones must list one name for each of the ${nodes} nodes, such as "us-east-1a", or "" for none.`;
     throw new TestClusterError('INVALID_ARGUMENT', why);
   }
+  if (!Number.isInteger(replicationGroups) || replicationGroups < 1 || replicationGroups > SHARD_COUNT) {
+    const why = `replicationGroups must be an integer from 1 to ${SHARD_COUNT}, but is ${inspect(replicationGroups)}.`;
+    throw new TestClusterError('INVALID_ARGUMENT', why);
+  }
   for (let tries = 1; ; tries++) {
     try {
       const dir = await mkdtemp(join(tmpdir(), 'norikv-test-'));
-      return await TestCluster.start(dir, await portsOf(nodes), secure, zones);
+      return await TestCluster.start(dir, await portsOf(nodes), secure, zones, replicationGroups);
     } catch (error) {
       const { code } = ((error as Error).cause ?? {}) as { readonly code?: string };
       if (tries === START_TRIES || !code?.endsWith('_IN_USE')) throw error;
@@ -76,7 +88,7 @@ const portsOf = async (nodes: number): Promise<readonly NodePorts[]> => {
 /**
  * A cluster for testing programs that use NoriKV. Each node runs in its own thread, listens on loopback ports and keeps
  * its data in a temporary directory. Nodes are named `n1`, `n2` and so on. A fault is in effect once the method's
- * promise resolves. Every shard has its own Raft group, unlike in a default cluster.
+ * promise resolves.
  */
 export class TestCluster {
   /** The client address (`host:port`) of each node. It does not change when the node restarts. */
@@ -89,14 +101,22 @@ export class TestCluster {
   readonly #dir: string;
   readonly #ports: readonly NodePorts[];
   readonly #zones: readonly string[];
+  readonly #replicationGroups: number;
   readonly #shared;
   readonly #nodes: NodeHandle[] = [];
   #rootToken: string | undefined;
   #client: NoriClient | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(dir: string, ports: readonly NodePorts[], secure: boolean, zones: readonly string[]) {
+  private constructor(
+    dir: string,
+    ports: readonly NodePorts[],
+    secure: boolean,
+    zones: readonly string[],
+    replicationGroups: number,
+  ) {
     this.#zones = zones;
+    this.#replicationGroups = replicationGroups;
     this.#dir = dir;
     this.#ports = ports;
     this.#shared = newSharedState(ports.length);
@@ -113,8 +133,9 @@ export class TestCluster {
     ports: readonly NodePorts[],
     secure = false,
     zones: readonly string[] = [],
+    replicationGroups: number = SHARD_COUNT,
   ): Promise<TestCluster> {
-    const cluster = new TestCluster(dir, ports, secure, [...zones]);
+    const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups);
     try {
       if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
       await Promise.all(ports.map((_, index) => cluster.#startNode(index)));
@@ -237,7 +258,7 @@ export class TestCluster {
       index,
       ports: this.#ports,
       shared: this.#shared,
-      config: { ...config, zone: this.#zones[index] ?? '' },
+      config: { ...config, zone: this.#zones[index] ?? '', replicationGroups: this.#replicationGroups },
     });
     this.#nodes[index] = node;
     await node.ready;

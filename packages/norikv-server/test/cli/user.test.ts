@@ -14,7 +14,7 @@ let cluster: TestCluster;
 let token = '';
 
 beforeAll(async () => {
-  cluster = await startTestCluster({ nodes: 3, secure: true });
+  cluster = await startTestCluster({ nodes: 3, secure: true, replicationGroups: 24 });
 }, 60_000);
 
 afterAll(() => cluster?.close());

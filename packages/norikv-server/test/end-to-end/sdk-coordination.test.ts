@@ -20,7 +20,7 @@ const text = (bytes: Uint8Array | undefined) => bytes && new TextDecoder().decod
 let cluster: TestCluster;
 let writer: NoriClient;
 beforeAll(async () => {
-  cluster = await startTestCluster();
+  cluster = await startTestCluster({ replicationGroups: 24 });
   writer = await NoriClient.connect({ ...cluster.clientOptions, timeoutMs });
 });
 afterAll(async () => {

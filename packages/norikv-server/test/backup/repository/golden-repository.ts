@@ -55,7 +55,7 @@ const fillBlock = async (store: DirectoryStore): Promise<void> => {
 
 export const makeGolden = (path: string): Promise<void> =>
   withDirectory(async (dir) => {
-    const cluster = await startTestCluster({ nodes: 3, secure: true });
+    const cluster = await startTestCluster({ nodes: 3, secure: true, replicationGroups: 24 });
     const client = await NoriClient.connect(cluster.clientOptions);
     const env = {
       NORIKV_ENDPOINTS: cluster.endpoints.join(),

@@ -19,6 +19,7 @@ const CONFIG: NodeConfig = {
     blockCacheBytes: 1024 * 1024,
     logSegmentBytes: 4 * 1024 * 1024,
     ballastBytes: 0,
+    replicationGroups: 24,
   },
 };
 

@@ -5,7 +5,11 @@ export default library(
   {
     programs: { cli: 'src/cli/main.ts', launch: 'src/cli/launch.ts' },
     threads: { 'test-node': 'src/testing/node-thread.ts', 'test-certificates': 'src/testing/certificates-thread.ts' },
-    // The built nori-observe has its own copy of opentelemetry-js. The server uses the packages that it depends on.
-    inlined: { 'nori-observe/otlp': '../nori-observe/src/otlp.ts' },
+    inlined: {
+      // The built nori-observe has its own copy of opentelemetry-js. The server uses the packages that it depends on.
+      'nori-observe/otlp': '../nori-observe/src/otlp.ts',
+      // A private package. The test cluster uses its port allocator.
+      'nori-testkit': '../nori-testkit/src/index.ts',
+    },
   },
 );

@@ -1,6 +1,5 @@
 export { EventHeap } from './event-heap.js';
 export { FaultLink, type FaultLinkMode, FaultProxy, type FaultProxyOptions } from './fault-proxy.js';
-export { freePort } from './free-port.js';
 export {
   type CheckOptions,
   checkLinearizability,
@@ -17,6 +16,7 @@ export {
   type RegisterValue,
   registerMap,
 } from './linearizability/register-map.js';
+export { freePort, freePorts, type PortOptions, type PortReservation, reservePorts } from './ports.js';
 export { Rng } from './rng.js';
 export { seedFromEnv } from './seed-from-env.js';
 export {

@@ -1,9 +1,9 @@
 // The replicated map of the README on three processes.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'vitest';
+import { freePorts } from 'nori-testkit';
 
 const SOURCE = fileURLToPath(new URL('../readme-map.mjs', import.meta.url));
 
@@ -26,7 +26,7 @@ export class MapProcesses {
   /** Writes the program to `script`, changing only its ports. It runs in `dir`. */
   static async prepare(script: string, dir: string, env: NodeJS.ProcessEnv = process.env): Promise<MapProcesses> {
     const source = readFileSync(SOURCE, 'utf8');
-    const [peerPort, httpPort] = [await freePorts(20_000), await freePorts(25_000)];
+    const [peerPort, httpPort] = [await freeBasePort(), await freeBasePort()];
     const placed = source.replace('[7000, 9000]', `[${peerPort}, ${httpPort}]`);
     expect(placed).not.toBe(source);
     writeFileSync(script, placed);
@@ -80,22 +80,5 @@ export class MapProcesses {
   }
 }
 
-/**
- * Finds a port p among the 5,000 from `first` on, such that p + 1 to p + 3 are free. Other tests use ports below
- * 20,000, or ports that the system assigns.
- */
-async function freePorts(first: number): Promise<number> {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const base = first + Math.floor(Math.random() * 5_000);
-    if ((await Promise.all([1, 2, 3].map((n) => isFree(base + n)))).every(Boolean)) return base;
-  }
-  throw new Error('There are no three free ports in a row.');
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
-}
+/** Returns p such that p + 1 to p + 3 are free. */
+const freeBasePort = async (): Promise<number> => (await freePorts(3, { consecutive: true }))[0]! - 1;

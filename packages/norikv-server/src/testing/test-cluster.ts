@@ -5,16 +5,16 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
-import { freePorts, HOST } from './free-ports.js';
 import type { CertificatesData, NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
 import { newSharedState } from './shared-state.js';
 import { startThread } from './start-thread.js';
 import { TestClusterError } from './test-cluster-error.js';
-import { testConfig } from './test-config.js';
+import { HOST, testConfig } from './test-config.js';
 
 /** Options of {@link startTestCluster}. */
 export interface TestClusterOptions {
@@ -32,7 +32,7 @@ export interface TestClusterOptions {
 }
 
 const NODES_MAX = 9;
-/** Another process may take a port between the check and the node's start. */
+/** A program that does not reserve its ports may take one before the node starts. */
 const START_TRIES = 3;
 /** Directories of open clusters, which are removed when the process exits. */
 const directories = new Set<string>();
@@ -65,10 +65,12 @@ export const startTestCluster = async ({
     throw new TestClusterError('INVALID_ARGUMENT', why);
   }
   for (let tries = 1; ; tries++) {
+    const { ports, release } = await reservePorts(4 * nodes);
     try {
       const dir = await mkdtemp(join(tmpdir(), 'norikv-test-'));
-      return await TestCluster.start(dir, await portsOf(nodes), secure, zones, replicationGroups);
+      return await TestCluster.start(dir, portsByNode(ports), secure, zones, replicationGroups, release);
     } catch (error) {
+      release();
       const { code } = ((error as Error).cause ?? {}) as { readonly code?: string };
       if (tries === START_TRIES || !code?.endsWith('_IN_USE')) throw error;
     }
@@ -77,13 +79,11 @@ export const startTestCluster = async ({
 
 const isZone = (zone: unknown): boolean => typeof zone === 'string' && ZONE_PATTERN.test(zone);
 
-const portsOf = async (nodes: number): Promise<readonly NodePorts[]> => {
-  const free = await freePorts(4 * nodes);
-  return Array.from({ length: nodes }, (_, index) => {
+const portsByNode = (free: readonly number[]): readonly NodePorts[] =>
+  Array.from({ length: free.length / 4 }, (_, index) => {
     const [rpc, http, peer, gossip] = free.slice(4 * index) as [number, number, number, number];
     return { rpc, http, peer, gossip };
   });
-};
 
 /**
  * A cluster for testing programs that use NoriKV. Each node runs in its own thread, listens on loopback ports and keeps
@@ -104,6 +104,7 @@ export class TestCluster {
   readonly #replicationGroups: number;
   readonly #shared;
   readonly #nodes: NodeHandle[] = [];
+  #releasePorts: (() => void) | undefined;
   #rootToken: string | undefined;
   #client: NoriClient | undefined;
   #closing: Promise<void> | undefined;
@@ -134,8 +135,10 @@ export class TestCluster {
     secure = false,
     zones: readonly string[] = [],
     replicationGroups: number = SHARD_COUNT,
+    releasePorts?: () => void,
   ): Promise<TestCluster> {
     const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups);
+    cluster.#releasePorts = releasePorts;
     try {
       if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
       await Promise.all(ports.map((_, index) => cluster.#startNode(index)));
@@ -240,6 +243,7 @@ export class TestCluster {
   async #close(): Promise<void> {
     await this.#client?.close();
     await Promise.all(this.#nodes.map((node) => node.kill()));
+    this.#releasePorts?.();
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 3 });
     directories.delete(this.#dir);
     if (directories.size === 0) process.off('exit', removeDirectories);

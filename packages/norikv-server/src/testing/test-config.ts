@@ -2,9 +2,9 @@
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf, planMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
-import { HOST } from './free-ports.js';
 import type { NodePorts } from './messages.js';
 
+export const HOST = '127.0.0.1';
 const MIB = 1024 * 1024;
 
 /** @param ports of all nodes */

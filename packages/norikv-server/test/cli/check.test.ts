@@ -16,9 +16,9 @@ import { AtomicFile } from '../../src/adapters/storage/atomic-file.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import { testConfig } from '../../src/testing/test-config.js';
 import { norikv } from './norikv.js';
+import { freePorts } from 'nori-testkit';
 
 const GROUPS = 5;
 const KEYS = 100;

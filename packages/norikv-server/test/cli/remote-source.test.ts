@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
 import { Credentials } from 'norikv-client';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
@@ -22,7 +23,6 @@ import { asGroupId } from '../../src/domain/cluster/groups.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupNode, BackupSource, LogEntry, LogPosition } from '../../src/ports/backup.js';
 import { silentLogger } from '../../src/ports/logger.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import { testConfig } from '../../src/testing/test-config.js';
 
 const WAIT = { timeout: 30_000, interval: 50 };

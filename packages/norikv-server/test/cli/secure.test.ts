@@ -12,8 +12,8 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { createCa, DAY_MS, issueCertificate } from '../../src/adapters/pki/certificates.js';
 import { generateToken } from '../../src/adapters/users/tokens.js';
-import { freePorts, portIfFree } from '../../src/testing/free-ports.js';
 import { ENTRY, norikv } from './norikv.js';
+import { freePorts } from 'nori-testkit';
 
 const scratch = mkdtempSync(join(tmpdir(), 'norikv-secure-'));
 const dataDir = join(scratch, "the user's $cluster");
@@ -23,13 +23,6 @@ let basePort: number;
 let cluster: Awaited<ReturnType<typeof startCluster>>;
 /** The variables after the printed lines have been pasted into a shell. */
 let root: Record<string, string>;
-
-/** A node of a local cluster uses four consecutive ports. */
-const freeBasePort = async (): Promise<number> => {
-  const [port] = await freePorts(1);
-  const next = await Promise.all([1, 2, 3].map((offset) => portIfFree(port! + offset)));
-  return next.includes(undefined) ? freeBasePort() : port!;
-};
 
 const startCluster = async (flags: readonly string[], env: Readonly<Record<string, string>> = {}) => {
   const args = ['cluster', '--nodes', '1', '--base-port', String(basePort), '--data-dir', dataDir, ...flags];
@@ -48,7 +41,8 @@ const startCluster = async (flags: readonly string[], env: Readonly<Record<strin
 };
 
 beforeAll(async () => {
-  basePort = await freeBasePort();
+  // A node of a local cluster uses four consecutive ports.
+  basePort = (await freePorts(4, { consecutive: true }))[0]!;
   cluster = await startCluster(['--secure']);
   const script = `${cluster.text.match(/^export .*$/gm)!.join('\n')}\nenv`;
   const variables = execFileSync('sh', ['-c', script], { encoding: 'utf8', env: { PATH: process.env.PATH } });

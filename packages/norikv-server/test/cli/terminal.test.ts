@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { framesOf } from '../../src/cli/cluster-frames.js';
 import { formatTable, quoted, writeError } from '../../src/cli/output.js';
@@ -10,7 +11,6 @@ import { sessionOptions } from '../../src/cli/session.js';
 import { topScreen } from '../../src/cli/top-screen.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import { testConfig } from '../../src/testing/test-config.js';
 import { norikv } from './norikv.js';
 

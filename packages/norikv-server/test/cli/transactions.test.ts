@@ -4,13 +4,13 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { describeFailure } from '../../src/cli/failure.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { decodeCursor, encodeCursor } from '../../src/core/watch/cursor.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import { testConfig } from '../../src/testing/test-config.js';
 import { launch, norikv, withDirectory } from './norikv.js';
 

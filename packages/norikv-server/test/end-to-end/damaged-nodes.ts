@@ -10,10 +10,10 @@ import { expect, vi } from 'vitest';
 import { loadConfig } from '../../src/config/load.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { recordedLog } from '../adapters/support/certs-dir.js';
+import { freePorts } from 'nori-testkit';
 
 export const eventually = <T>(check: () => T | Promise<T>): Promise<T> =>
   vi.waitFor(check, { timeout: 45_000, interval: 20 });

@@ -17,9 +17,9 @@ import { openSystemWriter } from '../../src/cli/backup/writer.js';
 import { loadConfig } from '../../src/config/load.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
-import { freePorts } from '../../src/testing/free-ports.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
 import { norikv } from '../cli/norikv.js';
+import { freePorts } from 'nori-testkit';
 
 const TIMEOUT_MS = 120_000;
 const KEYS = Array.from({ length: 100 }, (_, i) => `shop:${i}`);

@@ -11,7 +11,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { skipping } from '../../../../test/prerequisites.js';
 import { buildProgram } from '../../src/cli/program.js';
 import { NO_BALLAST, ServerCluster } from '../cluster/server-cluster.js';
-import { launch, NodeProcess, norikv } from './norikv.js';
+import { NodeProcess } from '../node-process.js';
+import { launch, norikv } from './norikv.js';
 
 const KEYS = 600;
 const VALUE_BYTES = 2000;
@@ -191,6 +192,6 @@ test('--follow takes backups until SIGTERM, and --at restores the state before a
     const refused = await norikv(['backup', dest, '--endpoints', node.rpc]);
     expect(refused.stderr).toContain('norikv: REPOSITORY_FOREIGN: ');
   } finally {
-    await node.end('SIGKILL');
+    await node.kill();
   }
 });

@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ENTRY, NodeProcess, norikv, norikvCutOff, withDirectory } from './norikv.js';
+import { ENTRY, NodeProcess } from '../node-process.js';
+import { norikv, norikvCutOff, withDirectory } from './norikv.js';
 
 const startFailure = async (dataDir: string, flags: readonly string[] = []) => {
   const ports = flags.includes('--rpc-addr') ? [] : ['--rpc-addr', '127.0.0.1:0'];
@@ -28,7 +29,7 @@ describe('commands', () => {
 
   afterAll(async () => {
     await db?.close();
-    await node?.end('SIGKILL');
+    await node?.kill();
     await rm(dataDir, { recursive: true, force: true });
   });
 
@@ -231,7 +232,7 @@ test('the example session of docs/cli.md prints what the page shows', async () =
     // The session wrote one key, which activates one group and all its shards.
     const { text } = await norikv(['status', '--endpoints', node.rpc]);
     expect(text).toMatch(/^raft groups +1 of 24 have data on this node\nshards +4[23] of 1024 /m);
-    expect(await node.end('SIGTERM')).toBe(0);
+    expect(await node.stop()).toBe(0);
   });
 });
 
@@ -251,12 +252,10 @@ describe('start', () => {
   test('prints one ready line on stdout and its log on stderr, and ends with 0 on SIGTERM', async () => {
     await withDirectory(async (dir) => {
       const node = await NodeProcess.start(dir, ['--node-id', 'n7', '--log-format', 'json']);
-      expect(node.readyLine).toBe(
-        `norikv ready pid=${node.pid} node=n7 rpc=${node.rpc} http=${node.ready.http} data=${dir}`,
-      );
-      expect(node.ready.http).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
-      expect(await node.end('SIGTERM')).toBe(0);
-      const lines = node.stderr.trimEnd().split('\n');
+      expect(node.readyLine).toBe(`norikv ready pid=${node.pid} node=n7 rpc=${node.rpc} http=${node.http} data=${dir}`);
+      expect(node.http).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
+      expect(await node.stop()).toBe(0);
+      const lines = node.log.trimEnd().split('\n');
       for (const line of lines) expect(JSON.parse(line)).toMatchObject({ node: 'n7' });
     });
   });
@@ -264,8 +263,8 @@ describe('start', () => {
   test.skipIf(process.platform === 'win32')('shuts down gracefully on repeated SIGHUP', async () => {
     await withDirectory(async (dir) => {
       const node = await NodeProcess.start(dir, ['--log-format', 'json']);
-      expect(await node.end('SIGUSR2', 'SIGHUP', 'SIGHUP')).toBe(0);
-      expect(node.stderr).toContain('"Stopped"');
+      expect(await node.stop(['SIGUSR2', 'SIGHUP', 'SIGHUP'])).toBe(0);
+      expect(node.log).toContain('"Stopped"');
     });
   });
 
@@ -274,7 +273,7 @@ describe('start', () => {
       const node = await NodeProcess.start(dir, ['--log-level', 'trace']);
       node.stopReading();
       expect((await norikv(['put', 'still', 'there', '--endpoints', node.rpc])).code).toBe(0);
-      expect(await node.end('SIGTERM')).toBe(0);
+      expect(await node.stop()).toBe(0);
     });
   });
 
@@ -282,11 +281,11 @@ describe('start', () => {
     await withDirectory(async (dir) => {
       const first = await NodeProcess.start(dir);
       expect((await norikv(['put', 'kept', 'value', '--endpoints', first.rpc])).code).toBe(0);
-      expect(await first.end('SIGKILL')).toBeNull();
+      expect(await first.stop(['SIGKILL'])).toBeNull();
       const second = await NodeProcess.start(dir);
       expect((await norikv(['get', 'kept', '--endpoints', second.rpc])).text).toBe('value\n');
       // Under npm, one Ctrl-C is delivered twice.
-      expect(await second.end('SIGINT', 'SIGINT')).toBe(0);
+      expect(await second.stop(['SIGINT', 'SIGINT'])).toBe(0);
     });
   });
 

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { ENTRY, NodeProcess, norikv, withDirectory } from './norikv.js';
+import { ENTRY, NodeProcess } from '../node-process.js';
+import { norikv, withDirectory } from './norikv.js';
 
 const run = promisify(execFile);
 const canBecomeAnother = process.platform === 'linux' && 'execve' in process;
@@ -13,21 +14,21 @@ const canBecomeAnother = process.platform === 'linux' && 'execve' in process;
 test.skipIf(!canBecomeAnother)('a node keeps its PID and gets huge pages and a larger young generation', async () => {
   await withDirectory(async (dir) => {
     const node = await NodeProcess.start(dir);
-    expect(node.ready.pid).toBe(String(node.pid));
+    expect(node.readyLine).toContain(` pid=${node.pid} `);
     const environment = await readFile(`/proc/${node.pid}/environ`, 'utf8');
     expect(environment.split('\0')).toContain('GLIBC_TUNABLES=glibc.malloc.hugetlb=1');
     expect(await readFile(`/proc/${node.pid}/cmdline`, 'utf8')).toContain('--max-semi-space-size=32\0');
-    expect(await node.end('SIGTERM')).toBe(0);
+    expect(await node.stop()).toBe(0);
   });
 });
 
 test.skipIf(process.platform === 'win32')('a node under nohup ignores SIGHUP', async () => {
   await withDirectory(async (dir) => {
-    const node = await NodeProcess.start(dir, [], ['bash', '-c', 'nohup "$@"', 'bash']);
+    const node = await NodeProcess.start(dir, [], { wrapper: ['bash', '-c', 'nohup "$@"', 'bash'] });
     node.signal('SIGHUP');
     expect((await norikv(['put', 'still', 'there', '--endpoints', node.rpc])).code).toBe(0);
-    expect(await node.end('SIGTERM')).toBe(0);
-    expect(node.stderr).not.toContain('SIGHUP');
+    expect(await node.stop()).toBe(0);
+    expect(node.log).not.toContain('SIGHUP');
   });
 });
 
@@ -53,7 +54,7 @@ test('the default data directory is ./data if only that holds a node, else ./nor
       ['norikv-data', './norikv-data'],
     ]) {
       const node = await NodeProcess.start(join(dir, made!));
-      await node.end('SIGTERM');
+      await node.stop();
       expect(await dataDir()).toBe(expected);
     }
   });

@@ -4,28 +4,13 @@ import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-
-/** The published entry point. */
-export const ENTRY = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
-
-/** The environment for commands, without the caller's NORIKV_* variables. */
-const environment = (extra: Readonly<Record<string, string>>): NodeJS.ProcessEnv => ({
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_'))),
-  ...extra,
-});
+import { ENTRY, environment, type Variables } from '../node-process.js';
 
 /** Starts a command. The caller must end it. */
-export const launch = (
-  args: readonly string[],
-  env: Readonly<Record<string, string>> = {},
-  by: readonly string[] = [],
-): ChildProcessWithoutNullStreams => {
-  const [command, ...rest] = [...by, ENTRY, ...args];
-  return spawn(command!, rest, { env: environment(env), stdio: 'pipe' });
-};
+export const launch = (args: readonly string[], env: Variables = {}): ChildProcessWithoutNullStreams =>
+  spawn(ENTRY, args, { env: environment(env), stdio: 'pipe' });
 
-const launchIntoFile = (path: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) =>
+const launchIntoFile = (path: string, args: readonly string[], env: Variables = {}) =>
   spawn('sh', ['-c', 'ulimit -f 16; exec "$@" > "$0"', path, ENTRY, ...args], { env: environment(env), stdio: 'pipe' });
 
 export interface Finished {
@@ -36,7 +21,7 @@ export interface Finished {
 }
 
 export interface RunOptions {
-  readonly env?: Readonly<Record<string, string>>;
+  readonly env?: Variables;
   readonly input?: Uint8Array;
   /** Leaves stdin open after the input. */
   readonly isEndless?: boolean;
@@ -74,77 +59,6 @@ export const norikvCutOff = async (args: readonly string[]): Promise<{ code: num
   const [code] = (await once(child, 'exit')) as [number | null];
   return { code, stderr };
 };
-
-/** A node in a process of its own. */
-export class NodeProcess {
-  readonly #child: ChildProcessWithoutNullStreams;
-  readonly #exit: Promise<number | null>;
-  #stderr = '';
-  /** Fields of the ready line. */
-  readonly ready: Readonly<Record<string, string>> = {};
-  readyLine = '';
-
-  private constructor(child: ChildProcessWithoutNullStreams) {
-    this.#child = child;
-    this.#exit = once(child, 'exit').then(([code]) => code as number | null);
-    child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-      this.#stderr += chunk;
-    });
-  }
-
-  /** Starts a node on free ports and waits for its ready line. @param by a wrapper command, such as nohup */
-  static async start(dataDir: string, flags: readonly string[] = [], by: readonly string[] = []): Promise<NodeProcess> {
-    const ports = ['--rpc-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0'];
-    const node = new NodeProcess(launch(['start', '--data-dir', dataDir, ...ports, ...flags], {}, by));
-    const line = await Promise.race([node.#firstLine(), node.#exit.then(() => undefined)]);
-    if (line === undefined) throw new Error(`The node did not start: ${node.#stderr}`);
-    node.readyLine = line;
-    Object.assign(
-      node.ready,
-      Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value])),
-    );
-    return node;
-  }
-
-  get rpc(): string {
-    return this.ready.rpc ?? '';
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
-  get stderr(): string {
-    return this.#stderr;
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
-  }
-
-  /** Closes the pipes that its stdout and stderr write to. */
-  stopReading(): void {
-    this.#child.stdout.destroy();
-    this.#child.stderr.destroy();
-  }
-
-  /** Sends a signal and waits for the end; returns the exit code, null if a signal ended it. */
-  async end(...signals: readonly NodeJS.Signals[]): Promise<number | null> {
-    for (const signal of signals) this.#child.kill(signal);
-    return this.#exit;
-  }
-
-  #firstLine(): Promise<string> {
-    return new Promise((resolve) => {
-      let text = '';
-      this.#child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
-        text += chunk;
-        const end = text.indexOf('\n');
-        if (end >= 0) resolve(text.slice(0, end));
-      });
-    });
-  }
-}
 
 /** Runs `use` with a new directory, which is removed afterwards. */
 export const withDirectory = async <T>(use: (dir: string) => Promise<T>): Promise<T> => {

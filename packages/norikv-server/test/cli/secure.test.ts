@@ -9,11 +9,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { gunzipSync } from 'node:zlib';
+import { freePorts } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { createCa, DAY_MS, issueCertificate } from '../../src/adapters/pki/certificates.js';
 import { generateToken } from '../../src/adapters/users/tokens.js';
-import { ENTRY, norikv } from './norikv.js';
-import { freePorts } from 'nori-testkit';
+import { ENTRY } from '../node-process.js';
+import { norikv } from './norikv.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'norikv-secure-'));
 const dataDir = join(scratch, "the user's $cluster");

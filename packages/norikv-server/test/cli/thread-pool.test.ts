@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { threadLimit, threadPoolSize } from '../../src/cli/thread-pool.js';
-import { ENTRY, withDirectory } from './norikv.js';
+import { ENTRY } from '../node-process.js';
+import { withDirectory } from './norikv.js';
 
 const ROOT_ENTRY = fileURLToPath(new URL('../../../../bin/norikv.js', import.meta.url));
 /** Node.js itself has about seven threads besides the pool. */

@@ -7,10 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NoriClient, type ScanEntry } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ENTRY, NodeProcess, norikv, type RunOptions } from './norikv.js';
+import { ENTRY, NodeProcess } from '../node-process.js';
+import { norikv, type RunOptions } from './norikv.js';
 
 const HOUR_MS = 3_600_000;
-const BINARY_KEY = Buffer.from('odd:\xff', 'latin1');
+const ENTRY_KEY = Buffer.from('odd:\xff', 'latin1');
 
 let node: NodeProcess;
 let db: NoriClient;
@@ -38,7 +39,7 @@ beforeAll(async () => {
   db = await NoriClient.connect({ endpoints: [node.rpc] });
   await Promise.all([
     db.put('odd:text', '\ufeffé😀\0\x1b[2J\r\n\u2028'),
-    db.put(BINARY_KEY, Uint8Array.of(0xed, 0xa0, 0x80)),
+    db.put(ENTRY_KEY, Uint8Array.of(0xed, 0xa0, 0x80)),
     db.put('odd:ttl', '', { ttlMs: HOUR_MS }),
     // More than a pipe holds.
     ...Array.from({ length: 20 }, (_, i) => db.put(`large:${i}`, 'x'.repeat(100_000))),
@@ -48,7 +49,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await db?.close();
-  await node?.end('SIGKILL');
+  await node?.kill();
   await rm(dir, { recursive: true, force: true });
 });
 

@@ -3,8 +3,9 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type ServerCluster, textOf } from './server-cluster.js';
-import { type Exit, ServerProcess } from './server-process.js';
+import { ServerProcess } from './server-process.js';
 import { pause } from './store-client.js';
+import type { Exit } from '../node-process.js';
 
 const ANY_PORT = '127.0.0.1:0';
 

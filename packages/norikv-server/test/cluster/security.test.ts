@@ -20,8 +20,9 @@ import { rotate } from '../../src/adapters/pki/rotation.js';
 import { expectLinearizable, historyOf } from './checker.js';
 import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster, textOf, type View } from './server-cluster.js';
-import { BINARY, ServerProcess } from './server-process.js';
+import { ServerProcess } from './server-process.js';
 import { freshValue, type KvClient, Observations, pause, StoreClient } from './store-client.js';
+import { ENTRY } from '../node-process.js';
 
 /** The last release without TLS. */
 const RELEASE = 'd8ed619';
@@ -116,7 +117,7 @@ const metric = async (series: string): Promise<number> => {
 /** Runs `norikv user` as root, and returns the token that it prints, if any. */
 const user = async (...args: string[]): Promise<string> => {
   const env = { ...process.env, NORIKV_CERTS_DIR: certs, NORIKV_TOKEN_FILE: join(certs, 'root.token') };
-  const command = [BINARY, 'user', ...args, '--endpoints', cluster.rpc(1)];
+  const command = [ENTRY, 'user', ...args, '--endpoints', cluster.rpc(1)];
   const { stdout } = await promisify(execFile)(process.execPath, command, { env });
   return /nkv_[\w-]+/.exec(stdout)?.[0] ?? '';
 };

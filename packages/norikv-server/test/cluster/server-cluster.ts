@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type FaultLink, FaultProxy, freePort } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
+import type { Exit } from '../node-process.js';
 import { dialledBy } from './handshake.js';
-import { type Exit, type FaultCommand, ServerProcess } from './server-process.js';
+import { type FaultCommand, ServerProcess } from './server-process.js';
 
 export interface ServerClusterOptions {
   readonly nodes: number;

@@ -12,7 +12,8 @@ import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-d
 import { EXIT, STARTUP_EXIT } from '../../src/cli/failure.js';
 import { memoryEnvironment, memoryOptions } from '../../src/cli/memory-options.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
-import { ENTRY, withDirectory } from '../cli/norikv.js';
+import { withDirectory } from '../cli/norikv.js';
+import { ENTRY } from '../node-process.js';
 import { type Container, type Environment, readCompose, readImage, runContainer } from './containers.js';
 
 const UNIT = fileURLToPath(new URL('../../../../deploy/norikv.service', import.meta.url));

@@ -17,7 +17,7 @@ import { NoriClient } from 'norikv-client';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { readText, root } from '../../../../test/workspace.js';
 import { environmentOf, SETTINGS } from '../../src/config/settings.js';
-import { ENTRY } from '../cli/norikv.js';
+import { ENTRY } from '../node-process.js';
 import { kubectl } from './kubernetes/kubectl-commands.js';
 import { LocalKubernetes } from './kubernetes/local-kubernetes.js';
 import { matches, readKustomization, type Strings } from './kubernetes/objects.js';

@@ -18,19 +18,20 @@ import { NoriClient } from 'norikv-client';
 import { Kv } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
 
 const KEYS = 60;
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let nodes: LaunchedNode[] = [];
+let nodes: NodeProcess[] = [];
 /** The advertised RPC addresses: a load balancer for all nodes, a link that is cut, and one that never responds. */
 let advertised: FaultProxy[] = [];
 /** The load balancer's backends, used in rotation. */
 let targets: string[] = [];
-let launch: (number: number) => Promise<LaunchedNode>;
+let launch: (number: number) => Promise<NodeProcess>;
 
 beforeAll(async () => {
   dir = await temporaryDir();
@@ -53,7 +54,7 @@ afterAll(async () => {
 });
 
 /** Round robin, as behind a load balancer. */
-const nodeFor = (turn: number): LaunchedNode => nodes[turn % nodes.length]!;
+const nodeFor = (turn: number): NodeProcess => nodes[turn % nodes.length]!;
 
 const forwardedCount = async (): Promise<number> => {
   const pages = await Promise.all(nodes.map(async ({ http }) => (await fetch(`${http}/metrics`)).text()));

@@ -5,8 +5,9 @@ import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { skipping } from '../../../../test/prerequisites.js';
 import { type Finished, norikv } from '../cli/norikv.js';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { launchNode, temporaryDir } from './launch.js';
 import { freeGossipAddress, withRetries } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 300;
@@ -16,7 +17,7 @@ const keys = Array.from({ length: KEYS }, (_, i) => `key ${i}`);
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let gossip: readonly string[];
-const nodes = new Map<string, LaunchedNode>();
+const nodes = new Map<string, NodeProcess>();
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -85,7 +86,7 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
   const giveUpMs = performance.now() + TIMEOUT_MS;
   while (!(await holds().catch(() => false))) {
     if (performance.now() > giveUpMs) {
-      const logs = [...nodes].map(([id, node]) => `${id}: ${node.log()}`).join('\n');
+      const logs = [...nodes].map(([id, node]) => `${id}: ${node.log}`).join('\n');
       throw new Error(`Timed out waiting until ${what}\n${logs}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 200));

@@ -7,11 +7,12 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { STARTUP_EXIT } from '../../src/cli/failure.js';
 import { encodeDescriptor, type NodeDescriptor, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
 import type { StartupErrorCode } from '../../src/domain/startup-error.js';
-import { LaunchError, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { launchNode, temporaryDir } from './launch.js';
 import { freeGossipAddress } from './launch-cluster.js';
+import { LaunchError, type NodeProcess } from '../node-process.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-const nodes: LaunchedNode[] = [];
+const nodes: NodeProcess[] = [];
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -30,7 +31,7 @@ interface Start {
   readonly expect?: number;
 }
 
-const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count }: Start): Promise<LaunchedNode> => {
+const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count }: Start): Promise<NodeProcess> => {
   const node = await launchNode(join(dir.path, dataDir), [
     ...['--node-id', id, '--gossip-addr', gossip, '--peer-addr', '127.0.0.1:0', '--join', seeds.join(',')],
     ...(count === undefined ? [] : ['--expect', String(count)]),
@@ -59,13 +60,13 @@ const refusal = async (what: Start): Promise<string> => {
 /** Like {@link refusal}, for a node that may be ready for a moment first. */
 const lateRefusal = async (what: Start): Promise<string> => {
   const { code, log } = await start(what).then(
-    async (node) => ({ code: (await node.exited).code, log: node.log() }),
+    async (node) => ({ code: (await node.exited).code, log: node.log }),
     (failure: LaunchError) => ({ code: failure.code, log: failure.stderr }),
   );
   return withExit(code, log.trim().split('\n').at(-1)!);
 };
 
-const nodeStates = async (node: LaunchedNode): Promise<string[]> => {
+const nodeStates = async (node: NodeProcess): Promise<string[]> => {
   const view = (await (await fetch(`${node.http}/meta/cluster`)).json()) as {
     nodes: { nodeId: string; state: string }[];
   };
@@ -85,11 +86,11 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
     if (await holds().catch(() => false)) return;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  throw new Error(`Timed out waiting until ${what}\n${nodes.map((node) => node.log()).join('\n')}`);
+  throw new Error(`Timed out waiting until ${what}\n${nodes.map((node) => node.log).join('\n')}`);
 };
 
 describe('a running cluster', { timeout: 90_000 }, () => {
-  let first: LaunchedNode;
+  let first: NodeProcess;
   let gossip: string;
 
   beforeEach(async () => {
@@ -171,7 +172,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     await client.put('key', 'value');
     await client.close();
     await new Promise((resolve) => setTimeout(resolve, 2000));
-    expect(restored.log()).not.toContain('DATA_OUTDATED');
+    expect(restored.log).not.toContain('DATA_OUTDATED');
   });
 
   test('refuses a node that has lost its store, also while it waits for the cluster', async () => {

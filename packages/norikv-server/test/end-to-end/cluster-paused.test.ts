@@ -2,11 +2,12 @@
 // nodes report a new leader. Pings are disabled, so that they cannot trigger the failover.
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import { temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let nodes: LaunchedNode[] = [];
+let nodes: NodeProcess[] = [];
 
 beforeAll(async () => {
   dir = await temporaryDir();
@@ -38,11 +39,11 @@ test('operations that wait at a paused leader are applied once by its successor'
     await Promise.all(keys.map((key) => count(key, 3)));
     const under = Promise.all(keys.map((key) => count(key, 20)));
     await new Promise((resolve) => setTimeout(resolve, 20));
-    nodes[1]!.process.kill('SIGSTOP');
+    nodes[1]!.signal('SIGSTOP');
     await under;
     const found = await Promise.all(keys.map((key) => client.get(key)));
     expect(found.map((each) => new TextDecoder().decode(each!.value))).toEqual(keys.map(() => '23'));
-    nodes[1]!.process.kill('SIGCONT');
+    nodes[1]!.signal('SIGCONT');
     await Promise.all(keys.map((key) => count(key, 3)));
     expect(client.stats().failed).toBe(0);
   } finally {

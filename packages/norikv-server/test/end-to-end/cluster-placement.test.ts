@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { launchNode, temporaryDir } from './launch.js';
 import { type ClusterPlan, clusterArguments, freeGossipAddress, planCluster, withRetries } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 /** With NORIKV_LONG=1 the dead node also returns, and another one joins. */
 const IS_LONG = process.env.NORIKV_LONG === '1';
@@ -24,7 +25,7 @@ for (let i = 0; keys.length < KEYS; i++) {
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let plan: ClusterPlan;
-const nodes = new Map<number, LaunchedNode>();
+const nodes = new Map<number, NodeProcess>();
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -75,7 +76,7 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
   const giveUpMs = performance.now() + TIMEOUT_MS;
   while (!(await holds().catch(() => false))) {
     if (performance.now() > giveUpMs) {
-      const logs = [...nodes].map(([number, node]) => `n${number}: ${node.log()}`).join('\n');
+      const logs = [...nodes].map(([number, node]) => `n${number}: ${node.log}`).join('\n');
       throw new Error(`Timed out waiting until ${what}: ${JSON.stringify(await countsAt(1))}\n${logs}`);
     }
     await new Promise((resolve) => setTimeout(resolve, 200));

@@ -1,12 +1,13 @@
 // Scans on clusters of real processes: every node returns the keys of all groups, merged in order.
 import { NoriClient, type ScanOptions } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import { temporaryDir } from './launch.js';
 import { type ClusterPlan, launchMember, planCluster } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let plan: ClusterPlan;
-const nodes: LaunchedNode[] = [];
+const nodes: NodeProcess[] = [];
 const clients: NoriClient[] = [];
 
 beforeEach(async () => {
@@ -167,7 +168,7 @@ describe('a cluster of three nodes', { timeout: 180_000 }, () => {
     const client = await connect(1, 3);
     const model = new Map<string, string>();
     await fill(client, model, 'k:', 200);
-    nodes[1]!.process.kill('SIGSTOP');
+    nodes[1]!.signal('SIGSTOP');
     expect(await withRetries(() => scan(client))).toEqual(rowsOf(model));
     await nodes[1]!.kill();
     await fill(client, model, 'later:', 50);

@@ -10,17 +10,18 @@ import { createCa } from '../../src/adapters/pki/certificates.js';
 import { nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import { temporaryDir } from './launch.js';
 import { type ClusterPlan, launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let plan: ClusterPlan;
-const nodes = new Map<number, LaunchedNode>();
+const nodes = new Map<number, NodeProcess>();
 
-const launch = async (number: number): Promise<LaunchedNode> => {
+const launch = async (number: number): Promise<NodeProcess> => {
   const node = await launchMember(plan, number);
   nodes.set(number, node);
   return node;
@@ -54,7 +55,7 @@ const until = async (what: string, holds: () => Promise<boolean>): Promise<void>
     if (await holds().catch(() => false)) return;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  throw new Error(`Timed out waiting until ${what}\n${[...nodes.values()].map((node) => node.log()).join('\n')}`);
+  throw new Error(`Timed out waiting until ${what}\n${[...nodes.values()].map((node) => node.log).join('\n')}`);
 };
 
 const put = async (through: number, from: number, value: string): Promise<void> => {
@@ -146,8 +147,8 @@ test('the cluster keeps serving when a node is killed, and the node rejoins afte
 test('a node transfers its leaderships before it stops', { timeout: 120_000 }, async () => {
   const stopped = nodes.get(1)!;
   expect(await stopped.stop()).toBe(0);
-  const reported = stopped.log().match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
-  expect(reported, stopped.log()).toBeDefined();
+  const reported = stopped.log.match(/\{[^\n]*Transferred leadership to other nodes[^\n]*\}/)?.[0];
+  expect(reported, stopped.log).toBeDefined();
   expect((JSON.parse(reported!) as { handedOver: number }).handedOver).toBeGreaterThan(0);
   await put(3, 3000, 'fourth');
   await launch(1);

@@ -5,11 +5,12 @@ import { readFile } from 'node:fs/promises';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { attributesOf, type MockCollector, startCollector } from '../../../nori-observe/test/mock-collector.js';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
 import { launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
 import { isPrometheusWanted, type Prometheus, startPrometheus } from './prometheus.js';
 
-const nodes: LaunchedNode[] = [];
+const nodes: NodeProcess[] = [];
 let collector: MockCollector;
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let prometheus: Promise<Prometheus> | undefined;
@@ -61,7 +62,7 @@ test('exports metrics, and warns about an unsupported variable', async () => {
   const names = () => collector.items('metrics').map(({ name }) => name);
   const expected = expect.arrayContaining(['norikv_requests', 'norikv_wal_fsync_duration_seconds']);
   await expect.poll(names, { timeout: 20_000 }).toEqual(expected);
-  expect(nodes[0]!.log()).toContain('OTEL_EXPORTER_OTLP_PROTOCOL is \\"http/json\\"');
+  expect(nodes[0]!.log).toContain('OTEL_EXPORTER_OTLP_PROTOCOL is \\"http/json\\"');
 });
 
 const PARENT = 'b7ad6b7169203331';

@@ -3,10 +3,11 @@ import { mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promi
 import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { LaunchError, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { LaunchError, type NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-const nodes: LaunchedNode[] = [];
+const nodes: NodeProcess[] = [];
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -16,7 +17,7 @@ afterEach(async () => {
   await dir.remove();
 });
 
-const launch = async (args: readonly string[] = []): Promise<LaunchedNode> => {
+const launch = async (args: readonly string[] = []): Promise<NodeProcess> => {
   const node = await launchNode(dir.path, args);
   nodes.push(node);
   return node;
@@ -44,7 +45,7 @@ const contents = async (path: string): Promise<Record<string, string>> => {
   return all;
 };
 
-const fill = async (node: LaunchedNode, from: number, to: number): Promise<void> => {
+const fill = async (node: NodeProcess, from: number, to: number): Promise<void> => {
   const client = await NoriClient.connect({ endpoints: [node.rpc] });
   for (let i = from; i < to; i += 50) {
     await Promise.all(
@@ -86,7 +87,7 @@ describe('a data directory', () => {
     const client = await NoriClient.connect({ endpoints: [node.rpc] });
     expect((await client.get('key 0'))?.value).toBeDefined();
     await client.close();
-    expect(node.log()).toContain('rename that directory');
+    expect(node.log).toContain('rename that directory');
     expect(await readdir(dir.path)).toEqual(['data\r']);
   });
 
@@ -139,8 +140,8 @@ describe('a damaged log', () => {
     const junk = Buffer.alloc(777, 0xa5);
     await writeFile(segment, Buffer.concat([bytes, junk]));
     const again = await launch(['--log-format', 'json']);
-    expect(again.log()).toContain('777');
-    expect(again.log()).toContain(segment);
+    expect(again.log).toContain('777');
+    expect(again.log).toContain(segment);
     const client = await NoriClient.connect({ endpoints: [again.rpc] });
     for (let i = 0; i < 100; i++) {
       expect(new TextDecoder().decode((await client.get(`key ${i}`))!.value)).toBe(`value ${i}`);

@@ -3,8 +3,9 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import type { NodeProcess } from '../node-process.js';
 import { type GoldenTxns, writeTxns } from './golden-txns.js';
-import { type LaunchedNode, launchNode } from './launch.js';
+import { launchNode } from './launch.js';
 import { clusterArguments, planCluster } from './launch-cluster.js';
 
 /** One operation of a write. */
@@ -69,7 +70,7 @@ interface ResultFrame {
  * Sends a write with its idempotency key to each node in turn, until the leader takes it. `ageMs` > 0 marks a retry.
  */
 export const send = async (
-  nodes: readonly LaunchedNode[],
+  nodes: readonly NodeProcess[],
   { client, sequence, rows }: Pick<GoldenWrite, 'client' | 'sequence' | 'rows'>,
   ageMs: number,
 ): Promise<Answer> => {
@@ -110,7 +111,7 @@ export const send = async (
 };
 
 /** Starts the nodes whose directories are in `dir`: n1, n2, … */
-export const launchAll = async (dir: string, count: number): Promise<LaunchedNode[]> => {
+export const launchAll = async (dir: string, count: number): Promise<NodeProcess[]> => {
   const plan = await planCluster(dir, count);
   return Promise.all(
     Array.from({ length: count }, (_, i) =>
@@ -120,7 +121,7 @@ export const launchAll = async (dir: string, count: number): Promise<LaunchedNod
 };
 
 const writeAll = async (
-  nodes: readonly LaunchedNode[],
+  nodes: readonly NodeProcess[],
   client: number,
   writes: readonly (readonly Row[])[],
 ): Promise<GoldenWrite[]> => {

@@ -2,7 +2,7 @@
 // history after a cursor.
 import { type Change, NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
-import type { LaunchedNode } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
 
 /** Of all keys that the transactions write. */
 export const TXN_PREFIX = '{txn}';
@@ -35,7 +35,7 @@ const requestsFor = (name: string): object[] => [
 const CHANGES_PER_ROUND = 5;
 
 /** `ageMs` > 0 marks a retry. */
-const send = async ({ rpc }: LaunchedNode, request: object, sequence: number, ageMs: number): Promise<unknown> => {
+const send = async ({ rpc }: NodeProcess, request: object, sequence: number, ageMs: number): Promise<unknown> => {
   const identity = { clientId: Buffer.alloc(16, 6).toString('base64'), sequence, floor: 1, ageMs };
   const response = await fetch(`http://${rpc}/norikv.v1.Kv/Txn`, {
     method: 'POST',
@@ -49,7 +49,7 @@ const send = async ({ rpc }: LaunchedNode, request: object, sequence: number, ag
 const describe = ({ kind, key, value = Buffer.of(), version, expiresAtMs }: Change): string =>
   [kind, Buffer.from(key), Buffer.from(value), version.term, version.index, expiresAtMs].join();
 
-const readChanges = async (node: LaunchedNode, cursor: string | undefined, count: number) => {
+const readChanges = async (node: NodeProcess, cursor: string | undefined, count: number) => {
   await using client = await NoriClient.connect({ endpoints: node.rpc, timeoutMs: 60_000 });
   const changes: string[] = [];
   for await (const batch of client.watch({ prefix: TXN_PREFIX, cursor })) {
@@ -60,7 +60,7 @@ const readChanges = async (node: LaunchedNode, cursor: string | undefined, count
 };
 
 /** Sends a round of transactions, and returns all that were sent so far. */
-export const writeTxns = async (node: LaunchedNode, earlier?: GoldenTxns): Promise<GoldenTxns> => {
+export const writeTxns = async (node: NodeProcess, earlier?: GoldenTxns): Promise<GoldenTxns> => {
   const { cursor } = earlier ?? (await readChanges(node, undefined, 0));
   const calls = [...(earlier?.calls ?? [])];
   for (const request of requestsFor(`key ${calls.length}`)) {
@@ -71,7 +71,7 @@ export const writeTxns = async (node: LaunchedNode, earlier?: GoldenTxns): Promi
 };
 
 /** Retries get their original responses and change nothing, the cursor resumes, and the counter continues. */
-export const checkTxns = async (node: LaunchedNode, { cursor, calls, changes }: GoldenTxns): Promise<void> => {
+export const checkTxns = async (node: NodeProcess, { cursor, calls, changes }: GoldenTxns): Promise<void> => {
   for (const [i, { request, response }] of calls.entries())
     expect(await send(node, request, i + 1, 5)).toEqual(response);
   await send(node, { writes: [write('INCREMENT', 'count', { by: 1 })] }, calls.length + 1, 0);

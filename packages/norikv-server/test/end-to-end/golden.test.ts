@@ -7,9 +7,10 @@ import { fileURLToPath } from 'node:url';
 import { Lsm } from 'nori-lsm';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
+import type { NodeProcess } from '../node-process.js';
 import { expectedEntries, type GoldenWrite, launchAll, makeGolden, send, unpackGolden } from './golden-data.js';
 import { checkTxns, TXN_PREFIX } from './golden-txns.js';
-import { type LaunchedNode, temporaryDir } from './launch.js';
+import { temporaryDir } from './launch.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
@@ -27,7 +28,7 @@ if (level?.startsWith('level-') === true) {
 }
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.br'));
 
-const entriesOf = async (nodes: readonly LaunchedNode[]): Promise<[string, string, string][]> => {
+const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string, string][]> => {
   const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc) });
   try {
     const found: [string, string, string][] = [];

@@ -1,7 +1,8 @@
 // Starts the nodes of a cluster as child processes, on loopback and free ports.
 import { join } from 'node:path';
 import { freePort } from 'nori-testkit';
-import { type LaunchedNode, launchNode } from './launch.js';
+import { launchNode } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
 
 /** An address whose port is free for UDP and TCP alike. */
 export const freeGossipAddress = async (host = '127.0.0.1'): Promise<string> =>
@@ -29,7 +30,7 @@ export const launchMember = (
   number: number,
   args: readonly string[] = [],
   env: Readonly<Record<string, string>> = {},
-): Promise<LaunchedNode> => launchNode(join(plan.dir, `n${number}`), [...clusterArguments(plan, number), ...args], env);
+): Promise<NodeProcess> => launchNode(join(plan.dir, `n${number}`), [...clusterArguments(plan, number), ...args], env);
 
 /** Retries `QUORUM_UNAVAILABLE`, because elections can be slow on a busy machine. */
 export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
@@ -44,7 +45,7 @@ export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
 };
 
 /** Makes the nodes export the backup metrics, which are absent before the first backup. */
-export const reportBackup = async ({ rpc }: LaunchedNode): Promise<void> => {
+export const reportBackup = async ({ rpc }: NodeProcess): Promise<void> => {
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: `{"timeMs":${Date.now()}}` };
   const response = await fetch(`http://${rpc}/norikv.v1.Backup/RecordBackup`, request);
   if (!response.ok) throw new Error(await response.text());

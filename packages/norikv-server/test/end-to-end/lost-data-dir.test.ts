@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { freePort } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let data: string;
-let node: LaunchedNode;
+let node: NodeProcess;
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -24,7 +25,7 @@ afterEach(async () => {
   await dir.remove();
 });
 
-const lastLine = (): string => node.log().trim().split('\n').at(-1)!;
+const lastLine = (): string => node.log.trim().split('\n').at(-1)!;
 
 describe.skipIf(platform() === 'win32')('a node ends with exit code 4 and names its data directory when', () => {
   const losses: Record<string, () => Promise<unknown>> = {
@@ -43,7 +44,7 @@ describe.skipIf(platform() === 'win32')('a node ends with exit code 4 and names 
   };
   test.each(Object.entries(losses))('%s', async (_, lose) => {
     await lose();
-    expect(await node.exited).toEqual({ code: 4, signal: null });
+    expect(await node.exited).toMatchObject({ code: 4, signal: null });
     expect(lastLine()).toContain(`norikv: DATA_DIR_LOST: The data directory ${data} is gone`);
   });
 });

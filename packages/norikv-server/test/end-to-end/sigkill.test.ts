@@ -5,7 +5,8 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { NoriClient, NoriError } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { DEFAULT_BALLAST, type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import type { NodeProcess } from '../node-process.js';
+import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
 const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 4);
 const KEYS = 64;
@@ -19,7 +20,7 @@ interface KeyHistory {
 }
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let node: LaunchedNode | undefined;
+let node: NodeProcess | undefined;
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -30,7 +31,7 @@ afterEach(async () => {
   await dir.remove();
 });
 
-const connect = (launched: LaunchedNode) => NoriClient.connect({ endpoints: [launched.rpc], timeoutMs: 5_000 });
+const connect = (launched: NodeProcess) => NoriClient.connect({ endpoints: [launched.rpc], timeoutMs: 5_000 });
 
 describe('a node killed under load', () => {
   const seed = seedFromEnv();

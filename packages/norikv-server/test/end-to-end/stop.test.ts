@@ -4,14 +4,15 @@ import { connect } from 'node:net';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { launchNode, temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
+import type { NodeProcess } from '../node-process.js';
 
 const KILLED_AFTER_MS = 10_000;
 const VALUE = new Uint8Array(16 * 1024).map((_, i) => (i * 31) ^ (i >> 3));
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let nodes: LaunchedNode[] = [];
+let nodes: NodeProcess[] = [];
 const ends: (() => unknown)[] = [];
 
 beforeEach(async () => {
@@ -24,7 +25,7 @@ afterEach(async () => {
 });
 
 /** Opens each kind of connection that never closes on its own. */
-const occupy = async ({ http, rpc }: LaunchedNode): Promise<void> => {
+const occupy = async ({ http, rpc }: NodeProcess): Promise<void> => {
   const { host, hostname, port } = new URL(http);
   const events = new WebSocket(`ws://${host}/ws/events?format=json`);
   events.on('error', () => {});
@@ -39,7 +40,7 @@ const occupy = async ({ http, rpc }: LaunchedNode): Promise<void> => {
 };
 
 /** Starts a closed-loop write load that runs until the test ends. */
-const load = async (node: LaunchedNode, callers: number): Promise<void> => {
+const load = async (node: NodeProcess, callers: number): Promise<void> => {
   const client = await NoriClient.connect({ endpoints: [node.rpc] });
   let isRunning = true;
   const watch = (async () => {
@@ -55,9 +56,9 @@ const load = async (node: LaunchedNode, callers: number): Promise<void> => {
   });
 };
 
-const msToStop = async (node: LaunchedNode): Promise<number> => {
+const msToStop = async (node: NodeProcess): Promise<number> => {
   const startedMs = performance.now();
-  expect(await node.stop(), node.log()).toBe(0);
+  expect(await node.stop(), node.log).toBe(0);
   return performance.now() - startedMs;
 };
 
@@ -75,7 +76,7 @@ test('a node stops in time with writes in flight after its peers have died', {
 }, async () => {
   const plan = await planCluster(dir.path, 3);
   nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number)));
-  const [first, ...others] = nodes as [LaunchedNode, ...LaunchedNode[]];
+  const [first, ...others] = nodes as [NodeProcess, ...NodeProcess[]];
   await occupy(first);
   await load(first, 64);
   await new Promise((resolve) => setTimeout(resolve, 3_000));

@@ -1,21 +1,20 @@
 // Zones on real nodes: the loss of one, and a change of a node's zone.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSnapshot } from '../../src/ports/kv.js';
-import { type LaunchedNode, launchNode, temporaryDir } from './launch.js';
+import { ENTRY, type NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
 import { launchMember, planCluster, withRetries } from './launch-cluster.js';
 
-const BINARY = fileURLToPath(new URL('../../bin/norikv.js', import.meta.url));
 const KEYS = Array.from({ length: 240 }, (_, i) => `key ${i}`);
 /** Allows for a slow machine. */
 const WAIT = { timeout: 60_000, interval: 200 };
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
-let nodes: LaunchedNode[] = [];
+let nodes: NodeProcess[] = [];
 
 beforeEach(async () => {
   dir = await temporaryDir();
@@ -63,7 +62,7 @@ test('a node records, changes and clears its zone at a restart', { timeout: 120_
     expect(JSON.parse(await textAt('/health'))).toMatchObject({ zone });
     expect(await textAt('/metrics')).toMatch(/^norikv_cluster_feature_level\S* 5$/m);
     if (zone === 'us-east-1a') {
-      const { stdout } = await promisify(execFile)(BINARY, ['status', '-o', 'table', '--endpoints', nodes[0]!.rpc]);
+      const { stdout } = await promisify(execFile)(ENTRY, ['status', '-o', 'table', '--endpoints', nodes[0]!.rpc]);
       expect(stdout).toMatch(/ ZONE\n.* us-east-1a\n/);
     }
     await nodes[0]!.stop();

@@ -5,7 +5,8 @@ import { type Clock, systemClock } from 'nori-io';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parseS3Settings } from '../../../src/backup/stores/s3-settings.js';
 import { S3Store, type S3StoreOptions } from '../../../src/backup/stores/s3-store.js';
-import { NodeProcess, norikv, withDirectory } from '../../cli/norikv.js';
+import { norikv, withDirectory } from '../../cli/norikv.js';
+import { NodeProcess } from '../../node-process.js';
 import { type Fault, startFaultyProxy } from './faulty-proxy.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from './seaweedfs.js';
 
@@ -219,7 +220,7 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
           await run('backup', dest, '--endpoints', source.rpc);
         }
       } finally {
-        await source.end('SIGKILL');
+        await source.kill();
       }
       expect(await run('backup', 'prune', dest, '--keep-days', '0', '-o', 'json')).toMatch(/"removedBackups":\s*1/);
       expect(await run('verify', dest)).toContain('Whole: b2');
@@ -228,7 +229,7 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       try {
         expect(await run('get', 'key', '--endpoints', restored.rpc)).toMatch(/^second/);
       } finally {
-        await restored.end('SIGKILL');
+        await restored.kill();
       }
     }));
 });

@@ -6,9 +6,9 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { transform } from 'esbuild';
-import { freePort } from 'nori-testkit';
+import { freePort, until } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { until } from './helpers/processes.js';
+import { WAIT } from './helpers/processes.js';
 
 const PACKAGES = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
@@ -56,7 +56,7 @@ async function start(...args: readonly string[]) {
   };
   child.stdout.on('data', take);
   child.stderr.on('data', take);
-  await until(() => node.output.includes(' listens on ') || child.exitCode !== null);
+  await until(() => node.output.includes(' listens on ') || child.exitCode !== null, WAIT);
   return node;
 }
 
@@ -73,12 +73,16 @@ test('three processes form a cluster, and the last one reports a crash and a dep
     () =>
       [n2, n3].every(({ output }) => output.includes('n1 is alive (joined)')) &&
       n2.output.includes('n3 is alive (joined)'),
+    WAIT,
   );
   await end(n3.child);
-  await until(() => /n3 is suspected by n[12]/.test(n1.output) && /n3 is dead, suspected by n[12]/.test(n1.output));
+  await until(
+    () => /n3 is suspected by n[12]/.test(n1.output) && /n3 is dead, suspected by n[12]/.test(n1.output),
+    WAIT,
+  );
   n2.child.kill('SIGINT');
-  await until(() => n1.output.includes('n2 has left'));
-  await until(() => n2.child.exitCode !== null);
+  await until(() => n1.output.includes('n2 has left'), WAIT);
+  await until(() => n2.child.exitCode !== null, WAIT);
   expect(n2.child.exitCode).toBe(0);
 });
 

@@ -4,8 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DEFAULT_PROTOCOL, type SwimStats } from 'nori-swim';
+import { sleep, until } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { ProcessCluster, type ProcessOptions, sleep, until } from './helpers/processes.js';
+import { ProcessCluster, type ProcessOptions, WAIT } from './helpers/processes.js';
 
 const KNOWN_WITHIN_MS = 5_000;
 /** Allows for scheduling delays on a busy machine. */
@@ -32,7 +33,7 @@ async function timeUntilKnown(onTestFinished: OnFinished, count: number): Promis
   await sleep(Math.random() * 1_000);
   const killedMs = Date.now();
   await victim.kill();
-  await until(() => survivors.every((member) => member.when('confirm', victim.id) !== undefined));
+  await until(() => survivors.every((member) => member.when('confirm', victim.id) !== undefined), WAIT);
   for (const member of survivors) {
     const isFalse = ({ event }: (typeof member.events)[number]) =>
       event.type === 'confirm' && event.member.id !== victim.id;
@@ -60,7 +61,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     stopped.signal('SIGSTOP');
     await sleep(0.85 * suspicionMult * probeIntervalMs);
     stopped.signal('SIGCONT');
-    await until(() => stopped.events.some(({ event }) => event.type === 'paused'));
+    await until(() => stopped.events.some(({ event }) => event.type === 'paused'), WAIT);
     // Longer than any suspicion from before could last, were it confirmed.
     await sleep(1.5 * suspicionMult * probeIntervalMs);
     for (const member of members) {
@@ -100,7 +101,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
         member.events.flatMap(({ event }) =>
           event.type === 'alive' && event.member.id === 'again' ? [event.reason] : [],
         );
-      await until(() => reasons(a!).includes('restarted') && reasons(b!).includes('restarted'));
+      await until(() => reasons(a!).includes('restarted') && reasons(b!).includes('restarted'), WAIT);
       expect(a!.when('confirm', 'again')).toBeUndefined();
     },
   );
@@ -117,7 +118,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     const started = await cluster(onTestFinished, 2);
     const [a, b] = started.members;
     await b!.kill();
-    await until(() => a!.when('confirm', b!.id) !== undefined);
+    await until(() => a!.when('confirm', b!.id) !== undefined, WAIT);
     const again = await started.add({ id: b!.id });
     expect(again.address).not.toBe(b!.address);
     await again.call('join', [a!.address]);
@@ -154,7 +155,7 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
     const { members } = await cluster(onTestFinished, 3);
     const [a, b, leaving] = members;
     await leaving!.call('leave');
-    await until(() => [a!, b!].every((member) => member.when('leave', leaving!.id) !== undefined));
+    await until(() => [a!, b!].every((member) => member.when('leave', leaving!.id) !== undefined), WAIT);
     await leaving!.kill();
     await sleep(1_000);
     expect([a, b].map((member) => member!.when('suspect', leaving!.id))).toEqual([undefined, undefined]);

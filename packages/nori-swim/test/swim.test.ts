@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RecordingMeter } from 'nori-observe';
 import { type KeyMismatch, type MembershipEvent, PacketCodec, Swim, SwimJoinError, type SwimOptions } from 'nori-swim';
-import { freePort } from 'nori-testkit';
+import { freePort, sleep, until } from 'nori-testkit';
 import { afterEach, describe, expect, test } from 'vitest';
-import { until } from './helpers/processes.js';
+import { WAIT } from './helpers/processes.js';
 
 /** A listener was opened there and closed again. */
 const DEAD = `127.0.0.1:${await freePort()}`;
@@ -35,7 +35,7 @@ async function cluster(ids: readonly string[], options: Partial<SwimOptions> = {
   const nodes: Swim[] = [];
   for (const id of ids) nodes.push(await start(id, options));
   for (const node of nodes.slice(1)) await node.join([nodes[0]!.address]);
-  await until(() => nodes.every((node) => node.members().length === ids.length));
+  await until(() => nodes.every((node) => node.members().length === ids.length), WAIT);
   return nodes;
 }
 
@@ -123,7 +123,7 @@ describe('joining', () => {
     newer.close();
     const udp = createSocket('udp4');
     udp.send(Uint8Array.of(9, 0, 0, 0, 0, 0, 0), Number(a.address.split(':')[1]), '127.0.0.1');
-    await until(() => a.stats().dropped.version === 1 + 1);
+    await until(() => a.stats().dropped.version === 1 + 1, WAIT);
     udp.close();
   });
 });
@@ -131,7 +131,7 @@ describe('joining', () => {
 test('over IPv6', async () => {
   const [a, b] = await cluster(['a', 'b'], { bind: '[::1]:0' });
   expect(a!.address).toMatch(/^\[::1\]:\d+$/);
-  await until(() => a!.members()[1]?.udp === 'reachable');
+  await until(() => a!.members()[1]?.udp === 'reachable', WAIT);
   expect(b!.isAlive('a')).toBe(true);
 });
 
@@ -147,7 +147,7 @@ test('bound to all addresses, it can be reached over IPv4 and IPv6', async () =>
       .map(({ id }) => id)
       .sort(),
   ).toEqual(['all', 'four', 'six']);
-  await until(() => all.members().find(({ id }) => id === 'four')?.udp === 'reachable');
+  await until(() => all.members().find(({ id }) => id === 'four')?.udp === 'reachable', WAIT);
 });
 
 describe('the ID of a live node', () => {
@@ -168,7 +168,7 @@ describe('the ID of a live node', () => {
     const [c, twin] = await cluster(['c', 'b'], { protocol: FAST });
     const seen = collect(twin!);
     await c!.join([a!.address]);
-    await until(() => seen.some(({ type }) => type === 'conflict'));
+    await until(() => seen.some(({ type }) => type === 'conflict'), WAIT);
     await expect(twin!.join([a!.address])).rejects.toMatchObject({ code: 'SWIM_ID_CONFLICT' });
   });
 
@@ -283,8 +283,9 @@ describe('metadata and messages', () => {
     const seen = [b!, c!].map(collect);
     a!.setMetadata(text('new'));
     a!.broadcast(text('hello'));
-    await until(() =>
-      seen.every((events) => ['update', 'message'].every((type) => events.some((event) => event.type === type))),
+    await until(
+      () => seen.every((events) => ['update', 'message'].every((type) => events.some((event) => event.type === type))),
+      WAIT,
     );
     for (const events of seen) {
       expect(events).toContainEqual({ type: 'message', from: 'a', data: text('hello') });
@@ -319,17 +320,17 @@ test('leave marks a member as left, and close alone as dead', async () => {
   const [b, c] = [await start('b', { protocol: FAST }), await start('c', { protocol: FAST })];
   await b.join([a.address]);
   await c.join([a.address]);
-  await until(() => [a, b, c].every((node) => node.members().length === 3));
-  await until(() => meter.count('swim_rtt_seconds') > 0);
+  await until(() => [a, b, c].every((node) => node.members().length === 3), WAIT);
+  await until(() => meter.count('swim_rtt_seconds') > 0, WAIT);
   const seen = collect(a);
   await b.leave();
   await b.leave();
   expect(b.view().self.state).toBe('left');
-  await until(() => seen.some(({ type }) => type === 'leave'));
+  await until(() => seen.some(({ type }) => type === 'leave'), WAIT);
   await b.close();
   expect([a.isAlive('b'), a.view().others.find(({ id }) => id === 'b')?.state]).toEqual([false, 'left']);
   await c.close();
-  await until(() => seen.some(({ type }) => type === 'confirm'));
+  await until(() => seen.some(({ type }) => type === 'confirm'), WAIT);
   expect(seen.filter((event) => event.type === 'confirm' && event.member.id === 'b')).toEqual([]);
   expect(seen.find(({ type }) => type === 'suspect')).toMatchObject({
     by: 'a',
@@ -358,7 +359,6 @@ describe('keys', () => {
   test('rotate without losing a member', async () => {
     const [old, next] = [key(), key()];
     const nodes = await cluster(['a', 'b', 'c'], { keys: [old], protocol: FAST });
-    const pause = () => new Promise((resolve) => setTimeout(resolve, 150));
     for (const [step, which] of [
       ['install', next],
       ['use', next],
@@ -366,7 +366,7 @@ describe('keys', () => {
     ] as const) {
       for (const node of nodes) {
         expect(node.rotateKey(step, which)).toHaveLength(step === 'remove' ? 1 : 2);
-        await pause();
+        await sleep(150);
       }
     }
     const { received, dropped } = nodes.reduce(
@@ -396,7 +396,7 @@ describe('keys', () => {
         await node.close();
         nodes[i] = await start(id, { bind: address, protocol: FAST, ...phase });
         await nodes[i]!.join(nodes.filter((other) => other.id !== id).map((other) => other.address));
-        await until(() => nodes.every((each) => each.members().length === 3));
+        await until(() => nodes.every((each) => each.members().length === 3), WAIT);
       }
     }
     const plain = await start('plain');

@@ -45,3 +45,4 @@ export {
   splitLinks,
 } from './simulated-network.js';
 export { VirtualClock, type VirtualClockOptions } from './virtual-clock.js';
+export { eventually, sleep, type UntilOptions, until, type WaitOptions } from './waiting.js';

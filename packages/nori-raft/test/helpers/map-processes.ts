@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { freePorts, sleep } from 'nori-testkit';
 import { expect } from 'vitest';
-import { freePorts } from 'nori-testkit';
 
 const SOURCE = fileURLToPath(new URL('../readme-map.mjs', import.meta.url));
 
@@ -75,7 +75,7 @@ export class MapProcesses {
       } catch (error) {
         if (attempt === 200) throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await sleep(50);
     }
   }
 }

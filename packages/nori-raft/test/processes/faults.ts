@@ -1,6 +1,5 @@
 // Seeded faults for the process cluster. Process and disk faults run concurrently with link faults.
-import type { Rng } from 'nori-testkit';
-import { pause } from './map-client.js';
+import { type Rng, sleep } from 'nori-testkit';
 import { NUMBERS, type ProcessCluster } from './process-cluster.js';
 
 /** Injects a fault, reports its name, and undoes it after a while. */
@@ -11,7 +10,7 @@ const killed: InjectedFault = async (cluster, rng, tell) => {
   const numbers = all ? NUMBERS : [rng.pick(NUMBERS)];
   tell(`kill ${numbers.join(', ')}`);
   await Promise.all(numbers.map((number) => cluster.kill(number)));
-  await pause(rng.int(1200));
+  await sleep(rng.int(1200));
   await Promise.all(numbers.map((number) => cluster.startNode(number)));
 };
 
@@ -19,7 +18,7 @@ const killedForLong: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`kill ${number} for long`);
   await cluster.kill(number);
-  await pause(rng.range(2500, 4000));
+  await sleep(rng.range(2500, 4000));
   await cluster.startNode(number);
 };
 
@@ -28,7 +27,7 @@ const stopped: InjectedFault = async (cluster, rng, tell) => {
   tell(`stop ${node}`);
   const process = cluster.node(node)!;
   process.signal('SIGSTOP');
-  await pause(rng.range(100, 2500));
+  await sleep(rng.range(100, 2500));
   process.signal('SIGCONT');
 };
 
@@ -36,7 +35,7 @@ const diskStalls: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`stall the disk of ${number}`);
   await cluster.node(number)!.request({ f: 'disk', mode: 'stalled' }, 2000);
-  await pause(rng.range(200, 3000));
+  await sleep(rng.range(200, 3000));
   await cluster.node(number)!.request({ f: 'disk', mode: 'fine' }, 2000);
 };
 
@@ -44,7 +43,7 @@ const diskIsFull: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`fill the disk of ${number}`);
   await cluster.node(number)!.request({ f: 'disk', mode: 'full' }, 2000);
-  await pause(rng.range(200, 3000));
+  await sleep(rng.range(200, 3000));
   await cluster.node(number)!.request({ f: 'disk', mode: 'fine' }, 2000);
 };
 
@@ -52,7 +51,7 @@ const diskFails: InjectedFault = async (cluster, rng, tell) => {
   const number = rng.pick(NUMBERS);
   tell(`fail the disk of ${number}`);
   await cluster.failDisk(number, 1500);
-  await pause(rng.int(1000));
+  await sleep(rng.int(1000));
   await cluster.startNode(number);
 };
 
@@ -68,7 +67,7 @@ const nodeIsCutOff: InjectedFault = async (cluster, rng, tell) => {
   const mode = rng.pick(['held', 'cut'] as const);
   tell(`links of ${number} are ${mode}`);
   for (const link of cluster.linksOf(number)) link.mode = mode;
-  await pause(rng.range(200, 3000));
+  await sleep(rng.range(200, 3000));
   for (const link of cluster.linksOf(number)) link.mode = 'open';
 };
 
@@ -78,7 +77,7 @@ const oneWay: InjectedFault = async (cluster, rng, tell) => {
   tell(`the link from ${from} to ${to} is ${mode}`);
   const link = cluster.link(from!, to!);
   link.mode = mode;
-  await pause(rng.range(200, 3000));
+  await sleep(rng.range(200, 3000));
   link.mode = 'open';
 };
 
@@ -93,7 +92,7 @@ const slow: InjectedFault = async (cluster, rng, tell) => {
   const delayMs = rng.range(5, 250);
   tell(`links of ${number} are slower by ${delayMs} ms`);
   for (const link of cluster.linksOf(number)) link.delayMs = delayMs;
-  await pause(rng.range(300, 2000));
+  await sleep(rng.range(300, 2000));
   for (const link of cluster.linksOf(number)) link.delayMs = 0;
 };
 
@@ -111,7 +110,7 @@ export async function injectFaults(
 ): Promise<void> {
   const series = async (kinds: readonly InjectedFault[], own: Rng) => {
     while (performance.now() < untilMs) {
-      await pause(own.range(100, 1500));
+      await sleep(own.range(100, 1500));
       await own.pick(kinds)(cluster, own, tell);
     }
   };

@@ -1,7 +1,15 @@
 // A client of the replicated map. It runs one call at a time, retries until it completes or times out, and records a
 // history for nori-testkit's checker.
 import { OutcomeSession } from 'nori-raft';
-import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
+import {
+  FAILED,
+  type Operation,
+  type RegisterInput,
+  type RegisterOutput,
+  type Rng,
+  sleep,
+  UNKNOWN,
+} from 'nori-testkit';
 import { NUMBERS, type ProcessCluster } from './process-cluster.js';
 import type { MapCommand } from './protocol.js';
 
@@ -98,7 +106,7 @@ export class MapClient {
     }
     const leader = failure?.leader ?? 0;
     this.#leaders.set(group, leader !== 0 && leader !== asked ? leader : this.#rng.pick(NUMBERS));
-    await pause(this.#rng.range(5, 40));
+    await sleep(this.#rng.range(5, 40));
   }
 
   #leaderOf(group: number): number {
@@ -115,5 +123,3 @@ export class MapClient {
     this.history.push({ process: this.#process, input, output, callAt, returnAt: performance.now() });
   }
 }
-
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -4,11 +4,11 @@
 //   NORI_RAFT_PROCESS_ROUNDS=100 npx vitest run packages/nori-raft/test/processes/processes.test.ts
 //
 // This runs 100 rounds of 12 s of faults.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { injectFaults } from './faults.js';
 import { expectLinearizable, historyOf } from './judge.js';
-import { freshValue, MapClient, type MapOperation, pause } from './map-client.js';
+import { freshValue, MapClient, type MapOperation } from './map-client.js';
 import { NUMBERS, ProcessCluster } from './process-cluster.js';
 
 const ROUNDS = Number(process.env.NORI_RAFT_PROCESS_ROUNDS ?? 1);
@@ -36,7 +36,7 @@ async function load(client: MapClient, rng: Rng, keys: readonly Key[], isDone: (
         : ({ f: 'put', key, value } as const);
       if ((await client.write(group, command)) === true) seen.set(key, value);
     }
-    await pause(rng.int(12));
+    await sleep(rng.int(12));
   }
 }
 

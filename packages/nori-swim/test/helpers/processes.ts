@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { MembershipEvent, SwimOptions } from 'nori-swim';
+import { until } from 'nori-testkit';
 
 const SCRIPT = fileURLToPath(new URL('./member.mjs', import.meta.url));
 
@@ -117,7 +118,7 @@ export class ProcessCluster {
         if (members.some(({ id }) => id !== member.id && states[id] !== 'alive')) return false;
       }
       return true;
-    });
+    }, WAIT);
   }
 
   async end(): Promise<void> {
@@ -125,11 +126,5 @@ export class ProcessCluster {
   }
 }
 
-/** Waits until something holds; the test's own timeout ends it. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await sleep(20);
-}
-
-export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
+/** Only the test's own timeout ends a wait. */
+export const WAIT = { timeoutMs: Infinity, intervalMs: 20 };

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { create, toBinary } from '@bufbuild/protobuf';
 import { nodeFileSystem } from 'nori-io';
 import { inlineExecutor, Lsm } from 'nori-lsm';
+import { freePorts, sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { CheckResponseSchema, frameMessage } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -18,7 +19,6 @@ import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
 import { norikv } from './norikv.js';
-import { freePorts } from 'nori-testkit';
 
 const GROUPS = 5;
 const KEYS = 100;
@@ -145,7 +145,7 @@ test('--repair rebuilds the minority while writes succeed', async () => {
   const writes = (async () => {
     for (let at = 0; isRepairing; at++) {
       await client.put(`short-lived ${at % 50}`, 'value', { ttlMs: 50 });
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await sleep(10);
     }
   })();
   const { code, text } = await check('--repair', '-o', 'json').finally(() => (isRepairing = false));

@@ -1,11 +1,10 @@
 // Mutation tests of the harness: the checker must detect each injected bug within a few short rounds.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { violationOf } from './checker.js';
 import { Load } from './load.js';
 import { type Fault, nodePartitioned, responsesLost, runNemesis } from './nemesis.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
-import { pause } from './store-client.js';
 
 /** The rounds within which a bug must be found. The first one nearly always finds it. */
 const ROUNDS_MAX = 8;
@@ -28,7 +27,7 @@ const violationIn = async (one: ServerCluster, rng: Rng, name: string, kinds: re
   const running = load.run(isDone).catch(() => {});
   const nemesis = runNemesis(one, rng, untilMs, () => {}, kinds).catch(() => {});
   while (!isDone()) {
-    await pause(500);
+    await sleep(500);
     violation = violationOf(load.history);
   }
   await load.close();

@@ -1,10 +1,9 @@
 // Exactly-once writes: concurrent counters end at the number of acknowledged increments, while nodes are killed and
 // lost responses make clients retry.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NumberCounter, SlotCounter, ToggledKey } from './counting.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
-import { pause } from './store-client.js';
 
 const CALLERS = 8;
 const COUNTERS = 3;
@@ -40,28 +39,28 @@ const count = async (one: ServerCluster, rng: Rng, increments: number, kills: nu
     const client = clients[caller % clients.length]!;
     for (let i = 0; i < increments; i++) {
       await (dice.chance(0.25) ? own[caller]! : dice.pick(shared)).increment(client);
-      await pause(dice.int(60));
+      await sleep(dice.int(60));
     }
     running--;
   };
   /** Every node leads some of the counters' groups. */
   const killing = async (dice: Rng): Promise<void> => {
     while (killed < kills || (kills > 0 && !isDone())) {
-      await pause(dice.range(1000, 2500));
+      await sleep(dice.range(1000, 2500));
       const victim = dice.pick(one.numbers);
       await one.kill(victim);
       killed++;
-      await pause(dice.range(100, 2000));
+      await sleep(dice.range(100, 2000));
       await one.startNode(victim);
     }
   };
   /** Resets connections with responses in flight, so that clients retry requests that were applied. */
   const losing = async (dice: Rng): Promise<void> => {
     while (!isDone()) {
-      await pause(dice.range(50, 400));
+      await sleep(dice.range(50, 400));
       const link = one.clientLink(dice.pick(one.numbers));
       link.delayMs = 20;
-      await pause(dice.range(20, 60));
+      await sleep(dice.range(20, 60));
       link.reset();
       link.delayMs = 0;
     }

@@ -2,10 +2,10 @@
 // No member may exit because of them, which `ServerCluster.broken` checks, and each member must be able to restart.
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { sleep } from 'nori-testkit';
+import type { Exit } from '../node-process.js';
 import { type ServerCluster, textOf } from './server-cluster.js';
 import { ServerProcess } from './server-process.js';
-import { pause } from './store-client.js';
-import type { Exit } from '../node-process.js';
 
 const ANY_PORT = '127.0.0.1:0';
 
@@ -31,7 +31,7 @@ export class Outsider {
     cluster.node(number)!.signal('SIGSTOP');
     try {
       // The signal is delivered asynchronously.
-      await pause(100);
+      await sleep(100);
       await cp(join(cluster.dir, `n${number}`), outsider.#dir, { recursive: true, filter });
     } finally {
       cluster.node(number)!.signal('SIGCONT');

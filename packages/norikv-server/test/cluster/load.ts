@@ -1,14 +1,14 @@
 // A workload on a few contended keys and many keys that are written once, and its checks: the history is linearizable,
 // acknowledged writes survive, and all replicas agree.
 
-import type { Rng } from 'nori-testkit';
+import { type Rng, sleep } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
 import { expectLinearizable, historyOf } from './checker.js';
 import { RestClient } from './rest-client.js';
 import type { ServerCluster } from './server-cluster.js';
 import { StaleReader } from './stale-reader.js';
-import { freshValue, Observations, pause, StoreClient, type StoreOperation } from './store-client.js';
+import { freshValue, Observations, StoreClient, type StoreOperation } from './store-client.js';
 
 const CALLERS = 12;
 const CLIENTS = 3;
@@ -92,7 +92,7 @@ export class Load {
       else if (dice < 83) await caller.delete(key);
       else if (dice < 90) await this.#writeOnce(caller);
       else if (caller.canScan) await this.#scan(caller, rng);
-      await pause(rng.int(12));
+      await sleep(rng.int(12));
     }
   }
 
@@ -158,7 +158,7 @@ export class Load {
       // Nodes without a replica forward the read to the leader.
       if (same >= REPLICAS && same + silent === found.length) return;
       if (tries > 600) throw new Error(`${key} should be ${value}, but the nodes return ${found.join(', ')}`);
-      await pause(50);
+      await sleep(50);
     }
   }
 

@@ -1,13 +1,12 @@
 // Real clusters under load and injected faults: kills, pauses, partitions, disk faults and clock jumps. The history
 // must be linearizable, and every acknowledged write must survive. README.md describes soak runs, how to repeat a
 // failure, and the history files.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
 import { IDENTITY_KINDS, runNemesis, SOAK_KINDS } from './nemesis.js';
 import { ServerCluster } from './server-cluster.js';
-import { pause } from './store-client.js';
 
 const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** The cluster sizes to test. A soak divides its time among them. */
@@ -42,7 +41,7 @@ const round = async (one: ServerCluster, rng: Rng, load: Load, log: EventLog): P
   const late = nemesis.then(async () => {
     for (let waitedMs = 0; waitedMs < RECOVERY_MS; waitedMs += 500) {
       if (isOver) return new Promise<never>(() => {});
-      await pause(500);
+      await sleep(500);
     }
     throw new Error(`No recovery within ${RECOVERY_MS} ms: ${load.summary()}`);
   });

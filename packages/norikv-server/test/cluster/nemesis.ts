@@ -1,10 +1,9 @@
 // The nemesis: injects seeded faults into a cluster of real processes. One sequence targets processes, disks and
 // clocks, and a concurrent one targets the links.
-import type { Rng } from 'nori-testkit';
+import { type Rng, sleep } from 'nori-testkit';
 import { Outsider } from './identity-faults.js';
 import type { ServerCluster } from './server-cluster.js';
 import type { FaultCommand } from './server-process.js';
-import { pause } from './store-client.js';
 
 /** Logs a fault, injects it, and usually reverts it before it resolves. */
 export type Fault = (cluster: ServerCluster, rng: Rng, log: (what: string) => void) => Promise<void>;
@@ -16,7 +15,7 @@ const killedFor =
     const downMs = rng.range(minMs, maxMs);
     log(`kill n${number} for ${downMs} ms`);
     await cluster.kill(number);
-    await pause(downMs);
+    await sleep(downMs);
     await cluster.startNode(number);
   };
 
@@ -27,7 +26,7 @@ const killedForLong = killedFor(5000, 9000);
 const allKilled: Fault = async (cluster, rng, log) => {
   log('kill all');
   await Promise.all(cluster.numbers.map((number) => cluster.kill(number)));
-  await pause(rng.int(500));
+  await sleep(rng.int(500));
   await Promise.all(cluster.numbers.map((number) => cluster.startNode(number)));
 };
 
@@ -36,7 +35,7 @@ const stopped: Fault = async (cluster, rng, log) => {
   const node = cluster.node(number)!;
   log(`stop n${number}`);
   node.signal('SIGSTOP');
-  await pause(rng.range(100, 4000));
+  await sleep(rng.range(100, 4000));
   node.signal('SIGCONT');
 };
 
@@ -46,7 +45,7 @@ const diskFault =
     const number = rng.pick(cluster.numbers);
     log(`the disk of n${number} is ${name}`);
     await cluster.inject(number, command(rng));
-    await pause(rng.range(300, 4000));
+    await sleep(rng.range(300, 4000));
     await cluster.inject(number, { disk: 'fine' });
   };
 
@@ -60,9 +59,9 @@ const diskFails: Fault = async (cluster, rng, log) => {
   log(`the disk of n${number} fails`);
   const node = cluster.expectExit(number)!;
   await node.inject({ disk: 'failing' });
-  await Promise.race([node.exited, pause(4000)]);
+  await Promise.race([node.exited, sleep(4000)]);
   await node.kill();
-  await pause(rng.int(1000));
+  await sleep(rng.int(1000));
   await cluster.startNode(number);
 };
 
@@ -82,7 +81,7 @@ export const nodePartitioned: Fault = async (cluster, rng, log) => {
   log(`the links of n${number} are ${mode}${gossip ? ', gossip too' : ''}`);
   for (const link of cluster.linksOf(number)) link.mode = mode;
   if (gossip) await cluster.cutGossip(number, true);
-  await pause(rng.range(300, 4000));
+  await sleep(rng.range(300, 4000));
   for (const link of cluster.linksOf(number)) link.mode = 'open';
   if (gossip) await cluster.cutGossip(number, false);
 };
@@ -93,7 +92,7 @@ const oneWay: Fault = async (cluster, rng, log) => {
   log(`the link from n${from} to n${to} is ${mode}`);
   const link = cluster.link(from!, to!);
   link.mode = mode;
-  await pause(rng.range(300, 4000));
+  await sleep(rng.range(300, 4000));
   link.mode = 'open';
 };
 
@@ -107,7 +106,7 @@ const oneWayPartition: Fault = async (cluster, rng, log) => {
     .others(number)
     .map((other) => (isOutbound ? cluster.link(number, other) : cluster.link(other, number)));
   for (const link of links) link.mode = mode;
-  await pause(rng.range(300, 4000));
+  await sleep(rng.range(300, 4000));
   for (const link of links) link.mode = 'open';
 };
 
@@ -122,7 +121,7 @@ const slow: Fault = async (cluster, rng, log) => {
   const delayMs = rng.range(5, 400);
   log(`the links of n${number} are slower by ${delayMs} ms`);
   for (const link of cluster.linksOf(number)) link.delayMs = delayMs;
-  await pause(rng.range(300, 3000));
+  await sleep(rng.range(300, 3000));
   for (const link of cluster.linksOf(number)) link.delayMs = 0;
 };
 
@@ -131,7 +130,7 @@ const lossy: Fault = async (cluster, rng, log) => {
   const lossRate = rng.range(1, 10) / 100;
   log(`the links of n${number} lose ${lossRate * 100} %`);
   for (const link of cluster.linksOf(number)) link.lossRate = lossRate;
-  await pause(rng.range(300, 3000));
+  await sleep(rng.range(300, 3000));
   for (const link of cluster.linksOf(number)) link.lossRate = 0;
 };
 
@@ -142,10 +141,10 @@ export const responsesLost: Fault = async (cluster, rng, log) => {
   const link = cluster.clientLink(number);
   for (let times = rng.range(2, 8); times > 0; times--) {
     link.delayMs = 20;
-    await pause(rng.range(20, 100));
+    await sleep(rng.range(20, 100));
     link.reset();
     link.delayMs = 0;
-    await pause(rng.int(200));
+    await sleep(rng.int(200));
   }
 };
 
@@ -154,7 +153,7 @@ const staysConnected = async (cluster: ServerCluster, number: number): Promise<b
   for (let polls = 0, openPolls = 0; polls < 100; polls++) {
     openPolls = cluster.linksOf(number).every(({ mode }) => mode === 'open') ? openPolls + 1 : 0;
     if (openPolls > 10) return true;
-    await pause(100);
+    await sleep(100);
   }
   return false;
 };
@@ -167,7 +166,7 @@ const cloneStarts: Fault = async (cluster, rng, log) => {
   const clone = await Outsider.clone(cluster, number);
   try {
     // A clone that lacks nothing and starts while the original is partitioned is a move, and rightly replaces it.
-    if (await staysConnected(cluster, number)) await Promise.race([clone.start(seeds).exited, pause(6000)]);
+    if (await staysConnected(cluster, number)) await Promise.race([clone.start(seeds).exited, sleep(6000)]);
   } finally {
     await clone.remove();
   }
@@ -182,7 +181,7 @@ const addressReused: Fault = async (cluster, rng, log) => {
   await cluster.kill(number);
   try {
     await foreign.takeAddresses(cluster);
-    await pause(stayMs);
+    await sleep(stayMs);
   } finally {
     await foreign.remove();
   }
@@ -202,7 +201,7 @@ const wrongJoin: Fault = async (cluster, rng, log) => {
       await Promise.race([alone.ready, alone.exited]);
       await outsider.stop();
     }
-    await Promise.race([outsider.start([seed]).exited, pause(6000)]);
+    await Promise.race([outsider.start([seed]).exited, sleep(6000)]);
   } finally {
     await outsider.remove();
   }
@@ -248,7 +247,7 @@ export const runNemesis = async (
 ): Promise<void> => {
   const series = async (some: readonly Fault[], own: Rng) => {
     while (performance.now() < untilMs) {
-      await pause(own.range(200, 2000));
+      await sleep(own.range(200, 2000));
       await own.pick(some)(cluster, own, log);
     }
   };

@@ -1,11 +1,11 @@
 // In a partition the minority refuses writes and consistent reads with `QUORUM_UNAVAILABLE`, and still serves stale
 // reads. After healing it catches up from the log, or from a snapshot if the log was truncated.
 import { randomBytes } from 'node:crypto';
+import { sleep } from 'nori-testkit';
 import { NoriError } from 'norikv-client';
 import { afterEach, expect, test } from 'vitest';
 import { keyLedBy, readAt, readsOf, valueAt, writeAt } from './led-key.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
-import { pause } from './store-client.js';
 
 /** Counts data groups only. The meta group keeps almost no log. */
 const SNAPSHOTS = 'raft_snapshots_installed_total{of="shard"}';
@@ -23,7 +23,7 @@ afterEach(async () => {
 const becomes = async (one: ServerCluster, number: number, key: string, value: string): Promise<void> => {
   for (let tries = 0; (await valueAt(one, number, key, 'stale_ok')) !== value; tries++) {
     if (tries > 1200) throw new Error(`n${number} has not found ${key}.\n${one.logs()}`);
-    await pause(50);
+    await sleep(50);
   }
 };
 
@@ -35,7 +35,7 @@ const bytesAt = async (one: ServerCluster, number: number, key: string): Promise
 const becomesAbsent = async (one: ServerCluster, number: number, key: string): Promise<void> => {
   for (let tries = 0; (await readAt(one, number, key, 'stale_ok')).status !== 404; tries++) {
     if (tries > 1200) throw new Error(`n${number} has not lost ${key}.\n${one.logs()}`);
-    await pause(50);
+    await sleep(50);
   }
 };
 
@@ -46,7 +46,7 @@ const retryNoQuorum = async <T>(call: () => Promise<T>): Promise<T> => {
       return await call();
     } catch (error) {
       if (!(error instanceof NoriError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
-      await pause(50);
+      await sleep(50);
     }
   }
 };
@@ -66,7 +66,7 @@ test('a partitioned leader refuses writes, serves stale reads, and catches up fr
     const { status, text } = await writeAt(one, 1, key, 'refused');
     expect(status, text).not.toBe(200);
     if (codeOf(text) === 'QUORUM_UNAVAILABLE') break;
-    await pause(50);
+    await sleep(50);
   }
   const leases = await readsOf(one, 1, 'lease');
   for (const consistency of ['lease', 'linearizable']) {
@@ -77,7 +77,7 @@ test('a partitioned leader refuses writes, serves stale reads, and catches up fr
   // Its replica ages, so reads with a staleness bound start to fail.
   const isFresh = async (ms: number) => (await readAt(one, 1, key, 'stale_ok', ms)).status === 200;
   expect(await isFresh(TIMEOUT_MS)).toBe(true);
-  while (await isFresh(2000)) await pause(50);
+  while (await isFresh(2000)) await sleep(50);
   // The majority keeps accepting writes.
   await retryNoQuorum(() => client.put(key, 'second', options));
   for (let i = 0; i < 50; i++) await retryNoQuorum(() => client.put(`{${key}}${i}`, 'second', options));
@@ -118,7 +118,7 @@ test('a node that was down for longer than the log is retained catches up from a
     await retryNoQuorum(() => client.put(key, `absence ${absence}`, options));
     await retryNoQuorum(() => client.delete(`${prefix}${absence}/0`, options));
     for (const number of [2, 3]) expect(await one.metric(number, 'lsm_flushed_bytes_total')).toBeGreaterThan(0);
-    await pause(DROPPED_MS);
+    await sleep(DROPPED_MS);
     await one.startNode(1);
     await becomes(one, 1, key, `absence ${absence}`);
     // The node has every key of the others, and not the deleted one.

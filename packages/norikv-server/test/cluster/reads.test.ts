@@ -1,11 +1,13 @@
 // Lease reads are never stale. A paused leader resumes without knowing that it has been deposed, and must not serve old
 // state to the reads that waited. Its clock runs slow and the others run fast, by the maximum tolerated drift.
+
+import { sleep } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { afterEach, expect, test } from 'vitest';
 import { expectLinearizable, historyOf, violationOf } from './checker.js';
 import { keyLedBy, readAt, readsOf, valueAt } from './led-key.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
-import { freshValue, Observations, pause, StoreClient, type StoreOperation } from './store-client.js';
+import { freshValue, Observations, StoreClient, type StoreOperation } from './store-client.js';
 
 const ROUNDS = 2;
 /** The rounds within which a leader that ignores its lease must be found. The first one nearly always finds it. */
@@ -55,7 +57,7 @@ class StoppedLeader {
 
   /** Retries until the key is written, because the client may get `QUORUM_UNAVAILABLE` first. */
   async #write(): Promise<void> {
-    while ((await this.#writer.put(this.#key, freshValue())) !== true) await pause(50);
+    while ((await this.#writer.put(this.#key, freshValue())) !== true) await sleep(50);
   }
 
   /** @param isCutOff also partition the leader, so that only its clock reveals that the lease has expired */
@@ -66,7 +68,7 @@ class StoppedLeader {
       const count = await readsOf(this.#cluster, 1, 'lease');
       await this.#read('lease', 1);
       if ((await readsOf(this.#cluster, 1, 'lease')) > count) break;
-      await pause(50);
+      await sleep(50);
     }
     const node = this.#cluster.node(1)!;
     if (isCutOff) for (const link of this.#cluster.linksOf(1)) link.mode = 'held';
@@ -74,7 +76,7 @@ class StoppedLeader {
     const early = this.#readers(100);
     await this.#write();
     const late = this.#readers(200);
-    await pause(20);
+    await sleep(20);
     node.signal('SIGCONT');
     await Promise.all([...early, ...late]);
     for (const link of this.#cluster.linksOf(1)) link.heal();
@@ -124,6 +126,6 @@ test('lease reads need no quorum round, and linearizable reads need one', { time
   const responses = await Promise.all([readAt(one, 1, key, 'linearizable'), readAt(one, 1, key, 'linearizable')]);
   for (const { status, text } of responses) expect(status, text).toBeGreaterThanOrEqual(500);
   expect((await count()).quorum).toBe(lease.quorum);
-  while ((await valueAt(one, 1, key, 'lease')) !== undefined) await pause(50);
+  while ((await valueAt(one, 1, key, 'lease')) !== undefined) await sleep(50);
   expect(await valueAt(one, 1, key, 'stale_ok')).toBe('first');
 });

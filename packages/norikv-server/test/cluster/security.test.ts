@@ -12,17 +12,17 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
 import { rotate } from '../../src/adapters/pki/rotation.js';
+import { ENTRY } from '../node-process.js';
 import { expectLinearizable, historyOf } from './checker.js';
 import { buildReleased, hasReleased } from './released-build.js';
 import { NO_BALLAST, ServerCluster, textOf, type View } from './server-cluster.js';
 import { ServerProcess } from './server-process.js';
-import { freshValue, type KvClient, Observations, pause, StoreClient } from './store-client.js';
-import { ENTRY } from '../node-process.js';
+import { freshValue, type KvClient, Observations, StoreClient } from './store-client.js';
 
 /** The last release without TLS. */
 const RELEASE = 'd8ed619';
@@ -65,7 +65,7 @@ class SwitchableLoad {
       await caller.compareAndSet(contended, VALUE + freshValue());
       await caller.get(contended, 'linearizable');
       this.#rounds[at]!++;
-      await pause(rng.int(80));
+      await sleep(rng.int(80));
     }
   }
 

@@ -1,6 +1,6 @@
 // Sends stale reads to random nodes over REST and checks them. A read returns a value that was written. Versions never
 // go backwards within one process of a node. A bounded read includes every write acknowledged before the bound.
-import type { Rng } from 'nori-testkit';
+import { type Rng, sleep } from 'nori-testkit';
 import type { ServerCluster } from './server-cluster.js';
 import { isNewer, type Observations, textOfVersion } from './store-client.js';
 
@@ -76,7 +76,7 @@ export class StaleReader {
   async run(rng: Rng, keys: readonly string[], isDone: () => boolean): Promise<void> {
     while (!isDone()) {
       await this.read(rng.pick(this.#cluster.numbers), rng.pick(keys), rng.chance(0.5) ? MAX_STALENESS_MS : 0);
-      await new Promise((resolve) => setTimeout(resolve, rng.int(20)));
+      await sleep(rng.int(20));
     }
   }
 }

@@ -215,5 +215,3 @@ export class StoreClient {
     this.#completed.push({ process, input, output, callAt, returnAt: performance.now() });
   }
 }
-
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
 import { AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL, USERS_LEVEL } from '../../src/domain/cluster/features.js';
@@ -19,7 +19,6 @@ import { Load } from './load.js';
 import { buildReleased, connectReleased, hasReleased, RELEASES } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
 import { ServerProcess } from './server-process.js';
-import { pause } from './store-client.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
 let cluster: ServerCluster | undefined;
@@ -38,7 +37,7 @@ const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
   for (;;) {
     const levels = await Promise.all(one.numbers.map((number) => one.metric(number, LEVEL)));
     if (levels.every((each) => each === level)) return;
-    await pause(100);
+    await sleep(100);
   }
 };
 
@@ -75,14 +74,14 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
   running.catch(() => {});
   try {
     for (const number of one.numbers) {
-      await pause(2000);
+      await sleep(2000);
       await Promise.race([one.upgrade(number), one.broken, running]);
       // As an operator does: the next node is stopped only when this one is ready, with old leaders or new ones.
       await Promise.race([untilReady(one, number), one.broken, running]);
       if (number < one.numbers.length) await Promise.race([expectMixed(number), one.broken, running]);
     }
     await Promise.race([untilLevel(one, AUTOMATIC_LEVEL_MAX), one.broken]);
-    await pause(1000);
+    await sleep(1000);
     isUpgraded = true;
     await Promise.race([running, one.broken]);
     // Restart all nodes, so that they read what they wrote in the new formats.
@@ -137,11 +136,11 @@ const rollBack = async (one: ServerCluster, number: number): Promise<void> => {
   const before = await one.metric(number, EPOCH);
   await one.rollBack(number);
   await untilReady(one, number);
-  while ((await one.metric(number, EPOCH)) <= before) await pause(100);
+  while ((await one.metric(number, EPOCH)) <= before) await sleep(100);
 };
 
 const untilReady = async (one: ServerCluster, number: number): Promise<void> => {
-  while (!(await fetch(`${one.http(number)}/readyz`)).ok) await pause(100);
+  while (!(await fetch(`${one.http(number)}/readyz`)).ok) await sleep(100);
 };
 
 /** A node of the released build cannot read the new formats, so it must not join. */

@@ -5,9 +5,9 @@ import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { skipping } from '../../../../test/prerequisites.js';
 import { type Finished, norikv } from '../cli/norikv.js';
-import { launchNode, temporaryDir } from './launch.js';
-import { freeGossipAddress, withRetries } from './launch-cluster.js';
 import type { NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
+import { freeGossipAddress, waiterFor, withRetries } from './launch-cluster.js';
 
 const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 300;
@@ -82,16 +82,7 @@ const replicasOn = async (id: string): Promise<number> => {
   return [...metrics.matchAll(/^raft_groups\{.*\} (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
 };
 
-const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  const giveUpMs = performance.now() + TIMEOUT_MS;
-  while (!(await holds().catch(() => false))) {
-    if (performance.now() > giveUpMs) {
-      const logs = [...nodes].map(([id, node]) => `${id}: ${node.log}`).join('\n');
-      throw new Error(`Timed out waiting until ${what}\n${logs}`);
-    }
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-};
+const until = waiterFor(() => nodes.values(), TIMEOUT_MS);
 
 test('a single node grows into a cluster and is decommissioned', { timeout: 4 * TIMEOUT_MS }, async () => {
   await launch('n1');

@@ -2,14 +2,15 @@
 import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Swim } from 'nori-swim';
+import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { STARTUP_EXIT } from '../../src/cli/failure.js';
 import { encodeDescriptor, type NodeDescriptor, PROTOCOL_VERSION } from '../../src/domain/cluster/node-descriptor.js';
 import type { StartupErrorCode } from '../../src/domain/startup-error.js';
-import { launchNode, temporaryDir } from './launch.js';
-import { freeGossipAddress } from './launch-cluster.js';
 import { LaunchError, type NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
+import { freeGossipAddress, waiterFor } from './launch-cluster.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 const nodes: NodeProcess[] = [];
@@ -81,13 +82,7 @@ const knowsStart = async (node: string, other: string): Promise<boolean> => {
   return (await readFile(join(dir.path, node, 'store-0', 'meta'))).includes(last.id);
 };
 
-const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  for (let i = 0; i < 100; i++) {
-    if (await holds().catch(() => false)) return;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-  throw new Error(`Timed out waiting until ${what}\n${nodes.map((node) => node.log).join('\n')}`);
-};
+const until = waiterFor(() => nodes, 20_000);
 
 describe('a running cluster', { timeout: 90_000 }, () => {
   let first: NodeProcess;
@@ -171,7 +166,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
     const client = await NoriClient.connect({ endpoints: [restored.rpc] });
     await client.put('key', 'value');
     await client.close();
-    await new Promise((resolve) => setTimeout(resolve, 2000));
+    await sleep(2000);
     expect(restored.log).not.toContain('DATA_OUTDATED');
   });
 

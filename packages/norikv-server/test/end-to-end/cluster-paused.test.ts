@@ -1,10 +1,12 @@
 // A paused leader (SIGSTOP) keeps its connections open and never responds. The client must fail over as soon as other
 // nodes report a new leader. Pings are disabled, so that they cannot trigger the failover.
+
+import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
-import type { NodeProcess } from '../node-process.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let nodes: NodeProcess[] = [];
@@ -38,7 +40,7 @@ test('operations that wait at a paused leader are applied once by its successor'
     };
     await Promise.all(keys.map((key) => count(key, 3)));
     const under = Promise.all(keys.map((key) => count(key, 20)));
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await sleep(20);
     nodes[1]!.signal('SIGSTOP');
     await under;
     const found = await Promise.all(keys.map((key) => client.get(key)));

@@ -3,9 +3,16 @@ import { join } from 'node:path';
 import { NoriClient } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { launchNode, temporaryDir } from './launch.js';
-import { type ClusterPlan, clusterArguments, freeGossipAddress, planCluster, withRetries } from './launch-cluster.js';
 import type { NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
+import {
+  type ClusterPlan,
+  clusterArguments,
+  freeGossipAddress,
+  planCluster,
+  waiterFor,
+  withRetries,
+} from './launch-cluster.js';
 
 /** With NORIKV_LONG=1 the dead node also returns, and another one joins. */
 const IS_LONG = process.env.NORIKV_LONG === '1';
@@ -72,16 +79,7 @@ const countsAt = async (
   return { replicas: count(view.replicas), leads: count(view.shardLeaders) };
 };
 
-const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  const giveUpMs = performance.now() + TIMEOUT_MS;
-  while (!(await holds().catch(() => false))) {
-    if (performance.now() > giveUpMs) {
-      const logs = [...nodes].map(([number, node]) => `n${number}: ${node.log}`).join('\n');
-      throw new Error(`Timed out waiting until ${what}: ${JSON.stringify(await countsAt(1))}\n${logs}`);
-    }
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-};
+const until = waiterFor(() => nodes.values(), TIMEOUT_MS);
 
 const client = () => NoriClient.connect({ endpoints: [...nodes.values()].map(({ rpc }) => rpc), timeoutMs: 60_000 });
 

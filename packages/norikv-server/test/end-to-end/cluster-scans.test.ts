@@ -1,9 +1,11 @@
 // Scans on clusters of real processes: every node returns the keys of all groups, merged in order.
+
+import { sleep } from 'nori-testkit';
 import { NoriClient, type ScanOptions } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 import { type ClusterPlan, launchMember, planCluster } from './launch-cluster.js';
-import type { NodeProcess } from '../node-process.js';
 
 let dir: Awaited<ReturnType<typeof temporaryDir>>;
 let plan: ClusterPlan;
@@ -81,7 +83,7 @@ const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
       return await call();
     } catch (error) {
       if (attempt === 20) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await sleep(500);
     }
   }
 };

@@ -10,9 +10,9 @@ import { createCa } from '../../src/adapters/pki/certificates.js';
 import { nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
-import { temporaryDir } from './launch.js';
-import { type ClusterPlan, launchMember, planCluster, reportBackup, withRetries } from './launch-cluster.js';
 import type { NodeProcess } from '../node-process.js';
+import { temporaryDir } from './launch.js';
+import { type ClusterPlan, launchMember, planCluster, reportBackup, waiterFor, withRetries } from './launch-cluster.js';
 
 const NODES = [1, 2, 3];
 const KEYS = 200;
@@ -50,13 +50,7 @@ interface View {
 const viewOf = async (number: number): Promise<View> =>
   (await (await fetch(`${nodes.get(number)!.http}/meta/cluster`)).json()) as View;
 
-const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
-  for (let i = 0; i < 150; i++) {
-    if (await holds().catch(() => false)) return;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-  throw new Error(`Timed out waiting until ${what}\n${[...nodes.values()].map((node) => node.log).join('\n')}`);
-};
+const until = waiterFor(() => nodes.values(), 30_000);
 
 const put = async (through: number, from: number, value: string): Promise<void> => {
   const client = await NoriClient.connect({ endpoints: [nodes.get(through)!.rpc] });

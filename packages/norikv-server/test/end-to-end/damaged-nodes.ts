@@ -5,18 +5,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
+import { eventually, freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { expect, vi } from 'vitest';
+import { expect } from 'vitest';
 import { loadConfig } from '../../src/config/load.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { recordedLog } from '../adapters/support/certs-dir.js';
-import { freePorts } from 'nori-testkit';
 
-export const eventually = <T>(check: () => T | Promise<T>): Promise<T> =>
-  vi.waitFor(check, { timeout: 45_000, interval: 20 });
+export const WAIT = { timeoutMs: 45_000, intervalMs: 20 };
 
 /** A key whose value is in a table on every node. */
 export interface StoredKey {
@@ -99,7 +98,7 @@ export class DamagedNode {
         found++;
       }
       expect(found).toBeGreaterThan(0);
-    });
+    }, WAIT);
   }
 }
 
@@ -150,7 +149,7 @@ export class DamagedCluster {
     const keys = groups.map((group) => ({ ...this.newKey(group), value: new Uint8Array(randomBytes(20_000)) }));
     await Promise.all(keys.map(({ key, value }) => this.client.put(key, value)));
     for (const { store } of this.nodes) {
-      for (const { group } of keys) await eventually(() => store.reads.followerBarrier(group));
+      for (const { group } of keys) await eventually(() => store.reads.followerBarrier(group), WAIT);
       await store.storage.flush();
     }
     return keys;
@@ -163,7 +162,7 @@ export class DamagedCluster {
     for (let round = 0; round < 200; round++) {
       const stored = { key, group, value: new Uint8Array(randomBytes(1_000)) };
       await this.client.put(key, stored.value);
-      await eventually(() => store.reads.followerBarrier(group));
+      await eventually(() => store.reads.followerBarrier(group), WAIT);
       await store.storage.flush();
       await node.flip(stored);
       await store.storage.whenWritable().catch(() => {});
@@ -178,7 +177,7 @@ export class DamagedCluster {
       const leader = this.nodes.find(({ store }) => store.leads(group));
       expect(leader).toBeDefined();
       return [leader!, ...this.nodes.filter((node) => node !== leader)];
-    });
+    }, WAIT);
   }
 
   /** Waits until no node knows of damage, and `check` passes. */
@@ -186,7 +185,7 @@ export class DamagedCluster {
     await eventually(() => {
       check();
       expect(this.nodes.flatMap(({ repair }) => repair.damaged)).toEqual([]);
-    });
+    }, WAIT);
     expect(this.nodes.flatMap(({ failure }) => failure ?? [])).toEqual([]);
   }
 }

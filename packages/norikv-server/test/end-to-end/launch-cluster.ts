@@ -1,8 +1,8 @@
 // Starts the nodes of a cluster as child processes, on loopback and free ports.
 import { join } from 'node:path';
-import { freePort } from 'nori-testkit';
-import { launchNode } from './launch.js';
+import { freePort, sleep, until } from 'nori-testkit';
 import type { NodeProcess } from '../node-process.js';
+import { launchNode } from './launch.js';
 
 /** An address whose port is free for UDP and TCP alike. */
 export const freeGossipAddress = async (host = '127.0.0.1'): Promise<string> =>
@@ -32,6 +32,15 @@ export const launchMember = (
   env: Readonly<Record<string, string>> = {},
 ): Promise<NodeProcess> => launchNode(join(plan.dir, `n${number}`), [...clusterArguments(plan, number), ...args], env);
 
+/** Returns a function that waits for a condition, and reports the logs of `nodes` after a timeout. */
+export const waiterFor =
+  (nodes: () => Iterable<NodeProcess>, timeoutMs: number) =>
+  (what: string, holds: () => Promise<boolean>): Promise<void> => {
+    const describe = (): string =>
+      [what, ...Array.from(nodes(), (node) => `${node.readyLine}\n${node.log}`)].join('\n');
+    return until(() => holds().catch(() => false), { timeoutMs, intervalMs: 200, describe });
+  };
+
 /** Retries `QUORUM_UNAVAILABLE`, because elections can be slow on a busy machine. */
 export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
@@ -39,7 +48,7 @@ export const withRetries = async <T>(call: () => Promise<T>): Promise<T> => {
       return await call();
     } catch (error) {
       if (attempt === 10 || (error as { code?: unknown }).code !== 'QUORUM_UNAVAILABLE') throw error;
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await sleep(500);
     }
   }
 };

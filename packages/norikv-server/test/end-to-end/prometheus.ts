@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from 'nori-testkit';
+import { freePort, sleep } from 'nori-testkit';
 import { lacking, runs } from '../../../../test/prerequisites.js';
 
 const RULES = fileURLToPath(new URL('../../../../deploy/prometheus/norikv.rules.yaml', import.meta.url));
@@ -63,7 +63,7 @@ export const startPrometheus = async (dir: string, targets: readonly string[]): 
     );
   while (!(await isReady())) {
     if (hasEnded) throw new Error(`Prometheus exited: ${log}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await sleep(50);
   }
   return {
     get: async <T>(path: string, parameters: Readonly<Record<string, string>> = {}): Promise<T> => {

@@ -4,9 +4,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
+import { eventually, freePorts } from 'nori-testkit';
 import { Credentials, NoriClient } from 'norikv-client';
 import { isSuccessorClusterId } from 'norikv-protocol';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { createCa } from '../../src/adapters/pki/certificates.js';
 import { recover } from '../../src/backup/recover/recover.js';
 import { surveyCluster } from '../../src/backup/recover/survey.js';
@@ -19,13 +20,11 @@ import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
 import { norikv } from '../cli/norikv.js';
-import { freePorts } from 'nori-testkit';
 
 const TIMEOUT_MS = 120_000;
 const KEYS = Array.from({ length: 100 }, (_, i) => `shop:${i}`);
 
-const eventually = <T>(check: () => T | Promise<T>): Promise<T> =>
-  vi.waitFor(check, { timeout: 45_000, interval: 100 });
+const WAIT = { timeoutMs: 45_000, intervalMs: 100 };
 
 /** Nodes db1, db2 and so on. Each keeps its addresses and flags, whichever data directory it starts with. */
 const planNodes = async (count: number, flagsOf: (id: string) => Record<string, string> = () => ({})) => {
@@ -62,7 +61,7 @@ const connect = async (options: Parameters<typeof NoriClient.connect>[0]): Promi
 };
 
 const putAll = (client: NoriClient, value: string): Promise<unknown> =>
-  Promise.all(KEYS.map((key) => eventually(() => client.put(key, value))));
+  Promise.all(KEYS.map((key) => eventually(() => client.put(key, value), WAIT)));
 
 const clusterIdOf = async (client: NoriClient): Promise<string> => {
   for await (const { clusterId } of client.watchCluster()) return clusterId;
@@ -88,7 +87,7 @@ test('two of three nodes are lost, and a running client follows to the restored 
   const versions = (await client.getMany(KEYS)).map((entry) => entry?.version);
   // Without db3, these writes prove that db1 has the whole log of every group.
   await stop('db3');
-  await Promise.all(KEYS.map((key) => eventually(() => client.put(`${key}:more`, 'more'))));
+  await Promise.all(KEYS.map((key) => eventually(() => client.put(`${key}:more`, 'more'), WAIT)));
   await stop('db1', 'db2');
   await start('db1');
 
@@ -108,23 +107,26 @@ test('two of three nodes are lost, and a running client follows to the restored 
   await start('db1', 'new-db1');
   await start('db2', 'new-db2');
 
-  const entries = await eventually(() => client.getMany(KEYS));
+  const entries = await eventually(() => client.getMany(KEYS), WAIT);
   expect(entries.map((entry) => entry?.version)).toEqual(versions);
-  expect(await eventually(() => client.getMany(KEYS.map((key) => `${key}:more`)))).not.toContain(undefined);
+  expect(await eventually(() => client.getMany(KEYS.map((key) => `${key}:more`)), WAIT)).not.toContain(undefined);
   const successorId = await clusterIdOf(client);
   expect(isSuccessorClusterId(successorId, formerId)).toBe(true);
-  await eventually(() => client.put(KEYS[0]!, 'after'));
+  await eventually(() => client.put(KEYS[0]!, 'after'), WAIT);
   await expect(client.put('other:1', '')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
 
   // A lost node returns with its old data, at its old addresses.
   await start('db3');
-  await eventually(() => expect(lines.join('\n')).toContain(`Ignoring gossip of another cluster (${successorId})`));
+  await eventually(
+    () => expect(lines.join('\n')).toContain(`Ignoring gossip of another cluster (${successorId})`),
+    WAIT,
+  );
   for await (const { nodes } of client.watchCluster()) {
     expect(nodes.map(({ nodeId }) => nodeId)).not.toContain('db3');
     break;
   }
   expect(JSON.parse(readFileSync(join(dir, 'db3/NORIKV'), 'utf8')).clusterId).toBe(formerId);
-  expect(await eventually(() => client.getString(KEYS[0]!))).toBe('after');
+  expect(await eventually(() => client.getString(KEYS[0]!), WAIT)).toBe('after');
 });
 
 test('two of five nodes are lost, and the survivors stay fenced until the cancellation', {
@@ -146,9 +148,9 @@ test('two of five nodes are lost, and the survivors stay fenced until the cancel
   const { backup: earlier } = await withSource((source) => takeBackup({ ...common, source, clusterId }));
   await putAll(client, 'later');
   await stop('db5');
-  await eventually(() => expect(recoverFrom('db5')).rejects.toThrow(/needs no recovery.*Nothing was changed/));
+  await eventually(() => expect(recoverFrom('db5')).rejects.toThrow(/needs no recovery.*Nothing was changed/), WAIT);
   await stop('db4');
-  const { plan, backup } = await eventually(() => recoverFrom('db4', 'db5'));
+  const { plan, backup } = await eventually(() => recoverFrom('db4', 'db5'), WAIT);
   expect(new Set(plan.groups.map(({ hasQuorum }) => hasQuorum))).toEqual(new Set([true, false]));
   for (const { group, origin } of plan.groups) {
     // The logs reach back to the earlier backup, so its snapshots are reused.
@@ -160,18 +162,21 @@ test('two of five nodes are lost, and the survivors stay fenced until the cancel
   const fenced = { code: 'QUORUM_UNAVAILABLE', message: expect.stringMatching(/loss of db4, db5.*was not applied/) };
   const putOn = async (id: string, key: string) =>
     (await fetch(`http://${http(id)}/kv/${key}`, { method: 'PUT', body: 'x' })).json();
-  const healthyKey = await eventually(() => Promise.any(KEYS.map((key) => client.get(key).then(() => key))));
+  const healthyKey = await eventually(() => Promise.any(KEYS.map((key) => client.get(key).then(() => key))), WAIT);
   await stop('db2');
   await start('db2');
   for (const id of ['db1', 'db2', 'db3']) expect(await putOn(id, healthyKey)).toMatchObject(fenced);
-  expect(await eventually(() => client.getString(healthyKey))).toBe('later');
+  expect(await eventually(() => client.getString(healthyKey), WAIT)).toBe('later');
   expect(await (await fetch(`http://${http('db2')}/readyz`)).text()).toContain('norikv recover --cancel');
   expect(lines.filter((line) => line.startsWith('warn: Writes are fenced'))).toHaveLength(4);
-  expect((await eventually(() => recoverFrom('db4', 'db5'))).backup).toMatchObject({ id: 'b3', kind: 'recovery' });
+  expect((await eventually(() => recoverFrom('db4', 'db5'), WAIT)).backup).toMatchObject({
+    id: 'b3',
+    kind: 'recovery',
+  });
 
   await start('db4');
-  await eventually(() => expect(recoverFrom('db4', 'db5')).rejects.toThrow(/db4 is named as lost.*--cancel/));
-  await eventually(async () => expect((await withSource(surveyCluster)).survivors.size).toBe(4));
+  await eventually(() => expect(recoverFrom('db4', 'db5')).rejects.toThrow(/db4 is named as lost.*--cancel/), WAIT);
+  await eventually(async () => expect((await withSource(surveyCluster)).survivors.size).toBe(4), WAIT);
   const cancelled = await norikv(['recover', '--cancel', '--endpoints', endpoints[0]!, '-o', 'json']);
   expect(JSON.parse(cancelled.text)).toEqual({ lifted: ['db1', 'db2', 'db3'], unreachable: ['db5'] });
   expect(existsSync(join(dir, 'db2/store-0/fence'))).toBe(false);

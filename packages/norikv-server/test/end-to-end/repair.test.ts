@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem, systemClock } from 'nori-io';
+import { eventually } from 'nori-testkit';
 import { Credentials } from 'norikv-client';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { recover } from '../../src/backup/recover/recover.js';
@@ -14,7 +15,7 @@ import { asGroupId } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { decodeRepairStep, type RepairStep } from '../../src/domain/peer-calls/repair-step.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
-import { DamagedCluster, type DamagedNode, eventually, type StoredKey } from './damaged-nodes.js';
+import { DamagedCluster, type DamagedNode, type StoredKey, WAIT } from './damaged-nodes.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
@@ -186,7 +187,7 @@ describe('three nodes', () => {
     node.log.lines.length = 0;
     await damage(node, stored);
     await gate.reached;
-    await eventually(() => expect(node.store.leads(stored.group)).toBe(false));
+    await eventually(() => expect(node.store.leads(stored.group)).toBe(false), WAIT);
     expect(node.repair.damaged).toContainEqual({
       ...{ group: stored.group, file: expect.stringMatching(/\.sst$/) },
       ...{ state: 'repairing', reason: '' },
@@ -247,15 +248,16 @@ describe('three nodes', () => {
     const applies = async (): Promise<void> => {
       const fresh = { ...cluster.newKey(stored.group), value: Uint8Array.of(1) };
       await cluster.client.put(fresh.key, fresh.value);
-      await eventually(() => expect(node.read(fresh)).toEqual(fresh.value));
+      await eventually(() => expect(node.read(fresh)).toEqual(fresh.value), WAIT);
     };
     await damage(node, stored);
     const waiting = { state: 'waiting', reason: expect.stringContaining('node n2 runs a release without repair') };
-    await eventually(() => expect(node.repair.damaged[0]).toMatchObject(waiting));
+    await eventually(() => expect(node.repair.damaged[0]).toMatchObject(waiting), WAIT);
     await applies();
     fault = 'lost';
-    await eventually(() =>
-      expect(node.log.lines.join()).toMatch(/the copy from node n\d failed .The connection ended/),
+    await eventually(
+      () => expect(node.log.lines.join()).toMatch(/the copy from node n\d failed .The connection ended/),
+      WAIT,
     );
     await applies();
     fault = undefined;
@@ -269,7 +271,7 @@ describe('three nodes', () => {
     const stored = await cluster.stall(node);
     const writes = [1, 2, 3].map((each) => node.fetch(pathOf(cluster.newKey(each)), { method: 'PUT', body: 'x' }));
     expect((await Promise.all(writes)).map(({ status }) => status)).toEqual([200, 200, 200]);
-    await eventually(() => expect([...store.activeGroups()].filter((each) => store.leads(each))).toEqual([]));
+    await eventually(() => expect([...store.activeGroups()].filter((each) => store.leads(each))).toEqual([]), WAIT);
     expect(store.storage.isStalledByDamage).toBe(true);
     vi.restoreAllMocks();
     await cluster.healed(() => expect([store.storage.stalled, node.read(stored)]).toEqual([false, stored.value]));
@@ -315,7 +317,7 @@ describe('three nodes', () => {
     await expect(client.delete(stored.key)).rejects.toMatchObject(noIntactReplica(stored));
     await eventually(() => {
       for (const { repair } of cluster.nodes) expect(repair.damaged[0]).toMatchObject({ state: 'no_copy' });
-    });
+    }, WAIT);
     await expect(client.get(stored.key)).rejects.toMatchObject(noIntactReplica(stored));
     await expect(client.get(stored.key, { consistency: 'stale_ok' })).rejects.toMatchObject(noIntactReplica(stored));
     await expect(collect(client.scan())).rejects.toMatchObject(noIntactReplica(stored));
@@ -381,15 +383,17 @@ describe('three nodes', () => {
 
     // Two survivors of three keep their quorum. The surveys report a lost one, so that the recovery proceeds.
     await n3.stop();
-    const recovery = await eventually(() =>
-      withBackupSource(session, (source) => {
-        const nodeOf = source.node.bind(source);
-        vi.spyOn(source, 'node').mockImplementation((nodeId) => {
-          const survey = async () => ({ ...(await nodeOf(nodeId).survey()), metaVoters: ['n3'] });
-          return { ...nodeOf(nodeId), survey };
-        });
-        return recover({ ...forRecovery, source, lost: ['n3'], allowEmpty: false });
-      }),
+    const recovery = await eventually(
+      () =>
+        withBackupSource(session, (source) => {
+          const nodeOf = source.node.bind(source);
+          vi.spyOn(source, 'node').mockImplementation((nodeId) => {
+            const survey = async () => ({ ...(await nodeOf(nodeId).survey()), metaVoters: ['n3'] });
+            return { ...nodeOf(nodeId), survey };
+          });
+          return recover({ ...forRecovery, source, lost: ['n3'], allowEmpty: false });
+        }),
+      WAIT,
     );
     expect(recovery.backup.groups.size).toBe(3);
   });

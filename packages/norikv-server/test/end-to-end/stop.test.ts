@@ -1,12 +1,13 @@
 // Containers get 10 s between SIGTERM and SIGKILL. A node must stop sooner, despite open connections and requests that
 // wait for dead peers.
 import { connect } from 'node:net';
+import { sleep } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
+import type { NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
 import { launchMember, planCluster } from './launch-cluster.js';
-import type { NodeProcess } from '../node-process.js';
 
 const KILLED_AFTER_MS = 10_000;
 const VALUE = new Uint8Array(16 * 1024).map((_, i) => (i * 31) ^ (i >> 3));
@@ -67,7 +68,7 @@ test('a node under load stops in time', { timeout: 60_000 }, async () => {
   nodes = [node];
   await occupy(node);
   await load(node, 64);
-  await new Promise((resolve) => setTimeout(resolve, 5_000));
+  await sleep(5_000);
   expect(await msToStop(node)).toBeLessThan(KILLED_AFTER_MS);
 });
 
@@ -79,7 +80,7 @@ test('a node stops in time with writes in flight after its peers have died', {
   const [first, ...others] = nodes as [NodeProcess, ...NodeProcess[]];
   await occupy(first);
   await load(first, 64);
-  await new Promise((resolve) => setTimeout(resolve, 3_000));
+  await sleep(3_000);
   await Promise.all(others.map((node) => node.kill()));
   expect(await msToStop(first)).toBeLessThan(KILLED_AFTER_MS);
 });

@@ -6,7 +6,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
 import { PacketCodec } from 'nori-swim';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { eventually } from 'nori-testkit';
+import { afterEach, describe, expect, test } from 'vitest';
 import { SwimMembership } from '../../src/adapters/membership/swim-membership.js';
 import { type CertificateRequest, createCa, DAY_MS, issueCertificate } from '../../src/adapters/pki/certificates.js';
 import type { TlsMode } from '../../src/config/node-config.js';
@@ -24,7 +25,7 @@ const [KEY, OTHER_KEY] = [randomBytes(32), randomBytes(32)];
 const closing: { close(): unknown }[] = [];
 afterEach(() => Promise.all(closing.splice(0).map((each) => each.close())));
 
-const until = (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000, interval: 5 });
+const WAIT = { timeoutMs: 20_000 };
 
 /** Unlike a directory, it also hands out credentials that are wrong. */
 class SettableCredentials implements Credentials {
@@ -82,10 +83,10 @@ describe('peer connections', () => {
   test('are counted by transport during a migration', async () => {
     const [a, b] = [await nodeOf('a', 'allow'), await nodeOf('b', 'prefer')];
     const [first] = await link(a, b);
-    await until(() => expect([a, b].flatMap(connections)).toEqual([2, 2, 2, 2]));
+    await eventually(() => expect([a, b].flatMap(connections)).toEqual([2, 2, 2, 2]), WAIT);
     expect([...a.warnings, ...b.warnings]).toEqual([]);
     await first!.close();
-    await until(() => expect(connections(b)).toEqual([0, 0]));
+    await eventually(() => expect(connections(b)).toEqual([0, 0]), WAIT);
     expect(a.credentials.listeners.size).toBe(0);
   });
 
@@ -100,11 +101,11 @@ describe('peer connections', () => {
     async (result, wrong, own, other) => {
       const [a, b] = [await nodeOf('a', 'require', { tls: await wrong() }), await nodeOf('b', 'require')];
       const [first] = await link(a, b);
-      await until(() => expect(a.meter.value('peer_tls_failures_total', { result })).toBeGreaterThan(8));
+      await eventually(() => expect(a.meter.value('peer_tls_failures_total', { result })).toBeGreaterThan(8), WAIT);
       expect(a.warnings).toEqual([expect.stringMatching(own)]);
       expect(b.warnings).toEqual([expect.stringMatching(other)]);
       a.credentials.change({ tls: await certify('a') });
-      await until(() => expect(connections(a)).toEqual([0, 4]));
+      await eventually(() => expect(connections(a)).toEqual([0, 4]), WAIT);
       expect(await first!.call('b', PEER_METHOD.report, Uint8Array.of(1), 20_000)).toEqual(Uint8Array.of(7));
     },
   );
@@ -112,7 +113,7 @@ describe('peer connections', () => {
   test('between off and require log both mismatches on both sides', async () => {
     const [a, b] = [await nodeOf('a', 'off'), await nodeOf('b', 'require')];
     await link(a, b);
-    await until(() => expect([a.warnings.length, b.warnings.length]).toEqual([2, 2]));
+    await eventually(() => expect([a.warnings.length, b.warnings.length]).toEqual([2, 2]), WAIT);
     expect(a.warnings.sort()).toEqual([expect.stringMatching(/--tls off/), expect.stringMatching(/--certs-dir/)]);
     expect(b.warnings.sort()).toEqual([expect.stringMatching(/--tls off/), expect.stringMatching(/--tls require/)]);
   });
@@ -186,7 +187,7 @@ describe('gossip', () => {
     const stranger = { id: 'stranger', address, boot: 1, incarnation: 1, zone: '', metadata: new Uint8Array(0) };
     const packet = new PacketCodec('norikv').encode([{ type: 'alive', ...stranger, versionMin: 1, versionMax: 1 }]);
     udp.send(packet, Number(membership.address.split(':')[1]), '127.0.0.1');
-    await until(() => expect(node.meter.value(metric, labels)).toBe(1));
+    await eventually(() => expect(node.meter.value(metric, labels)).toBe(1), WAIT);
     expect(membership.peers().map(({ nodeId }) => nodeId)).toEqual(members);
   });
 });

@@ -2,6 +2,7 @@
 import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { chmodSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { until } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { createCa, DAY_MS } from '../../../src/adapters/pki/certificates.js';
 import {
@@ -15,7 +16,6 @@ import {
   sha256,
   writeFiles,
 } from '../support/certs-dir.js';
-import { eventually } from '../support/ports.js';
 
 const [ca, foreignCa] = [await createCa(), await createCa()];
 const good = await nodeFiles(ca);
@@ -153,7 +153,7 @@ describe('reloading', () => {
     writeFiles(dir, renewed);
     const { poll } = time;
     poll!();
-    await eventually(() => time.poll !== poll);
+    await until(() => time.poll !== poll);
     expect(calls).toEqual([[credentials.current, first]]);
     expect(credentials.current.tls.cert).toBe(renewed['tls.crt']);
     expect(credentials.current.gossipKeys).toBe(first.gossipKeys);

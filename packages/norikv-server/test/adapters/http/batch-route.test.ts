@@ -1,6 +1,7 @@
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
 
@@ -210,8 +211,8 @@ test('reports node errors per operation, and cancels the writes of a client that
   const batch = Array.from({ length: 100 }, (_, i) => ({ op: 'put', key: `k${i}`, value: '' }));
   const sent = { method: 'POST', body: JSON.stringify(batch), signal: controller.signal };
   const gone = fetch(`${server.url}/kv/`, sent);
-  await eventually(() => server.node.heldWrites === 100);
+  await until(() => server.node.heldWrites === 100);
   controller.abort();
   await expect(gone).rejects.toThrow();
-  await eventually(() => server.node.writes.every(({ cancelled }) => cancelled));
+  await until(() => server.node.writes.every(({ cancelled }) => cancelled));
 });

@@ -1,10 +1,11 @@
 import net from 'node:net';
 import { decode } from '@msgpack/msgpack';
 import { noopMeter, RecordingMeter, type VizEvent } from 'nori-observe';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { EventHub } from '../../../src/adapters/http/event-hub.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 interface Frame {
   type: string;
@@ -66,7 +67,7 @@ describe('live events', () => {
   test('with scope=cluster send a whole report first, then the changes', async () => {
     const first = await watch('?format=json&scope=cluster');
     const node = await watch('?format=json');
-    await eventually(() => first.frames.length > 2);
+    await until(() => first.frames.length > 2);
     // The epoch carries the subscriber's position here.
     expect(first.frames.slice(0, 3)).toMatchObject([
       { type: 'cluster', isWhole: true, report: { epoch: 0 } },
@@ -81,7 +82,7 @@ describe('live events', () => {
     server.events.publish(rotated(1));
     const binary = await watch();
     const text = await watch('?format=json');
-    await eventually(() => binary.frames.length > 0 && text.frames.length > 0);
+    await until(() => binary.frames.length > 0 && text.frames.length > 0);
     for (const { frames } of [binary, text]) {
       expect(frames[0]).toMatchObject({
         type: 'snapshot',
@@ -93,19 +94,19 @@ describe('live events', () => {
     server.events.publish(rotated(2));
     server.events.publish(rotated(3));
     const batch = ({ frames }: { frames: Frame[] }) => frames.find(({ type }) => type === 'events');
-    await eventually(() => batch(binary) !== undefined && batch(text) !== undefined);
+    await until(() => batch(binary) !== undefined && batch(text) !== undefined);
     expect(batch(binary)).toEqual({ type: 'events', dropped: 0, events: [rotated(2), rotated(3)] });
     expect(batch(text)).toEqual(batch(binary));
-    await eventually(() => binary.frames.some(({ type, status }) => type === 'status' && status?.nodeId === 'node-1'));
+    await until(() => binary.frames.some(({ type, status }) => type === 'status' && status?.nodeId === 'node-1'));
     binary.socket.close();
     text.socket.close();
   });
 
   test('report how many were dropped between two batches', async () => {
     const watcher = await watch();
-    await eventually(() => watcher.frames.length > 0);
+    await until(() => watcher.frames.length > 0);
     for (let i = 0; i < 2000; i++) server.events.publish(rotated(i));
-    await eventually(() => watcher.frames.some(({ type }) => type === 'events'));
+    await until(() => watcher.frames.some(({ type }) => type === 'events'));
     const batch = watcher.frames.find(({ type }) => type === 'events')!;
     expect(batch.dropped).toBe(976);
     expect(batch.events).toHaveLength(1024);
@@ -118,7 +119,7 @@ describe('live events', () => {
       eventsLimits: { skipAboveBytes: 1024, cutAboveBytes: 1 << 30, cutAfterMs: 60_000 },
     });
     const watcher = await watch();
-    await eventually(() => watcher.frames.length > 0);
+    await until(() => watcher.frames.length > 0);
     watcher.socket.pause();
     const message = 'x'.repeat(32 * 1024);
     let published = 0;
@@ -130,8 +131,8 @@ describe('live events', () => {
     // More than the kernel's buffers and the ring can hold.
     for (let i = 0; i < 20; i++) await flood();
     watcher.socket.resume();
-    await eventually(() => watcher.frames.some(({ type }, i) => type === 'snapshot' && i > 0));
-    await eventually(() => watcher.frames.at(-1)!.type === 'status');
+    await until(() => watcher.frames.some(({ type }, i) => type === 'snapshot' && i > 0));
+    await until(() => watcher.frames.at(-1)!.type === 'status');
     const seen = watcher.frames.flatMap(({ events }) => events ?? []).length;
     const dropped = watcher.frames.reduce((sum, frame) => sum + (frame.dropped ?? 0), 0);
     expect(dropped).toBeGreaterThan(0);
@@ -143,10 +144,10 @@ describe('live events', () => {
     await server.transport.close();
     server = await startHttpPort({ eventsLimits: { skipAboveBytes: 1024, cutAboveBytes: 1 << 30, cutAfterMs: 100 } });
     const watcher = await watch();
-    await eventually(() => watcher.frames.length > 0);
+    await until(() => watcher.frames.length > 0);
     watcher.socket.pause();
     const message = 'x'.repeat(64 * 1024);
-    await eventually(() => {
+    await until(() => {
       for (let i = 0; i < 32; i++) server.events.publish({ type: 'wal.poisoned', atMs: i, message });
       return server.meter.value('http_connections') === 0;
     });
@@ -156,7 +157,7 @@ describe('live events', () => {
   test('disconnect a client that sends an oversized frame', async () => {
     const watcher = await watch();
     watcher.socket.send(new Uint8Array(10_000));
-    await eventually(() => watcher.closeCode() !== 0);
+    await until(() => watcher.closeCode() !== 0);
     expect(watcher.closeCode()).toBe(1009);
   });
 
@@ -172,7 +173,7 @@ describe('live events', () => {
   test('close with "going away" when the node drains', async () => {
     const watcher = await watch();
     await server.transport.drain(5_000);
-    await eventually(() => watcher.closeCode() === 1001);
+    await until(() => watcher.closeCode() === 1001);
   });
 
   test('are not disturbed by a client that vanishes', async () => {
@@ -181,8 +182,8 @@ describe('live events', () => {
     other.write('GET /ws/events HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n');
     other.destroy();
     server.events.publish(rotated(9));
-    await eventually(() => watcher.frames.some(({ events }) => events?.length === 1));
+    await until(() => watcher.frames.some(({ events }) => events?.length === 1));
     watcher.socket.terminate();
-    await eventually(() => server.meter.value('http_connections') === 0);
+    await until(() => server.meter.value('http_connections') === 0);
   });
 });

@@ -2,11 +2,12 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
 import { noopMeter } from 'nori-observe';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { HttpPort } from '../../../src/adapters/http/http-port.js';
 import { NodeError } from '../../../src/domain/node-error.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
 
@@ -36,7 +37,7 @@ const raw = async (...chunks: string[]): Promise<string> => {
     socket.write(chunk, 'latin1');
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await eventually(() => closed);
+  await until(() => closed);
   return received;
 };
 
@@ -270,9 +271,9 @@ describe('keys over HTTP', () => {
     socket.on('data', (chunk) => (received += chunk.toString('latin1')));
     const value = 'x'.repeat(8 << 20);
     socket.write(`PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${value.length}\r\n\r\n`);
-    await eventually(() => received.includes('the limit is 1048576'));
+    await until(() => received.includes('the limit is 1048576'));
     socket.write(value);
-    await eventually(() => closed);
+    await until(() => closed);
     expect(failed).not.toHaveBeenCalled();
     expect(socket.bytesWritten).toBeGreaterThan(value.length);
   });
@@ -282,26 +283,26 @@ describe('keys over HTTP', () => {
     let received = '';
     socket.on('data', (chunk) => (received += chunk.toString('latin1')));
     socket.write('PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n');
-    await eventually(() => received.includes('100 Continue'));
+    await until(() => received.includes('100 Continue'));
     socket.write('x');
-    await eventually(() => received.includes('200 OK'));
+    await until(() => received.includes('200 OK'));
     socket.destroy();
   });
 
   test('are not written if the client disconnects during the body or before the write starts', async () => {
     const half = net.connect(server.port, '127.0.0.1');
     half.write('PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nhalf');
-    await eventually(() => server.meter.value('http_connections') === 1);
+    await until(() => server.meter.value('http_connections') === 1);
     half.destroy();
-    await eventually(() => server.meter.value('http_connections') === 0);
+    await until(() => server.meter.value('http_connections') === 0);
     expect(server.node.writes).toHaveLength(0);
     server.node.holding = true;
     const controller = new AbortController();
     const gone = fetch(`${server.url}/kv/a`, { method: 'PUT', body: '1', signal: controller.signal });
-    await eventually(() => server.node.heldWrites === 1);
+    await until(() => server.node.heldWrites === 1);
     controller.abort();
     await expect(gone).rejects.toThrow();
-    await eventually(() => server.node.writes[0]!.cancelled);
+    await until(() => server.node.writes[0]!.cancelled);
   });
 
   test('report failures of the node by their status', async () => {
@@ -418,9 +419,9 @@ describe('the HTTP port', () => {
     server.node.holding = true;
     const writing = put('/kv/a');
     const silent = net.connect(server.port, '127.0.0.1').on('error', () => {});
-    await eventually(() => server.node.heldWrites === 1 && server.meter.value('http_connections') === 2);
+    await until(() => server.node.heldWrites === 1 && server.meter.value('http_connections') === 2);
     const drained = server.transport.drain(60_000);
-    await eventually(() => server.meter.value('http_connections') === 1);
+    await until(() => server.meter.value('http_connections') === 1);
     server.node.release();
     expect((await writing).status).toBe(200);
     await drained;
@@ -431,7 +432,7 @@ describe('the HTTP port', () => {
   test('a drain destroys the remaining connections after its timeout', async () => {
     server.node.holding = true;
     const writing = put('/kv/a');
-    await eventually(() => server.node.heldWrites === 1);
+    await until(() => server.node.heldWrites === 1);
     const rejected = expect(writing).rejects.toThrow();
     await server.transport.drain(50);
     await rejected;

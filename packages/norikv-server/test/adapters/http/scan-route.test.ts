@@ -1,7 +1,8 @@
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../../src/ports/kv.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
 
@@ -144,11 +145,11 @@ test('a scan uses the requested consistency and ends when its client disconnects
   };
   const controller = new AbortController();
   const gone = fetch(`${server.url}/kv/?consistency=stale_ok&max_staleness_ms=5`, { signal: controller.signal });
-  await eventually(() => asked !== undefined);
+  await until(() => asked !== undefined);
   expect(asked).toMatchObject({ consistency: 'stale_ok', maxStalenessMs: 5 });
   controller.abort();
   await expect(gone).rejects.toThrow();
-  await eventually(() => asked!.signal!.aborted);
+  await until(() => asked!.signal!.aborted);
 });
 
 test('empty pages are followed until one has an entry, except within a hash tag', async () => {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { lacking, runs } from '../../../../../test/prerequisites.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 const run = promisify(execFile);
 
@@ -37,7 +37,7 @@ class Connection {
   async ask(text: string, end: string): Promise<string> {
     this.received = '';
     this.#socket.write(text, 'latin1');
-    await eventually(() => this.received.includes(end) || this.closed);
+    await until(() => this.received.includes(end) || this.closed);
     return this.received;
   }
 
@@ -68,7 +68,7 @@ describe('an offer of another protocol', () => {
     );
     expect(server.meter.value('http_connections')).toBe(1);
     connection.destroy();
-    await eventually(() => server.meter.value('http_connections') === 0);
+    await until(() => server.meter.value('http_connections') === 0);
     process.off('warning', warned);
     expect(warnings).toEqual([]);
   });
@@ -108,7 +108,7 @@ describe('an offer of another protocol', () => {
     const connection = new Connection();
     const offer = 'Connection: close, Upgrade\r\nUpgrade: h2c\r\n';
     expect(await connection.ask(request('GET', '/livez', offer), 'ok\n')).toMatch(/^Connection: close\r$/im);
-    await eventually(() => connection.closed);
+    await until(() => connection.closed);
   });
 });
 
@@ -122,6 +122,7 @@ const JAVA = `
 import java.net.URI;
 import java.net.http.*;
 import java.net.http.HttpRequest.BodyPublishers;
+import { until } from 'nori-testkit';
 
 class Main {
   public static void main(String[] arguments) throws Exception {

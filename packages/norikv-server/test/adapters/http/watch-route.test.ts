@@ -1,12 +1,13 @@
 // `/watch` on scripted feeds. test/cli/transactions.test.ts has it on a real node.
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { until } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { Change } from '../../../src/domain/watch/change.js';
 import type { ChangeBatch } from '../../../src/ports/change-feed.js';
 import { permissions } from '../support/access.js';
-import { eventually, startHttpPort } from '../support/ports.js';
+import { startHttpPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startHttpPort>>;
 
@@ -26,7 +27,7 @@ const request = async (search = '?key=k', init: RequestInit = {}) => {
   const { feeds } = server.node;
   const count = feeds.length;
   const response = fetch(`${server.url}/watch${search}`, init);
-  await eventually(() => feeds.length > count);
+  await until(() => feeds.length > count);
   return { response, feed: feeds[count]! };
 };
 
@@ -43,7 +44,7 @@ test('sends batches as events, idle progress as comments, and a late failure as 
   const changes = [put(injected, Uint8Array.of(0xff))];
   const { response, feed } = await open('?prefix=', {}, { changes, reset: true, synced: false });
   for (const cursor of ['c1', 'c1', 'c2']) feed.push({ cursor });
-  await eventually(() => feed.taken === 4);
+  await until(() => feed.taken === 4);
   feed.close(new NodeError('COMPACTED', 'Too old'));
   const idle = (cursor: string) =>
     JSON.stringify({ changes: [], cursor, synced: true, reset: false, unreachableGroups: 0 });
@@ -90,7 +91,7 @@ test('a failure before the first batch has its status, and HEAD ends after the h
   expect((await response).status).toBe(410);
   const head = await open('?key=k', { method: 'HEAD' });
   expect(head.response.status).toBe(200);
-  await eventually(() => head.feed.closed !== undefined);
+  await until(() => head.feed.closed !== undefined);
 });
 
 test('watches leave half of the connections to probes, and a disconnect frees its place', async () => {
@@ -100,7 +101,7 @@ test('watches leave half of the connections to probes, and a disconnect frees it
   expect([refused.status, refused.headers.get('retry-after')]).toEqual([429, '1']);
   expect((await fetch(`${server.url}/livez`)).status).toBe(200);
   await watches[0]!.response.body!.cancel();
-  await eventually(() => watches[0]!.feed.closed !== undefined);
+  await until(() => watches[0]!.feed.closed !== undefined);
   expect((await open()).response.status).toBe(200);
 });
 
@@ -120,7 +121,7 @@ test('a client that does not read stops its feed, and a drain ends it and the ot
   server = await startHttpPort();
   const socket = connect(server.port, '127.0.0.1').on('error', () => {});
   socket.write('GET /watch?key=k HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
-  await eventually(() => server.node.feeds.length === 1);
+  await until(() => server.node.feeds.length === 1);
   const stalled = server.node.feeds[0]!;
   const changes = [put('k', Buffer.alloc(1 << 20, 'v'))];
   for (let i = 0; i < 200; i++) stalled.push({ changes, cursor: 'c' });

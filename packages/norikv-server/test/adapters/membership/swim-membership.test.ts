@@ -1,8 +1,8 @@
 import { noopMeter } from 'nori-observe';
 import { Swim } from 'nori-swim';
+import { until } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { SwimMembership } from '../../../src/adapters/membership/swim-membership.js';
-import { eventually } from '../support/ports.js';
 
 const closing: { close(): Promise<void> }[] = [];
 afterEach(async () => {
@@ -27,7 +27,7 @@ test('coalesces the members of one exchange into few notifications', async () =>
   const seen: number[] = [];
   membership.onChange(() => seen.push(membership.peers().length));
   await membership.join([first!.address]);
-  await eventually(() => seen.includes(20));
+  await until(() => seen.includes(20));
   await new Promise((resolve) => setImmediate(resolve));
   expect(seen.length).toBeLessThan(10);
 });

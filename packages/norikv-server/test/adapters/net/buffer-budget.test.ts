@@ -3,12 +3,13 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import net from 'node:net';
 import { create, toBinary } from '@bufbuild/protobuf';
 import { systemClock } from 'nori-io';
+import { until } from 'nori-testkit';
 import { frameMessage, GetRequestSchema, OPERATION_KIND, OperationFrameSchema } from 'norikv-protocol';
 import { afterEach, expect, test } from 'vitest';
 import { BufferBudget } from '../../../src/adapters/net/buffer-budget.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
+import { startClientPort, startHttpPort } from '../support/ports.js';
 
 const MIB = 1024 * 1024;
 const GET = OPERATION_KIND.get;
@@ -73,7 +74,7 @@ test.each(['Get', 'Pipeline'] as const)(
     const reader = await start();
     const modest = ask(method, 4);
     const greedy = ask(method, 100);
-    await eventually(() => greedy.destroyed);
+    await until(() => greedy.destroyed);
     expect(modest.destroyed).toBe(false);
     await stillServes(reader);
   },
@@ -92,7 +93,7 @@ test.each(['/kv/k', '/kv/'])('on the HTTP port, too: %s', async (path) => {
     clients.push(socket.pause());
     socket.write(requests);
   }
-  await eventually(() => cut.length > 0);
+  await until(() => cut.length > 0);
   expect((await (await fetch(`${url}/kv/k`)).arrayBuffer()).byteLength).toBe(MIB);
 });
 
@@ -112,7 +113,7 @@ test.each([
     socket.write(head);
     socket.write(new Uint8Array(MIB - 1));
   }
-  await eventually(() => cut.length > 0);
+  await until(() => cut.length > 0);
   // The client port returns 404 here, which shows that it responds.
   expect([200, 404]).toContain((await fetch(`${target.url}/livez`)).status);
 });
@@ -129,7 +130,7 @@ test.each(['Put', 'Pipeline'])('stalled HTTP/2 messages of %s are closed', async
     const stream = session.request(headers).on('error', () => {});
     stream.write(message.subarray(0, MIB - 1));
   }
-  await eventually(() => session.destroyed);
+  await until(() => session.destroyed);
   await stillServes(reader);
 });
 

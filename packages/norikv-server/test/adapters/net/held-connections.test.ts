@@ -1,8 +1,9 @@
 // Clients that do not close after the last response are disconnected, so they neither use up connections nor delay a
 // drain.
 import net from 'node:net';
+import { until } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
-import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
+import { startClientPort, startHttpPort } from '../support/ports.js';
 
 let close = async () => {};
 let socket: net.Socket;
@@ -30,7 +31,7 @@ test.each([
   close = () => server.transport.close();
   hold(server.port, `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: ${connection}\r\n\r\n`);
   await ended();
-  await eventually(() => server.meter.value('http_connections') === 0);
+  await until(() => server.meter.value('http_connections') === 0);
   expect(server.meter.value('http_connections')).toBe(0);
 });
 
@@ -39,7 +40,7 @@ test('on the client port, one that stopped in the middle of a request', async ()
   close = () => server.transport.close();
   hold(server.port, 'GET / HTTP/1.1\r\nHost');
   await ended();
-  await eventually(() => server.meter.value('rpc_connections') === 0);
+  await until(() => server.meter.value('rpc_connections') === 0);
   expect(server.meter.value('rpc_connections')).toBe(0);
 });
 
@@ -48,7 +49,7 @@ test('in a drain', async () => {
   close = () => server.transport.close();
   server.node.holding = true;
   hold(server.port, 'PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx');
-  await eventually(() => server.node.heldWrites === 1);
+  await until(() => server.node.heldWrites === 1);
   const startedMs = performance.now();
   const drained = server.transport.drain(5_000);
   server.node.release();

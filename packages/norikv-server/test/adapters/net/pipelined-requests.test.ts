@@ -1,7 +1,8 @@
 // Pipelined HTTP/1.1 requests are served one at a time, because early responses would have to be buffered.
 import net from 'node:net';
+import { until } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
-import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
+import { startClientPort, startHttpPort } from '../support/ports.js';
 
 let close = async () => {};
 let socket: net.Socket;
@@ -28,12 +29,12 @@ test('on the HTTP port, in their order', async () => {
   close = () => server.transport.close();
   server.node.holding = true;
   const answers = send(server.port, Array.from({ length: 10 }, (_, i) => put(i)).join(''));
-  await eventually(() => server.node.heldWrites === 1);
+  await until(() => server.node.heldWrites === 1);
   await new Promise((resolve) => setTimeout(resolve, 20));
   expect(server.node.heldWrites).toBe(1);
   server.node.release();
-  await eventually(() => server.node.size === 10);
-  await eventually(() => answers.received.split('HTTP/1.1 200').length === 11);
+  await until(() => server.node.size === 10);
+  await until(() => answers.received.split('HTTP/1.1 200').length === 11);
 });
 
 test.each([
@@ -47,9 +48,9 @@ test.each([
     `Connection: Upgrade\r\nUpgrade: ${protocol}\r\nSec-WebSocket-Version: 13\r\n` +
     `Sec-WebSocket-Key: ${'A'.repeat(22)}==\r\n`;
   const answers = send(server.port, `${put(1)}GET ${path} HTTP/1.1\r\nHost: localhost\r\n${upgrade}\r\n`);
-  await eventually(() => server.node.heldWrites === 1);
+  await until(() => server.node.heldWrites === 1);
   server.node.release();
-  await eventually(() => expected.test(answers.received));
+  await until(() => expected.test(answers.received));
 });
 
 test('on the HTTP port, an h2c offer behind a request with an unsupported Expect', async () => {
@@ -58,7 +59,7 @@ test('on the HTTP port, an h2c offer behind a request with an unsupported Expect
   const refused = 'GET /livez HTTP/1.1\r\nHost: localhost\r\nExpect: more\r\n\r\n';
   const offer = 'GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n';
   const answers = send(server.port, `${refused}${offer}`);
-  await eventually(() => /HTTP\/1\.1 417 [\s\S]*HTTP\/1\.1 200 [\s\S]*ok\n$/.test(answers.received));
+  await until(() => /HTTP\/1\.1 417 [\s\S]*HTTP\/1\.1 200 [\s\S]*ok\n$/.test(answers.received));
 });
 
 test('on the HTTP port, an h2c offer behind a request that Node.js rejects, which closes the connection', async () => {
@@ -66,7 +67,7 @@ test('on the HTTP port, an h2c offer behind a request that Node.js rejects, whic
   close = () => server.transport.close();
   const refused = 'GET /livez HTTP/1.1\r\n\r\n';
   send(server.port, `${refused}GET /livez HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n`);
-  await eventually(() => socket.destroyed);
+  await until(() => socket.destroyed);
   expect((await fetch(`${server.url}/livez`)).status).toBe(200);
 });
 
@@ -78,7 +79,7 @@ test('requests behind a response that closes the connection are not executed', a
     server.port,
     `PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}0\r\n\r\n${put(1)}`,
   );
-  await eventually(() => socket.destroyed);
+  await until(() => socket.destroyed);
   expect(answers.received).toMatch(/^HTTP\/1\.1 413 /);
   expect(server.node.writes).toHaveLength(0);
 });
@@ -92,7 +93,7 @@ test('on the client port', async () => {
     `POST /norikv.v1.Kv/Put HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n` +
     `Content-Length: ${body.length}\r\n\r\n${body}`;
   send(server.port, request.repeat(10));
-  await eventually(() => server.node.heldWrites === 1);
+  await until(() => server.node.heldWrites === 1);
   await new Promise((resolve) => setTimeout(resolve, 20));
   expect(server.node.heldWrites).toBe(1);
 });
@@ -102,6 +103,6 @@ test('a connection with too many queued requests is closed', async () => {
   close = () => server.transport.close();
   server.node.holding = true;
   send(server.port, Array.from({ length: 2000 }, (_, i) => put(i)).join(''));
-  await eventually(() => socket.destroyed);
+  await until(() => socket.destroyed);
   expect(server.node.writes.length).toBe(1);
 });

@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import tls from 'node:tls';
 import { type Clock, systemClock } from 'nori-io';
 import { RecordingMeter } from 'nori-observe';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, until } from 'nori-testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { coversHost } from '../../../src/adapters/credentials/certificate-check.js';
@@ -15,7 +15,7 @@ import { TlsFrontEnd } from '../../../src/adapters/net/tls-front-end.js';
 import type { PortName } from '../../../src/adapters/net/tls-reporter.js';
 import { createCa, issueCertificate } from '../../../src/adapters/pki/certificates.js';
 import { recordedLog } from '../support/certs-dir.js';
-import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
+import { startClientPort, startHttpPort } from '../support/ports.js';
 
 const host = '127.0.0.1';
 const credentialsOfNewCa = async () => {
@@ -94,7 +94,7 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
         expect(await statusOf(open(), put(name, bytes))).toBe('200');
       }
     }
-    await eventually(() => connections() === 0);
+    await until(() => connections() === 0);
     expect([handshakes('ok'), handshakes('closed'), timeouts.size]).toEqual([4, 0, 0]);
   });
 
@@ -126,7 +126,7 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     for (state.credentials of [first, second]) {
       for (const options of weak) await expect(once(secure(options), 'secureConnect')).rejects.toThrow(/alert/);
     }
-    await eventually(() => handshakes('protocol') === 4);
+    await until(() => handshakes('protocol') === 4);
     expect(lines).toEqual([expect.stringMatching(/^warn: A TLS handshake failed: .*lacks TLS 1.2/)]);
   });
 
@@ -139,7 +139,7 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     alerting.write(HELLO);
     alerting.once('data', () => alerting.write(Uint8Array.of(0x15, 3, 3, 0, 2, 2, 48)));
     await closed(alerting);
-    await eventually(() => connections() === 0);
+    await until(() => connections() === 0);
     expect([handshakes('certificate'), handshakes('closed') + handshakes('ok')]).toEqual([1, 1]);
   });
 
@@ -148,12 +148,12 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     const sockets = [plain(), plain(), plain()];
     const ends = sockets.map(closed);
     sockets[1]!.write(HELLO.subarray(0, 20));
-    await eventually(() => connections() === 3);
+    await until(() => connections() === 3);
     sockets[2]!.write(HELLO);
     await once(sockets[2]!, 'data');
     for (const timeout of timeouts) timeout();
     await Promise.all(ends);
-    await eventually(() => connections() === 0);
+    await until(() => connections() === 0);
     expect(handshakes('timeout')).toBe(2);
   });
 
@@ -163,7 +163,7 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     socket.write(HELLO);
     await once(socket, 'data');
     await Promise.all([transport.drain(600_000), closed(socket)]);
-    await eventually(() => timeouts.size === 0);
+    await until(() => timeouts.size === 0);
   });
 
   test('survives damaged and truncated handshakes, and forgets their connections', async () => {
@@ -180,14 +180,14 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     });
     await Promise.all(ends);
     expect(await statusOf(secure(), put(name)), `NORI_SEED=${seed}`).toBe('200');
-    await eventually(() => connections() === 0 && timeouts.size === 0);
+    await until(() => connections() === 0 && timeouts.size === 0);
   });
 
   test('does not time out a client that waits for admission', async () => {
     const turns: (() => void)[] = [];
     const { secure, timeouts, handshakes } = await start(name, (fn) => turns.push(fn));
     const status = statusOf(secure(), put(name));
-    await eventually(() => turns.length === 1);
+    await until(() => turns.length === 1);
     expect([timeouts.size, handshakes('ok')]).toEqual([0, 0]);
     turns[0]!();
     expect(await status).toBe('200');
@@ -203,7 +203,7 @@ describe.each(['rpc', 'http'] as const)('the %s port', (name) => {
     await once(socket, 'data');
     expect(open()).toBe(1);
     await statusOf(socket, put(name));
-    await eventually(() => open() === 0);
+    await until(() => open() === 0);
     expect(meter.value('norikv_plaintext_connections_total', { port: name })).toBe(1);
   });
 

@@ -1,7 +1,8 @@
 import { systemClock } from 'nori-io';
 import type { Lane } from 'nori-raft';
 import { type PeerEvent, TcpTransport } from 'nori-raft/tcp-transport';
-import { afterEach, expect, test, vi } from 'vitest';
+import { eventually } from 'nori-testkit';
+import { afterEach, expect, test } from 'vitest';
 import { NodeTransport } from '../../../src/adapters/peer/peer-transport.js';
 import { encodeForwarded } from '../../../src/domain/peer-calls/forwarded-operation.js';
 import { PEER_METHOD, type PeerHandler } from '../../../src/ports/peer-calls.js';
@@ -72,12 +73,12 @@ const startBare = (nodeId: string, incarnation = 'start 1') => {
   return start({ transport: tcp, tcp, frames: [] as Uint8Array[], connections });
 };
 
-const until = (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000, interval: 2 });
+const WAIT = { timeoutMs: 20_000, intervalMs: 2 };
 
 const link = async (...both: readonly Endpoint[]): Promise<void> => {
   const addresses = new Map(both.map(({ tcp }) => [tcp.nodeId, tcp.address]));
   for (const { tcp } of both) tcp.setPeers(addresses);
-  await until(() => expect(both.map(({ connections }) => connections.size)).toEqual([4, 4]));
+  await eventually(() => expect(both.map(({ connections }) => connections.size)).toEqual([4, 4]), WAIT);
 };
 
 /** A handler that responds when the test says so. */
@@ -103,14 +104,14 @@ test("ignores an older peer's response to the previous process, and a response w
   const [callee, before] = await Promise.all([startBare('n2'), startNode('n1')]);
   await link(callee, before);
   const lost = before.transport.call('n2', PEER_METHOD.forward, NOTHING, TIMEOUT_MS).catch((error: unknown) => error);
-  await until(() => expect(callee.frames).toHaveLength(1));
+  await eventually(() => expect(callee.frames).toHaveLength(1), WAIT);
   await before.transport.close();
   expect(await lost).toMatchObject({ code: 'UNAVAILABLE', isLost: true });
 
   const after = await startNode('n1');
   await link(callee, after);
   const call = after.transport.call('n2', PEER_METHOD.forward, NOTHING, TIMEOUT_MS);
-  await until(() => expect(callee.frames).toHaveLength(2));
+  await eventually(() => expect(callee.frames).toHaveLength(2), WAIT);
   callee.tcp.send('n1', 'control', responseTo(callee.frames[0]!, 1));
   callee.tcp.send('n1', 'control', responseTo(callee.frames[1]!, 2, PEER_METHOD.scanPart));
   callee.tcp.send('n1', 'control', responseTo(callee.frames[1]!, 3));
@@ -123,16 +124,16 @@ test.each(['start 1', 'start 2'])('does not respond to the next process of an ol
   const request = Uint8Array.of(0x80, 1, 1, PEER_METHOD.forward);
   await link(callee, before);
   before.tcp.send('n2', 'control', request);
-  await until(() => expect(respond).toHaveLength(1));
+  await eventually(() => expect(respond).toHaveLength(1), WAIT);
   await before.tcp.close();
 
   const after = await startBare('n1', next);
   await link(callee, after);
   after.tcp.send('n2', 'control', request);
-  await until(() => expect(respond).toHaveLength(2));
+  await eventually(() => expect(respond).toHaveLength(2), WAIT);
   respond[0]!(Uint8Array.of(1));
   respond[1]!(Uint8Array.of(2));
-  await until(() => expect(after.frames).not.toEqual([]));
+  await eventually(() => expect(after.frames).not.toEqual([]), WAIT);
   expect([...after.frames[0]!]).toEqual([...responseTo(request, 2)]);
 });
 
@@ -141,7 +142,7 @@ test('fails a call when the connection for its response ends', async () => {
   const [caller, callee, other] = await Promise.all([startNode('n1'), startNode('n2', handler), startBare('n3')]);
   await link(caller, callee);
   const call = caller.transport.call('n2', PEER_METHOD.forward, WRITE, TIMEOUT_MS);
-  await until(() => expect(respond).toHaveLength(1));
+  await eventually(() => expect(respond).toHaveLength(1), WAIT);
   callee.tcp.setPeers(new Map([['n1', other.tcp.address]]));
   await expect(call).rejects.toMatchObject({ message: 'The connection to node n2 ended.', isLost: true });
   expect(caller.transport.reachable()).toEqual(['n2']);
@@ -158,7 +159,7 @@ test.each([
     Array.from({ length: 80 }, () => caller.transport.call('n2', method, body, TIMEOUT_MS)),
   );
   const write = caller.transport.call('n2', PEER_METHOD.forward, WRITE, TIMEOUT_MS);
-  await until(() => expect(respond).toHaveLength(81));
+  await eventually(() => expect(respond).toHaveLength(81), WAIT);
   const large = new Uint8Array(MIB);
   for (const each of respond) each(large);
   await Promise.resolve();
@@ -180,7 +181,7 @@ test.each<[Lane, number]>([
   const [caller, callee] = await Promise.all([startNode('n1'), startNode('n2', handler)]);
   await link(caller, callee);
   const call = caller.transport.call('n2', PEER_METHOD.forward, GET, TIMEOUT_MS);
-  await until(() => expect(respond).toHaveLength(1));
+  await eventually(() => expect(respond).toHaveLength(1), WAIT);
   const append = new Uint8Array(MIB);
   while (callee.transport.send('n1', lane, append));
   respond[0]!(new Uint8Array(bytes));
@@ -209,7 +210,10 @@ test('exchanges calls but no Raft frames with a peer while it is excluded', asyn
   excluded.clear();
   fenced.transport.send('lost', 'control', Uint8Array.of(3));
   lost.transport.send('fenced', 'control', Uint8Array.of(4));
-  await until(() => expect([lost, fenced].map(({ frames }) => frames.map(([first]) => first))).toEqual([[3], [4]]));
+  await eventually(
+    () => expect([lost, fenced].map(({ frames }) => frames.map(([first]) => first))).toEqual([[3], [4]]),
+    WAIT,
+  );
 });
 
 test('an applicant does not count as the member with its id, and gets no Raft frames or calls', async () => {
@@ -223,7 +227,7 @@ test('an applicant does not count as the member with its id, and gets no Raft fr
     applicant.transport.send('n1', 'control', Uint8Array.of(0x80, 1, method, method));
   }
   const kindsByCall = () => Object.fromEntries(applicant.frames.map(([, kind, id]) => [id, kind]));
-  await until(() => expect(kindsByCall()).toEqual({ [PEER_METHOD.fetchMeta]: 2, [PEER_METHOD.forward]: 3 }));
+  await eventually(() => expect(kindsByCall()).toEqual({ [PEER_METHOD.fetchMeta]: 2, [PEER_METHOD.forward]: 3 }), WAIT);
 });
 
 test('disconnects a member when it is replaced, but not its successor', async () => {

@@ -1,10 +1,9 @@
 // Startup of a node that is the only voter of its groups.
 import { MemoryFileSystem } from 'nori-io/memory';
+import { sleep } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { get, openFixture, put } from '../../core/fixture.js';
-
-const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 test('startup waits for a sole voter, however long its election takes', { timeout: 30_000 }, async () => {
   const fs = new MemoryFileSystem();
@@ -15,8 +14,8 @@ test('startup waits for a sole voter, however long its election takes', { timeou
   await before.log.control(group)!.add([2], 'learner');
   await before.store.close({ flush: false });
   const opening = openFixture({ fs });
-  await pause(1_000);
-  const slowMs = pause(4_500);
+  await sleep(1_000);
+  const slowMs = sleep(4_500);
   fs.onOperation = ({ kind, path }) => (kind === 'datasync' && path.includes('/raft/') ? slowMs : undefined);
   const { node, store } = await opening;
   expect(await get(node, 'key')).toMatchObject({ value: 'value' });

@@ -4,14 +4,14 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import { Code, createClient } from '@connectrpc/connect';
 import { createConnectTransport, Http2SessionManager } from '@connectrpc/connect-node';
-import { VirtualClock } from 'nori-testkit';
+import { until, VirtualClock } from 'nori-testkit';
 import { ERROR_TABLE, Kv, Meta, OPERATION_KIND } from 'norikv-protocol';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { generateToken } from '../../../src/adapters/users/tokens.js';
 import { permissions, ROOT_TOKEN } from '../support/access.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort, startHttpPort } from '../support/ports.js';
+import { startClientPort, startHttpPort } from '../support/ports.js';
 
 const ORIGIN = 'https://app.example';
 const cleanups: (() => unknown)[] = [];
@@ -78,11 +78,11 @@ describe('a dropped token', () => {
     const other = pipeline(url, bearer(ROOT_TOKEN), client.session);
     node.holding = true;
     client.send(puts(['a']));
-    await eventually(() => node.heldWrites === 1);
+    await until(() => node.heldWrites === 1);
     users.commit({ kind: 'remove', name: 'shop' });
     client.send({ firstId: 1, ...puts(['b']) });
     other.send(puts(['c']));
-    await eventually(() => node.heldWrites === 2);
+    await until(() => node.heldWrites === 2);
     node.release();
     expect(await client.ended()).toMatchObject({ 'grpc-status': '16' });
     await other.answered(1);
@@ -123,7 +123,7 @@ describe('a dropped token', () => {
     events.publish({ type: 'node.ready', atMs: 1, nodeId: 'later' });
     const frames: string[] = [];
     other.on('message', (frame) => frames.push(String(frame)));
-    await eventually(() => frames.join().includes('later'));
+    await until(() => frames.join().includes('later'));
   });
 });
 
@@ -203,7 +203,7 @@ describe('a caller without a token', () => {
     const offer = 'Connection: upgrade\r\nUpgrade: h2c\r\n';
     socket.write(request(`Authorization: Bearer ${ROOT_TOKEN}\r\n`) + request('') + request(offer));
     const statuses = () => received.match(/(?<=HTTP\/1\.1 )\d+/g) ?? [];
-    await eventually(() => statuses().length === 3);
+    await until(() => statuses().length === 3);
     expect(statuses()).toEqual(['200', '401', '401']);
   });
 
@@ -238,7 +238,7 @@ describe('a caller without a token', () => {
   test('loses its HTTP/2 connection, even with an open stream', async () => {
     const { url } = await clientPort({ anonymousLimits: { lifetimeMs: 50 } });
     const client = pipeline(url, { ':path': '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo' });
-    await eventually(() => client.session.destroyed);
+    await until(() => client.session.destroyed);
   });
 
   test('loses the connection with the most requests once there are too many', async () => {
@@ -250,7 +250,7 @@ describe('a caller without a token', () => {
     for (let i = 0; i < 20; i++) watch(root.session);
     const greedy = watch();
     for (let i = 0; i < 7; i++) watch(greedy.session);
-    await eventually(() => greedy.session.destroyed);
+    await until(() => greedy.session.destroyed);
     root.send(puts(['a']));
     await root.answered(1);
     expect(modest.session.destroyed).toBe(false);

@@ -1,10 +1,11 @@
 // The client's frames stay within the request limit however many cancellations they carry. A stream that the node ends
 // for one bad frame leaves the outcome of its other writes unknown.
 import { MemoryFileSystem } from 'nori-io/memory';
+import { until } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterEach, expect, test } from 'vitest';
 import { type Fixture, get, openFixture } from '../../core/fixture.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let fixture: Fixture;
 let server: Awaited<ReturnType<typeof startClientPort>>;
@@ -34,12 +35,12 @@ test('a large batch together with many cancellations does not end the stream', a
     () => 'done',
     (error) => error.code,
   );
-  await eventually(() => server.node.writes.length === 1);
+  await until(() => server.node.writes.length === 1);
   const abort = new AbortController();
   const slow = Array.from({ length: 4000 }, (_, i) =>
     db.put(`slow ${i}`, 'v', { signal: abort.signal, timeoutMs: 10_000 }).catch(() => undefined),
   );
-  await eventually(() => server.node.writes.length === 4001);
+  await until(() => server.node.writes.length === 4001);
   abort.abort();
   const MIB = 1024 * 1024;
   const batch = db
@@ -52,13 +53,13 @@ test('a large batch together with many cancellations does not end the stream', a
       (error) => error.code,
     );
   await Promise.race([
-    eventually(() => server.node.writes.length === 4002).catch(() => undefined),
+    until(() => server.node.writes.length === 4002).catch(() => undefined),
     new Promise((resolve) => setTimeout(resolve, 1000)),
   ]);
   release();
   await Promise.all(slow);
   const answers = { batch: await batch, neighbour: await neighbour };
-  await eventually(() => !fixture.log.busy);
+  await until(() => !fixture.log.busy);
   const applied = (await get(fixture.node, 'neighbour'))?.value;
   expect({ ...answers, applied }).toEqual({ batch: 'done', neighbour: 'done', applied: 'v' });
 }, 30_000);

@@ -4,6 +4,7 @@ import http2 from 'node:http2';
 import { create, type DescMessage, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import { createClient, type Transport } from '@connectrpc/connect';
 import { createConnectTransport, createGrpcTransport, createGrpcWebTransport } from '@connectrpc/connect-node';
+import { until } from 'nori-testkit';
 import {
   frameMessage,
   Health,
@@ -14,7 +15,7 @@ import {
 } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 interface Line {
   readonly level: string;
@@ -52,8 +53,8 @@ test.each<[string, (baseUrl: string) => Transport]>([
     await watch[Symbol.asyncIterator]().next();
   }
   abort.abort();
-  await eventually(() => server.node.clusterListeners === 0);
-  await eventually(() => lines.length >= 2);
+  await until(() => server.node.clusterListeners === 0);
+  await until(() => lines.length >= 2);
   expect(aboveDebug()).toEqual([]);
 });
 
@@ -91,7 +92,7 @@ test.each([
       else session.destroy();
       await new Promise((resolve) => setTimeout(resolve, 10));
       session.destroy();
-      await eventually(() => server.meter.value('rpc_connections') === 0);
+      await until(() => server.meter.value('rpc_connections') === 0);
       expect(aboveDebug()).toEqual([]);
     }
   }
@@ -115,7 +116,7 @@ test.each([
   await new Promise((resolve) => call.once('response', resolve));
   expect(lines).toEqual([]);
   (session ?? call).destroy();
-  await eventually(() => node.clusterListeners === 0);
+  await until(() => node.clusterListeners === 0);
   expect(aboveDebug()).toEqual([]);
 });
 

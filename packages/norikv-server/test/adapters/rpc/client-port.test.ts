@@ -2,10 +2,11 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
 import { noopMeter } from 'nori-observe';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ClientPort } from '../../../src/adapters/rpc/client-port.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 const SHORT_MS = 300;
 
@@ -29,7 +30,7 @@ const exchange = async (...chunks: (string | Uint8Array)[]): Promise<string> => 
     socket.write(chunk);
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await eventually(() => closed);
+  await until(() => closed);
   return received;
 };
 
@@ -41,7 +42,7 @@ const expectServing = async (): Promise<void> => {
   client.send({ kinds: new Uint8Array([1]), keys: [utf8('a')] });
   await client.answered(1);
   client.destroy();
-  await eventually(() => server.meter.value('rpc_connections') === 0);
+  await until(() => server.meter.value('rpc_connections') === 0);
 };
 
 describe('a connection to the client port', () => {
@@ -132,7 +133,7 @@ describe('a connection to the client port', () => {
       'content-type': 'application/json',
     });
     stream.on('error', () => {}).write('{"key":');
-    await eventually(() => stream.closed);
+    await until(() => stream.closed);
     expect(stream.rstCode).toBe(http2.constants.NGHTTP2_CANCEL);
     session.destroy();
     await expectServing();
@@ -142,7 +143,7 @@ describe('a connection to the client port', () => {
     await server.transport.close();
     server = await startClientPort({ connectionsMax: 1 });
     const first = new PipelineClient(server.url);
-    await eventually(() => server.meter.value('rpc_connections') === 1);
+    await until(() => server.meter.value('rpc_connections') === 1);
     expect(await exchange('GET / HTTP/1.1\r\nHost: a\r\n\r\n')).toBe('');
     first.destroy();
   });
@@ -227,13 +228,13 @@ describe('the client port', () => {
     const idle = new PipelineClient(server.url);
     const silent = net.connect(server.port, '127.0.0.1').on('error', () => {});
     client.send({ kinds: new Uint8Array([2]), keys: [utf8('a')], values: [utf8('1')] });
-    await eventually(() => server.node.heldWrites === 1 && server.meter.value('rpc_connections') === 3);
+    await until(() => server.node.heldWrites === 1 && server.meter.value('rpc_connections') === 3);
     const call = fetch(`${server.url}/norikv.v1.Kv/Put`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ key: 'YQ==', value: 'Yg==' }),
     });
-    await eventually(() => server.node.heldWrites === 2);
+    await until(() => server.node.heldWrites === 2);
     const drained = server.transport.drain(60_000);
     expect(await idle.ended()).toMatchObject({ 'grpc-status': '14' });
     expect(client.closed).toBe(false);
@@ -253,9 +254,9 @@ describe('the client port', () => {
     server.node.holding = true;
     const client = new PipelineClient(server.url);
     client.send({ kinds: new Uint8Array([2]), keys: [utf8('a')], values: [utf8('1')] });
-    await eventually(() => server.node.heldWrites === 1);
+    await until(() => server.node.heldWrites === 1);
     await server.transport.drain(SHORT_MS);
-    await eventually(() => client.closed);
+    await until(() => client.closed);
     expect(server.node.writes[0]!.cancelled).toBe(true);
   });
 });

@@ -1,9 +1,10 @@
 // A client that resets its call in the first bytes of a connection must not crash the node.
 import net from 'node:net';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { frame, header, PREFACE } from '../support/http2-frames.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startClientPort>>;
 let uncaught: unknown[];
@@ -53,7 +54,7 @@ describe.each([NO_ERROR, CANCEL])('with code %i', (code) => {
     client.send({ kinds: new Uint8Array([1]), keys: [utf8('a')] });
     await client.answered(1);
     client.destroy();
-    await eventually(() => server.meter.value('rpc_connections') === 0);
+    await until(() => server.meter.value('rpc_connections') === 0);
     expect(uncaught).toEqual([]);
     expect(server.meter.value('rpc_pipeline_streams')).toBe(0);
   });

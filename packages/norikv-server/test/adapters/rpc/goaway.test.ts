@@ -1,8 +1,9 @@
 // Data after a client's GOAWAY must neither crash the process nor leak the connection.
 import net from 'node:net';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { frame, header, PREFACE } from '../support/http2-frames.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startClientPort>>;
 
@@ -29,7 +30,7 @@ test('garbage after a GOAWAY leaves no connection', async () => {
     await new Promise((resolve) => setTimeout(resolve, 5));
     socket.destroy();
   }
-  await eventually(() => server.meter.value('rpc_connections') === 0);
+  await until(() => server.meter.value('rpc_connections') === 0);
   expect(server.meter.value('rpc_connections')).toBe(0);
 });
 
@@ -52,6 +53,6 @@ test('a request after a GOAWAY does not corrupt the heap', async () => {
     }
   };
   await Promise.all(Array.from({ length: 16 }, call));
-  await eventually(() => server.meter.value('rpc_connections') === 0);
+  await until(() => server.meter.value('rpc_connections') === 0);
   expect(server.meter.value('rpc_connections')).toBe(0);
 });

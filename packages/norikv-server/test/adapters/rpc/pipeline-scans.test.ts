@@ -1,11 +1,12 @@
 // Scans as rows of operation frames, beside gets and puts.
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { until } from 'nori-testkit';
 import { OPERATION_KIND, type ScanRequest, ScanRequestSchema, ScanResponseSchema } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../../src/ports/kv.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 const NO_KEY = new Uint8Array(0);
 const { get: GET, put: PUT, scan: SCAN } = OPERATION_KIND;
@@ -70,7 +71,7 @@ test('fail individually if their request is malformed', async () => {
 test('end when they are cancelled by id', async () => {
   const queries = holdScans();
   client.send({ kinds: new Uint8Array([SCAN, SCAN]), keys: [NO_KEY, NO_KEY], scans: [request({}), request({})] });
-  await eventually(() => queries.length === 2);
+  await until(() => queries.length === 2);
   client.send({ cancels: [1] });
   await client.answered(1);
   expect(client.rows.get(1)).toMatchObject({ status: 2, error: { code: 9 } });
@@ -80,7 +81,7 @@ test('end when they are cancelled by id', async () => {
 test('end when their client disconnects', async () => {
   const queries = holdScans();
   client.send({ kinds: new Uint8Array([SCAN]), keys: [NO_KEY], scans: [request({})] });
-  await eventually(() => queries.length === 1);
+  await until(() => queries.length === 1);
   client.destroy();
-  await eventually(() => queries[0]!.signal?.aborted === true);
+  await until(() => queries[0]!.signal?.aborted === true);
 });

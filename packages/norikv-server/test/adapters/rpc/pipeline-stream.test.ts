@@ -1,11 +1,12 @@
 import http2 from 'node:http2';
 import { create, toBinary } from '@bufbuild/protobuf';
+import { until } from 'nori-testkit';
 import { frameMessage, LIMITS, OperationFrameSchema, ResultFrameSchema } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WriteRequest } from '../../../src/ports/kv.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startClientPort>>;
 const clients: PipelineClient[] = [];
@@ -36,7 +37,7 @@ describe('a pipeline stream', () => {
     const frame = { firstId: 1, kinds: kinds(PUT), keys: [utf8('a')], values: [new Uint8Array(100_000)] };
     const message = frameMessage(toBinary(OperationFrameSchema, create(OperationFrameSchema, frame)));
     let sent = 0;
-    await eventually(() => {
+    await until(() => {
       client.stream.write(message.subarray(sent, ++sent));
       return client.frames.length >= 2;
     });
@@ -110,7 +111,7 @@ describe('a pipeline stream', () => {
       atomicCounts: [2],
       maxStalenessesMs: [0, 700],
     });
-    await eventually(() => server.node.heldWrites === 3);
+    await until(() => server.node.heldWrites === 3);
     expect(server.node.consistencies).toEqual(['linearizable', 'stale_ok']);
     expect(server.node.maxStalenessesMs).toEqual([700]);
     const [put, remove, group] = server.node.writes;
@@ -206,9 +207,9 @@ describe('a pipeline stream', () => {
     server.node.holding = true;
     const client = connect();
     client.send({ kinds: kinds(PUT, PUT), keys: ['a', 'b'].map(utf8), values: ['1', '2'].map(utf8) });
-    await eventually(() => server.node.heldWrites === 2);
+    await until(() => server.node.heldWrites === 2);
     client.send({ cancels: [1, 99] });
-    await eventually(() => server.node.writes[1]!.cancelled);
+    await until(() => server.node.writes[1]!.cancelled);
     server.node.release();
     await client.answered(2);
     expect(client.rows.get(0)).toMatchObject({ status: 0 });
@@ -274,15 +275,15 @@ describe('a pipeline stream', () => {
     server.node.holding = true;
     const client = connect();
     client.send({ kinds: kinds(PUT, PUT), keys: ['a', 'b'].map(utf8), values: ['1', '2'].map(utf8) });
-    await eventually(() => server.node.heldWrites === 2);
+    await until(() => server.node.heldWrites === 2);
     client.session.destroy();
-    await eventually(() => server.node.writes.every((write) => write.cancelled));
+    await until(() => server.node.writes.every((write) => write.cancelled));
     server.node.release();
     expect(server.node.size).toBe(0);
     const other = connect();
     other.send({ kinds: kinds(GET), keys: [utf8('a')] });
     await other.answered(1);
-    await eventually(() => server.meter.value('rpc_connections') === 1);
+    await until(() => server.meter.value('rpc_connections') === 1);
   });
 
   test('stops starting operations while the client does not read, and then resumes', async () => {
@@ -299,7 +300,7 @@ describe('a pipeline stream', () => {
         keys: Array.from({ length: rows }, () => utf8('big')),
       });
     }
-    await eventually(() => server.node.deadlines.length > 32);
+    await until(() => server.node.deadlines.length > 32);
     const settled = async (): Promise<number> => {
       for (let before = -1; ; ) {
         const now = server.node.deadlines.length;
@@ -325,10 +326,10 @@ describe('a pipeline stream', () => {
     await client.answered(8);
     server.node.get = (_key, _consistency, _deadlineMs, sink, tag) => void waiting.push(() => sink.absent(tag));
     sendGets(8, 1000);
-    await eventually(() => waiting.length > 64);
+    await until(() => waiting.length > 64);
     for (let turns = 0; turns < 20; turns++) await new Promise((resolve) => setImmediate(resolve));
     expect(waiting.length).toBeLessThan(128);
-    await eventually(() => {
+    await until(() => {
       for (const complete of waiting.splice(0)) complete();
       return client.rows.size === 1008;
     });
@@ -346,7 +347,7 @@ describe('a pipeline stream', () => {
         values: Array.from({ length: rows }, () => utf8('v')),
       });
     }
-    await eventually(() => server.node.heldWrites === 4 * rows);
+    await until(() => server.node.heldWrites === 4 * rows);
     server.node.release();
     await client.answered(6 * rows);
     expect(server.node.size).toBe(6 * rows);
@@ -362,7 +363,7 @@ describe('a pipeline stream', () => {
       const keys = Array.from({ length: rows }, () => utf8('k'));
       client.send({ firstId: i * rows, kinds: new Uint8Array(rows).fill(PUT), keys, values: keys });
     }
-    await eventually(() => held.length === 3 * rows);
+    await until(() => held.length === 3 * rows);
     const error = new NodeError('NOT_LEADER', `The node at ${leader.address} leads the shard`, { leader });
     for (const { operations, sink } of held) sink.failed(operations[0]!.tag, error);
     await client.answered(3 * rows);
@@ -384,8 +385,8 @@ describe('a pipeline stream', () => {
     other.send({ kinds: kinds(GET), keys: [utf8('a')] });
     await other.answered(1);
     session.destroy();
-    await eventually(() => server.meter.value('rpc_connections') === 1);
-    await eventually(() => server.meter.value('rpc_pipeline_streams') === 1);
+    await until(() => server.meter.value('rpc_connections') === 1);
+    await until(() => server.meter.value('rpc_pipeline_streams') === 1);
   });
 
   test('counts and times its rows', async () => {

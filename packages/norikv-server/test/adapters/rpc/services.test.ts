@@ -13,6 +13,7 @@ import { type FileDescriptorProto, FileDescriptorProtoSchema } from '@bufbuild/p
 import { Code, ConnectError, createClient } from '@connectrpc/connect';
 import { createConnectTransport, createGrpcTransport, createGrpcWebTransport } from '@connectrpc/connect-node';
 import * as grpc from '@grpc/grpc-js';
+import { until } from 'nori-testkit';
 import {
   Admin,
   ErrorDetailSchema,
@@ -38,7 +39,7 @@ import {
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { collectRows, type FrameInit, PipelineClient, type Row, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startClientPort>>;
 
@@ -127,12 +128,12 @@ describe('a third-party gRPC client', () => {
     call.on('status', (received: grpc.StatusObject) => (status = received));
     call.on('error', () => {});
     call.write({ kinds: new Uint8Array([2]), keys: [utf8('a')], values: [utf8('v')] });
-    await eventually(() => rows.size === 1);
+    await until(() => rows.size === 1);
     call.write({ firstId: 1, kinds: new Uint8Array([1]), keys: [utf8('a')] });
-    await eventually(() => rows.size === 2);
+    await until(() => rows.size === 2);
     expect(Buffer.from(rows.get(1)!.value!).toString()).toBe('v');
     call.write({ kinds: new Uint8Array([1]) });
-    await eventually(() => status !== undefined);
+    await until(() => status !== undefined);
     expect(status).toMatchObject({ code: grpc.status.INVALID_ARGUMENT, details: expect.stringContaining('kinds') });
   });
 
@@ -145,7 +146,7 @@ describe('a third-party gRPC client', () => {
     call.on('status', (received: grpc.StatusObject) => (status = received));
     call.write({ kinds: new Uint8Array([2, 2]), keys: ['a', 'b'].map(utf8), values: ['1', '2'].map(utf8) });
     call.end();
-    await eventually(() => status !== undefined);
+    await until(() => status !== undefined);
     expect(status).toMatchObject({ code: grpc.status.OK });
     expect(rows).toBe(2);
   });
@@ -172,9 +173,9 @@ describe('a third-party gRPC client', () => {
         .on('status', (status) => (ended = status));
     watch('', statuses);
     watch('other.Service', unknown);
-    await eventually(() => statuses.length === 1 && unknown.length === 1);
+    await until(() => statuses.length === 1 && unknown.length === 1);
     server.node.ready = false;
-    await eventually(() => statuses.length === 2);
+    await until(() => statuses.length === 2);
     expect(await check(Kv.typeName)).toMatchObject({ status: 2 });
     expect(await check(Admin.typeName)).toMatchObject({ status: 1 });
     expect((await list()).statuses).toMatchObject({
@@ -183,10 +184,10 @@ describe('a third-party gRPC client', () => {
       [Admin.typeName]: { status: 1 },
     });
     server.node.ready = true;
-    await eventually(() => statuses.length === 3);
+    await until(() => statuses.length === 3);
     server.readiness.drain();
     const drained = server.transport.drain(5_000);
-    await eventually(() => ended !== undefined);
+    await until(() => ended !== undefined);
     client.close();
     await drained;
     expect(statuses).toEqual([1, 2, 1, 2]);
@@ -209,7 +210,7 @@ describe('a third-party gRPC client', () => {
       const ask = async (messageRequest: MessageInitShape<typeof ServerReflectionRequestSchema>['messageRequest']) => {
         const count = answers.length;
         call.write({ host: 'h', messageRequest: messageRequest! });
-        await eventually(() => answers.length > count);
+        await until(() => answers.length > count);
         return answers[count]!.messageResponse;
       };
       const files = (response: ServerReflectionResponse['messageResponse']): FileDescriptorProto[] => {
@@ -341,7 +342,7 @@ describe('JSON over HTTP/1.1', () => {
       stream.on('error', () => {}).on('response', (headers) => (status = headers[':status']));
       stream.on('data', (chunk: Buffer) => (text += chunk.toString()));
       stream.end(Buffer.alloc(3 << 20, 0x20));
-      await eventually(() => stream.closed);
+      await until(() => stream.closed);
       expect(status).toBe(400);
       expect(text).toContain('The request has 3145728 bytes: the limit is 2097152');
     }
@@ -436,10 +437,10 @@ describe('a Connect client', () => {
     server.node.holding = true;
     const controller = new AbortController();
     const put = connect().put({ key: utf8('a'), value: utf8('1') }, { signal: controller.signal });
-    await eventually(() => server.node.heldWrites === 1);
+    await until(() => server.node.heldWrites === 1);
     controller.abort();
     await expect(put).rejects.toMatchObject({ code: Code.Canceled });
-    await eventually(() => server.node.writes[0]!.cancelled);
+    await until(() => server.node.writes[0]!.cancelled);
   });
 
   test('runs a batch as one call, with independent rows', async () => {
@@ -490,9 +491,9 @@ describe('a Connect client', () => {
         expect(view).toMatchObject({ shardCount: 4, keyHash: 'xxh64-jump-v1', shardLeaders: [1, 1, 1, 1] });
       }
     })().catch((reason: unknown) => (end = reason));
-    await eventually(() => epochs.length === 1);
+    await until(() => epochs.length === 1);
     server.node.changeCluster();
-    await eventually(() => epochs.length === 2);
+    await until(() => epochs.length === 2);
     await server.transport.drain(5_000);
     await watching;
     expect(epochs).toEqual([1n, 2n]);
@@ -519,7 +520,7 @@ describe('a Connect client', () => {
     const controller = new AbortController();
     for await (const _ of meta.watchCluster({}, { signal: controller.signal })) break;
     controller.abort();
-    await eventually(() => server.node.clusterListeners === 0);
+    await until(() => server.node.clusterListeners === 0);
   });
 
   test('reads the status, flushes and decommissions', async () => {
@@ -584,7 +585,7 @@ describe('Pipeline through every protocol', () => {
       for (const frame of frames) {
         yield create(OperationFrameSchema, frame);
         sent += frame.keys!.length;
-        await eventually(() => rows.size === sent);
+        await until(() => rows.size === sent);
       }
     }
     for await (const frame of createClient(Kv, transport).pipeline(requests())) collectRows(frame, rows, () => false);
@@ -647,12 +648,12 @@ describe('Pipeline through every protocol', () => {
       'content-type': 'application/connect+proto',
     });
     stream.end(frameMessage(toBinary(OperationFrameSchema, frame)));
-    await eventually(() => server.node.deadlines.length >= 16);
+    await until(() => server.node.deadlines.length >= 16);
     await new Promise((resolve) => setTimeout(resolve, 200));
     expect(server.node.deadlines.length).toBeLessThan(100);
     let bytes = 0;
     stream.on('data', (chunk: Uint8Array) => (bytes += chunk.length));
-    await eventually(() => stream.closed);
+    await until(() => stream.closed);
     expect(bytes).toBeGreaterThan(rows * 256 * 1024);
     session.destroy();
   });

@@ -1,7 +1,9 @@
 // A stream that the node itself has paused must not time out for an incomplete message.
+
+import { until } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 let server: Awaited<ReturnType<typeof startClientPort>>;
 let client: PipelineClient;
@@ -33,7 +35,7 @@ test('a stream that waits for the node keeps its writes', async () => {
       values: [new Uint8Array(900_000)],
     });
   }
-  await eventually(() => server.node.heldWrites >= 4 * rows);
+  await until(() => server.node.heldWrites >= 4 * rows);
   await new Promise((resolve) => setTimeout(resolve, 3_500));
   expect(client.trailers).toBeUndefined();
   server.node.release();

@@ -1,6 +1,7 @@
 // Transactions and the expiry of gets on the client port: as rows of frames, and as unary calls.
 import { ConnectError, createClient } from '@connectrpc/connect';
 import { createConnectTransport, createGrpcTransport, Http2SessionManager } from '@connectrpc/connect-node';
+import { until } from 'nori-testkit';
 import {
   decodeTxnResponse,
   ErrorCode,
@@ -14,7 +15,7 @@ import {
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 const { get: GET, txn: TXN, readTxn: READ_TXN } = OPERATION_KIND;
 const key = utf8('k');
@@ -83,10 +84,10 @@ describe('a transaction row', () => {
     const write = encoded({ writes: [put()] });
     pipeline.send(rows([TXN, TXN], [write, write]));
     pipeline.send({ cancels: [1] });
-    await eventually(() => server.node.txns[1]?.cancelled === true);
+    await until(() => server.node.txns[1]?.cancelled === true);
     expect(server.node.txns[0]!.cancelled).toBe(false);
     pipeline.destroy();
-    await eventually(() => server.node.txns[0]!.cancelled);
+    await until(() => server.node.txns[0]!.cancelled);
   });
 
   test('waits while the results in flight are expected to be large', async () => {
@@ -98,7 +99,7 @@ describe('a transaction row', () => {
     const small = encoded({ checks: [{ kind: 'present', key }] });
     pipeline.send({ firstId: 2, ...rows(new Array(1000).fill(READ_TXN), new Array(1000).fill(small)) });
     // Rows without reads start in one synchronous run.
-    await eventually(() => server.node.heldWrites > 0);
+    await until(() => server.node.heldWrites > 0);
     expect(server.node.heldWrites).toBeLessThan(300);
     server.node.release();
     await pipeline.answered(1002);

@@ -6,6 +6,7 @@ import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { type ConnectError, createClient } from '@connectrpc/connect';
 import { createConnectTransport, createGrpcTransport } from '@connectrpc/connect-node';
 import * as grpc from '@grpc/grpc-js';
+import { until } from 'nori-testkit';
 import {
   type Consistency,
   ErrorDetailSchema,
@@ -21,7 +22,7 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 const ORIGIN = 'https://app.example';
 
@@ -245,9 +246,9 @@ test('a write is cancelled when its client disconnects', async () => {
   });
   stream.on('error', () => {});
   stream.end(frameMessage(put('late', 'x')));
-  await eventually(() => server.node.heldWrites === before + 1);
+  await until(() => server.node.heldWrites === before + 1);
   stream.close(http2.constants.NGHTTP2_CANCEL);
-  await eventually(() => server.node.writes.at(-1)!.cancelled);
+  await until(() => server.node.writes.at(-1)!.cancelled);
   server.node.release();
 });
 
@@ -319,7 +320,7 @@ test('a gRPC client retries a call that the node could not serve', async () => {
       (error, value) => (error === null ? resolve(value!) : reject(error)),
     );
   });
-  await eventually(() => server.node.consistencies.length > before);
+  await until(() => server.node.consistencies.length > before);
   server.node.failure = undefined;
   expect(fromBinary(GetResponseSchema, await answer).found).toBe(true);
   client.close();

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import net from 'node:net';
 import { ConnectError, createClient } from '@connectrpc/connect';
+import { until } from 'nori-testkit';
 import { ErrorCode, ErrorDetailSchema, frameMessage, Kv, LIMITS } from 'norikv-protocol';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { ClientPortLimits } from '../../../src/adapters/rpc/client-port.js';
@@ -12,7 +13,7 @@ import { PortClient, RPC_TRANSPORTS } from '../../end-to-end/access/transports.j
 import { permissions, type TestAccessOptions } from '../support/access.js';
 import { frame, header, PREFACE } from '../support/http2-frames.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
-import { eventually, startClientPort } from '../support/ports.js';
+import { startClientPort } from '../support/ports.js';
 
 const key = utf8('k');
 const change = (bytes: number): Change => ({
@@ -39,7 +40,7 @@ afterEach(async () => {
 });
 
 const feedAt = async (position: number) => {
-  await eventually(() => server.node.feeds.length > position);
+  await until(() => server.node.feeds.length > position);
   return server.node.feeds[position]!;
 };
 
@@ -89,13 +90,13 @@ describe.each(VIAS)('over $name', (via) => {
     void watch(undefined, { signal: abort.signal }).next().catch(codeOf);
     const cancelled = await feedAt(0);
     abort.abort();
-    await eventually(() => cancelled.closed !== undefined);
+    await until(() => cancelled.closed !== undefined);
     const first = watch().next();
     const disconnected = await feedAt(1);
     disconnected.push();
     await first;
     cleanups.pop()!();
-    await eventually(() => disconnected.closed !== undefined);
+    await until(() => disconnected.closed !== undefined);
   });
 
   test('ends when the token is revoked', async () => {
@@ -173,7 +174,7 @@ test.each(['application/grpc', 'application/grpc-web'])(
     await once(healthy, 'data');
     expect(feeds.map(({ taken, closed }) => closed ?? taken)).toEqual(new Array(stalled + 1).fill(1));
     streams[0]!.resume();
-    await eventually(() => feeds[0]!.taken === 2);
+    await until(() => feeds[0]!.taken === 2);
   },
 );
 
@@ -196,7 +197,7 @@ test('a drain waits for no stalled watch, even if its client does not read its s
   for (const feed of server.node.feeds) for (let i = 0; i < 50; i++) feed.push(LARGE);
   await once(stalled, 'response');
   await server.transport.drain(600_000);
-  await eventually(() => stalled.closed);
+  await until(() => stalled.closed);
   expect(stalled.rstCode).toBe(http2.constants.NGHTTP2_REFUSED_STREAM);
   expect(server.node.feeds.map((feed) => feed.closed?.code)).toEqual(new Array(3).fill('UNAVAILABLE'));
 });

@@ -1,4 +1,6 @@
 // Installing a snapshot or dropping a group waits for space on a full disk, and the node keeps running.
+
+import { sleep } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, openFixture, put } from '../../core/fixture.js';
@@ -8,8 +10,6 @@ afterEach(async () => {
   await fixture?.store.close({ flush: false });
   fixture = undefined;
 });
-
-const pause = () => new Promise((resolve) => setTimeout(resolve, 100));
 
 test('a received snapshot is installed once there is space', async () => {
   fixture = await openFixture();
@@ -26,7 +26,7 @@ test('a received snapshot is installed once there is space', async () => {
   const installing = staged.install().then(() => {
     isInstalled = true;
   });
-  await pause();
+  await sleep(100);
   expect(isInstalled).toBe(false);
   fault.remove();
   await installing;
@@ -41,7 +41,7 @@ test('a dropped group is deleted once there is space', async () => {
   const { group } = [...log.localReplicas()].find((each) => each.group !== META_GROUP)!;
   const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
   const retiring = log.retire(group);
-  await pause();
+  await sleep(100);
   expect([...store.activeGroups()]).toEqual([group]);
   fault.remove();
   await retiring;

@@ -1,6 +1,7 @@
 // A pipeline client on raw HTTP/2 streams. It sends frames or malformed bytes, and collects the results.
 import http2 from 'node:http2';
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { until } from 'nori-testkit';
 import {
   type ErrorDetail,
   frameMessage,
@@ -10,7 +11,6 @@ import {
   type ResultFrame,
   ResultFrameSchema,
 } from 'norikv-protocol';
-import { eventually } from './ports.js';
 
 export const utf8 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 
@@ -87,12 +87,12 @@ export class PipelineClient {
 
   /** Resolves when this many rows have arrived. */
   answered(count: number): Promise<void> {
-    return eventually(() => this.rows.size >= count);
+    return until(() => this.rows.size >= count);
   }
 
   /** Resolves with the trailers when the stream has ended. */
   async ended(): Promise<http2.IncomingHttpHeaders> {
-    await eventually(() => this.closed);
+    await until(() => this.closed);
     return this.trailers ?? {};
   }
 

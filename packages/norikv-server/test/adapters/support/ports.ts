@@ -54,12 +54,3 @@ export const startHttpPort = async (options: Partial<HttpPortOptions> = {}, secu
   const { port } = await transport.listen();
   return { ...parts, transport, port, url: `http://127.0.0.1:${port}` };
 };
-
-/** Polls until `condition` holds. Rejects after ten seconds. */
-export const eventually = async (condition: () => boolean): Promise<void> => {
-  for (let i = 0; i < 2_000; i++) {
-    if (condition()) return;
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-  throw new Error(`This never became true: ${condition}`);
-};

@@ -17,6 +17,16 @@ export interface SequentialModel<State, Input, Output> {
   /** True only if the operation with this output never changes the state, like a read. Prunes most of the search. */
   isRead?(input: Input, output: Output | typeof UNKNOWN): boolean;
   /**
+   * Allows a read to fill in parts of the state that the model did not know, such as the version of a write with an
+   * unknown outcome. A read that is possible without adding anything must have nothing to add later either.
+   */
+  readonly readsRefineState?: boolean;
+  /**
+   * Concurrent operations are tried in ascending order of this number, such as a log position in the output. It affects
+   * only the speed of the search. Default: in the order of their returns.
+   */
+  orderHint?(input: Input, output: Output): number;
+  /**
    * Maps a partition's operations one to one, making irrelevant differences equal. Pending operations with equal JSON
    * inputs are interchangeable, which prunes the search when many outcomes are unknown.
    */

@@ -4,7 +4,7 @@
 // A configuration is the rank of the first return whose operation is not placed, the set of placed operations that are
 // open at that time, the model state, and the set of pending operations used. Two more rules prune the search:
 //
-// - A read that is possible now is placed now, because that cannot rule out any order.
+// - A read that is possible now and leaves the state as it is, is placed now. That cannot rule out any order.
 // - A pending operation need not be placed at all. A configuration is therefore skipped if a visited one differs only
 //   by using fewer of them, and they are tried last. Among identical ones, the earliest goes first.
 import { ConfigurationSet } from './configurations.js';
@@ -30,12 +30,27 @@ const RANK = 0;
 const STATE = 1;
 const PLACED = 2;
 
+const candidatesOf = <State, Input, Output>(
+  model: SequentialModel<State, Input, Output>,
+  history: readonly Operation<Input, Output>[],
+  { operations, returned, open, openFrom }: Timeline,
+): readonly number[] => {
+  if (model.orderHint === undefined) return open;
+  const hints = Array.from(operations.subarray(0, returned), (at) =>
+    model.orderHint!(history[at]!.input, history[at]!.output as Output),
+  );
+  const byHint = (a: number, b: number): number => hints[a]! - hints[b]! || a - b;
+  return hints.flatMap((_, rank) => open.slice(openFrom[rank], openFrom[rank + 1]).sort(byHint));
+};
+
 /** One search; see {@link searchOrder}. */
 class Search<State, Input, Output> {
   readonly #model: SequentialModel<State, Input, Output>;
   readonly #history: readonly Operation<Input, Output>[];
   readonly #timeline: Timeline;
   readonly #isRead: readonly boolean[];
+  /** `Timeline.open`, with each set in the order in which its operations are tried. */
+  readonly #candidates: readonly number[];
   readonly #states: State[] = [];
   readonly #stateIds = new Map<StateKey, number>();
   readonly #seen: ConfigurationSet;
@@ -64,6 +79,7 @@ class Search<State, Input, Output> {
       const { input, output } = history[at]!;
       return model.isRead?.(input, output as Output | typeof UNKNOWN) ?? false;
     });
+    this.#candidates = candidatesOf(model, history, timeline);
     const placedWords = (timeline.bitCount + 31) >>> 5;
     const usedWords = (timeline.pending + 31) >>> 5;
     this.#used = PLACED + placedWords;
@@ -96,7 +112,7 @@ class Search<State, Input, Output> {
 
   /** Tries the remaining candidates of `frame` until one yields a new configuration, which becomes the next frame. */
   #placeNext(frame: number, stepsMax: number): 'pushed' | 'exhausted' | 'linearizable' | 'undecided' {
-    const { open, openFrom, pendingBefore, returned, bits } = this.#timeline;
+    const { openFrom, pendingBefore, returned, bits } = this.#timeline;
     const stack = this.#stack;
     const rank = stack[frame + RANK]!;
     const state = stack[frame + STATE]!;
@@ -106,11 +122,12 @@ class Search<State, Input, Output> {
     const child = frame + this.#frameWords;
     for (let cursor = stack[frame + this.#cursor]!; cursor < count; cursor++) {
       const isPending = cursor >= openCount;
-      const candidate = isPending ? returned + cursor - openCount : open[from + cursor]!;
+      const candidate = isPending ? returned + cursor - openCount : this.#candidates[from + cursor]!;
       const bit = bits[candidate]!;
       const word = (isPending ? this.#used : PLACED) + (bit >>> 5);
-      // A read that could be placed would have been.
-      if (this.#isRead[candidate] || (stack[frame + word]! & (1 << (bit & 31))) !== 0) continue;
+      // A read that could be placed would have been, unless it refines the state.
+      if (this.#isRead[candidate] && this.#model.readsRefineState !== true) continue;
+      if ((stack[frame + word]! & (1 << (bit & 31))) !== 0) continue;
       if (isPending && this.#mustWait(frame, bit)) continue;
       if (++this.#steps > stepsMax) return 'undecided';
       const next = this.#step(state, candidate);

@@ -86,7 +86,21 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
   return next;
 };
 
-const MODEL: SequentialModel<State, Input, Output> = {
+/** A stall makes dozens of operations concurrent, and each one that is not known as a read doubles the search. */
+const isRead = (input: Input, output: Output | typeof UNKNOWN): boolean => {
+  if (!('txn' in input)) return false;
+  const isRejected = output !== UNKNOWN && (output?.kind === 'rejected' || output?.kind === 'refused');
+  return isRejected || (input.txn.writes ?? []).length === 0;
+};
+
+/** The highest log index in a response. An expiry has none, and is tried last. */
+const orderHint = (_: Input, output: Output): number => {
+  if (output?.kind === 'written') return output.version.index;
+  if (output?.kind !== 'committed') return Number.MAX_SAFE_INTEGER;
+  return Math.max(...[...output.reads, ...output.writes].map((seen) => seen?.version.index ?? 0));
+};
+
+export const TXN_MODEL: SequentialModel<State, Input, Output> = {
   init: () => ({}),
   step: (state, input, output) => {
     if ('txn' in input) return stepTxn(state, input.txn, input.id, output!);
@@ -94,6 +108,9 @@ const MODEL: SequentialModel<State, Input, Output> = {
   },
   key: (state) => JSON.stringify(state, [...Object.keys(state).sort(), 'value', 'version', 'expiresAtMs', 'ttlOf']),
   partition: ({ tag }) => tag,
+  orderHint,
+  isRead,
+  readsRefineState: true,
 };
 
 export class TxnHistories {
@@ -181,7 +198,7 @@ export class TxnHistories {
         returnAt: returnAt! + ttlMs! + toleranceMs,
       }));
     });
-    const verdict = checkLinearizability(MODEL, [...this.#operations, ...expiries]);
+    const verdict = checkLinearizability(TXN_MODEL, [...this.#operations, ...expiries]);
     if (verdict.result === 'not-linearizable') throw new Error(`Not strictly serializable: ${verdict.violation.text}`);
     if (verdict.result === 'undecided') throw new Error(`The history of ${verdict.partition} could not be checked`);
   }

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { deflateRawSync } from 'node:zlib';
 import { NoriClient } from 'norikv-client';
 import { describe, expect, test } from 'vitest';
-import { startNode } from './running-node.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { root } from './workspace.js';
 
 /** The benchmarks are JavaScript without type declarations. */
@@ -94,8 +94,8 @@ describe('records', () => {
 
 test('the generator loads a node, reads it back, and counts the reads of a damaged record', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'norikv-ycsb-'));
-  const node = await startNode(join(dir, 'node'));
-  const client = await NoriClient.connect({ endpoints: [node.address] });
+  const node = await NodeProcess.start(join(dir, 'node'));
+  const client = await NoriClient.connect({ endpoints: [node.rpc] });
   try {
     const job = { from: 0, records: 1500, callers: 64 };
     expect(await TASKS.load(client, job, ignore)).toMatchObject({ count: 1500, attempts: 1500 });

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
-import { type RunningNode, startNode } from './running-node.js';
 import { root } from './workspace.js';
 
 /** The script of the page on the allowed origin, and of the frame that it opens on another origin. */
@@ -35,7 +35,7 @@ const program = (endpoints: string, other: string): string => `
 
 describe.skipIf(lacksChromium())('in a browser', () => {
   let scratch: string;
-  let node: RunningNode;
+  let node: NodeProcess;
   let server: Server;
   let script = '';
   const results: Promise<unknown>[] = [];
@@ -54,8 +54,8 @@ describe.skipIf(lacksChromium())('in a browser', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as AddressInfo;
     urls.push(`http://127.0.0.1:${port}`, `http://localhost:${port}`);
-    node = await startNode(join(scratch, 'data'), undefined, ['--allowed-origins', urls[0]!]);
-    const contents = program(`http://${node.address}`, urls[1]!);
+    node = await NodeProcess.start(join(scratch, 'data'), ['--allowed-origins', urls[0]!]);
+    const contents = program(`http://${node.rpc}`, urls[1]!);
     const options = { bundle: true, format: 'esm', platform: 'browser', target: 'es2022', write: false } as const;
     script = (await build({ stdin: { contents, resolveDir: root }, ...options })).outputFiles[0]!.text;
   });

@@ -5,21 +5,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareVersions, parseVersion } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 // @ts-expect-error a script without declarations
 import * as examples from '../scripts/examples.mjs';
 import { bareEnvironment } from './bare-environment.js';
-import { type RunningNode, startNode } from './running-node.js';
 import { root } from './workspace.js';
 
 const TIMEOUT = { timeout: 300_000 };
 const scratch = mkdtempSync(join(tmpdir(), 'nori-examples-'));
 const env = bareEnvironment(scratch);
 const children = new Set<ChildProcess>();
-let node: RunningNode;
+let node: NodeProcess;
 let archives: Map<string, string>;
 
 beforeAll(async () => {
-  node = await startNode(join(scratch, 'node'));
+  node = await NodeProcess.start(join(scratch, 'node'));
   archives = await examples.packAll(join(scratch, 'packed'), 'norikv-client');
 }, TIMEOUT.timeout);
 
@@ -37,7 +37,7 @@ const install = async (name: string): Promise<string> => {
 };
 
 const runDemo = async (name: string): Promise<string[]> => {
-  const options = { cwd: await install(name), env: { ...env, NORIKV_ENDPOINTS: node.address } };
+  const options = { cwd: await install(name), env: { ...env, NORIKV_ENDPOINTS: node.rpc } };
   return (await examples.run('node', ['demo.js'], options)).trim().split('\n');
 };
 
@@ -60,7 +60,7 @@ test('web-service: creates each link once, counts visits, and lists, deletes and
   const dir = await install('web-service');
   const service = spawn('node', ['server.js'], {
     cwd: dir,
-    env: { ...env, PORT: '0', NORIKV_ENDPOINTS: node.address },
+    env: { ...env, PORT: '0', NORIKV_ENDPOINTS: node.rpc },
   });
   children.add(service);
   const exited = new Promise((resolve) => service.once('close', resolve));

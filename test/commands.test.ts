@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type RunningNode, startNode } from './running-node.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
@@ -31,7 +31,7 @@ const blocks = documents.flatMap((path) =>
 );
 
 let scratch: string;
-let node: RunningNode;
+let node: NodeProcess;
 
 beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'norikv-commands-'));
@@ -41,7 +41,7 @@ beforeAll(async () => {
   writeFileSync(join(scratch, 'bin/npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
   // Makes curl exit with an error on an HTTP error status.
   writeFileSync(join(scratch, '.curlrc'), 'fail\n');
-  node = await startNode(join(scratch, 'data'));
+  node = await NodeProcess.start(join(scratch, 'data'));
 });
 afterAll(async () => {
   await node?.stop();
@@ -51,12 +51,12 @@ afterAll(async () => {
 test('the documentation contains runnable commands', () => expect(blocks.length).toBeGreaterThan(5));
 
 test.each(blocks)('$name', async ({ script }) => {
-  const here = script.replace(/(?:[\w.-]+:7447,?)+/g, node.address).replace(/[\w.-]+:8080/g, node.httpAddress);
+  const here = script.replace(/(?:[\w.-]+:7447,?)+/g, node.rpc).replace(/[\w.-]+:8080/g, new URL(node.http).host);
   const env = {
     ...process.env,
     HOME: scratch,
     PATH: [join(scratch, 'bin'), process.env.PATH].join(delimiter),
-    NORIKV_ENDPOINTS: node.address,
+    NORIKV_ENDPOINTS: node.rpc,
   };
   await run('sh', ['-euc', `norikv put user:42 alice\n${here}`], { cwd: scratch, env });
 });

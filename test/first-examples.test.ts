@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startNode } from './running-node.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
@@ -48,9 +48,9 @@ test.each(ALONE)('%s: the first example prints its documented output', async (na
 test('norikv-client: the first example prints its documented output', { timeout: 60_000 }, async () => {
   const [program, output] = firstExample('norikv-client');
   expect(program).toContain(NODE_ADDRESS);
-  const node = await startNode(join(scratch, 'data'));
+  const node = await NodeProcess.start(join(scratch, 'data'));
   try {
-    expect(await runProgram('norikv-client', program.replace(NODE_ADDRESS, node.address))).toBe(output);
+    expect(await runProgram('norikv-client', program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
   } finally {
     await node.stop();
   }

@@ -7,7 +7,6 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { IS_CI, skipping } from './prerequisites.js';
-import { startNode } from './running-node.js';
 import { root } from './workspace.js';
 
 const run = promisify(execFile);
@@ -20,6 +19,7 @@ import { NoriClient } from 'norikv';
 import { Lsm } from 'norikv/lsm';
 import { NoriLevel } from 'norikv/lsm/abstract-level';
 import { Wal } from 'norikv/wal';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 
 const client = await NoriClient.connect({ endpoints: [process.argv[2]] });
 await client.put('from', 'the client');
@@ -73,11 +73,13 @@ const project = (name: string): string => {
 /** Exercises the client, the server and each library installed in a folder. */
 const tryOut = async (dir: string): Promise<void> => {
   writeFileSync(join(dir, 'main.js'), PROGRAM);
-  const node = await startNode(join(dir, 'data'), join(dir, 'node_modules/norikv/bin/norikv.js'));
+  const node = await NodeProcess.start(join(dir, 'data'), [], {
+    binary: join(dir, 'node_modules/norikv/bin/norikv.js'),
+  });
   try {
-    const { stdout } = await run(process.execPath, ['main.js', node.address], { cwd: dir });
+    const { stdout } = await run(process.execPath, ['main.js', node.rpc], { cwd: dir });
     expect(stdout).toBe('the client\nthe engine 1\n{ level: true }\n');
-    const get = ['norikv', 'get', 'from', '--endpoints', node.address];
+    const get = ['norikv', 'get', 'from', '--endpoints', node.rpc];
     expect((await run('npx', get, { cwd: dir })).stdout).toBe('the client\n');
   } finally {
     await node.stop();

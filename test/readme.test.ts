@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startNode } from './running-node.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { root } from './workspace.js';
 
 /** Inside the repository, so that the examples can import packages by name. */
@@ -46,12 +46,12 @@ const firstLines = async (name: string, code: string, count: number): Promise<st
 };
 
 test('the SDK examples run against a node', async () => {
-  const node = await startNode(join(dir, 'node'));
+  const node = await NodeProcess.start(join(dir, 'node'));
   try {
     expect(blocks[0]).toContain('127.0.0.1:7447');
-    const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.address));
+    const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
     expect(output).toBe('alice\nuser:42\n');
-    const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.address), 3);
+    const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 3);
     expect(lines).toEqual(['true', 'put {show:7}:ann row 4', 'put {show:7}:sold 1']);
   } finally {
     await node.stop();

@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { IS_CI, skipping } from './prerequisites.js';
-import { type RunningNode, startNode } from './running-node.js';
 import { readText, root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
@@ -20,7 +20,7 @@ const isSkipped = skipping(!IS_CI, 'set CI=true (needs the npm registry, and tak
 let scratch: string;
 let registry: ChildProcess | undefined;
 let env: NodeJS.ProcessEnv;
-let node: RunningNode | undefined;
+let node: NodeProcess | undefined;
 
 /** A registry that stores what is published to it, and proxies other packages from the configured registry. */
 const startRegistry = async (dir: string): Promise<string> => {
@@ -78,7 +78,7 @@ const runExample = async (folder: string, dir: string): Promise<string> => {
   const [, example] = /```(?:js|ts)\n(.*?)```/s.exec(readText(`packages/${folder}/README.md`)) ?? [];
   if (example === undefined) throw new Error(`The README of ${folder} has no example`);
   await build({
-    stdin: { contents: example.replace('127.0.0.1:7447', node?.address ?? ''), loader: 'ts' },
+    stdin: { contents: example.replace('127.0.0.1:7447', node?.rpc ?? ''), loader: 'ts' },
     outfile: join(dir, 'main.mjs'),
     format: 'esm',
     target: 'node20',
@@ -107,9 +107,10 @@ test.skipIf(isSkipped)(
     const dir = join(scratch, 'norikv-server');
     mkdirSync(dir);
     await run('npm', ['install', 'norikv-server'], { cwd: dir, env });
-    node = await startNode(join(dir, 'data'), join(dir, 'node_modules/norikv-server/bin/norikv.js'));
-    const norikv = (...args: string[]) =>
-      run('npx', ['norikv', ...args, '--endpoints', node!.address], { cwd: dir, env });
+    node = await NodeProcess.start(join(dir, 'data'), [], {
+      binary: join(dir, 'node_modules/norikv-server/bin/norikv.js'),
+    });
+    const norikv = (...args: string[]) => run('npx', ['norikv', ...args, '--endpoints', node!.rpc], { cwd: dir, env });
     await norikv('put', 'user:42', 'alice');
     expect((await norikv('get', 'user:42')).stdout).toBe('alice\n');
   },

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type RunningNode, startNode } from './running-node.js';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { root, workspacePackages } from './workspace.js';
 
 const run = promisify(execFile);
@@ -157,11 +157,11 @@ test(
 );
 
 describe('jest with its defaults', () => {
-  let node: RunningNode;
+  let node: NodeProcess;
   beforeAll(async () => {
-    node = await startNode(join(scratch, 'node'));
+    node = await NodeProcess.start(join(scratch, 'node'));
   }, TIMEOUT_MS);
-  afterAll(() => node.stop());
+  afterAll(async () => void (await node.stop()));
 
   test.each(['jest', 'jest-29'])(
     '%s runs tests that use the packages',
@@ -169,7 +169,7 @@ describe('jest with its defaults', () => {
       const dir = project(jest, { 'jest-environment-jsdom': jest.replace('jest', 'jest-environment-jsdom') });
       for (const name of ['store', 'level', 'page'])
         cpSync(join(root, `test/surroundings/${name}.test.js`), join(dir, `${name}.test.js`));
-      writeFileSync(join(dir, 'node.json'), JSON.stringify(node.address));
+      writeFileSync(join(dir, 'node.json'), JSON.stringify(node.rpc));
       const command = [join(root, 'node_modules', jest, 'bin/jest.js')];
       const { stderr } = await run(process.execPath, command, { cwd: dir }).catch((error) => error);
       expect(stderr).toContain('Tests:       5 passed, 5 total');

@@ -6,8 +6,8 @@ import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { WatchClusterResponseSchema as ViewSchema } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Caller } from '../../packages/norikv-server/src/core/access/caller.js';
+import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
 import { lacking } from '../prerequisites.js';
-import { type RunningNode, startNode } from '../running-node.js';
 import { root } from '../workspace.js';
 import { CASES } from './cases.js';
 import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
@@ -100,11 +100,11 @@ for (const client of CLIENTS.filter(({ toolchain }) => toolchain !== undefined))
 }
 
 describe.concurrent('one node', () => {
-  let node: RunningNode;
+  let node: NodeProcess;
   let runner: CaseRunner;
   beforeAll(async () => {
-    node = await startNode(join(scratch, 'alone'));
-    runner = new CaseRunner(node.address, join(scratch, 'foreign'));
+    node = await NodeProcess.start(join(scratch, 'alone'));
+    runner = new CaseRunner(node.rpc, join(scratch, 'foreign'));
   });
   afterAll(async () => {
     await runner?.close();
@@ -112,7 +112,7 @@ describe.concurrent('one node', () => {
   });
 
   testEach('passes the conformance cases', { timeout: 120_000 }, async ({ name: sdk, without = [] }, driver) => {
-    const db = await driver.connect({ endpoints: [node.address], timeoutMs: 60_000 });
+    const db = await driver.connect({ endpoints: [node.rpc], timeoutMs: 60_000 });
     for (const { name, steps } of CASES) {
       if (steps.some(({ request }) => without.includes(request.op))) continue;
       const versions = new Map<string, string>();
@@ -130,7 +130,7 @@ describe.concurrent('one node', () => {
   testEach(
     'reports faulty and rotated certificates',
     { timeout: FAULTS_TIMEOUT_MS, needs: 'certificate faults' },
-    (client, driver) => runCertificateFaults(driver, node.address, join(scratch, client.name)),
+    (client, driver) => runCertificateFaults(driver, node.rpc, join(scratch, client.name)),
   );
 
   // The locks are first, because they wait longest.

@@ -1,5 +1,5 @@
 // Runs the cases for transactions, watches and locks on one node.
-import { startNode } from '../../running-node.js';
+import { NodeProcess } from '../../../packages/norikv-server/test/node-process.js';
 import { root } from '../../workspace.js';
 import type { TestedClient } from '../clients.js';
 import { Driver, type DriverClient } from '../driver.js';
@@ -75,8 +75,8 @@ export class CaseRunner {
   }
 
   async #watchForeignNode(driver: Driver): Promise<string> {
-    const node = await startNode(this.#foreignDir);
-    const client = await this.#connect(driver, node.address);
+    const node = await NodeProcess.start(this.#foreignDir);
+    const client = await this.#connect(driver, node.rpc);
     try {
       return (await new Session(client).started({ keys: ['foreign'] })).cursor!;
     } finally {

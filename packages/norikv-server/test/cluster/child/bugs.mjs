@@ -1,9 +1,9 @@
 // Bugs that the cluster tests must detect, as patches to the built code. child/bug-loader.mjs applies one of them.
 
-/** Each is a pattern and its replacement. bug-patches.test.ts checks that all of them still apply. */
+/** Each is a pattern and its replacement. bug-patches.integration.test.ts checks that all of them still apply. */
 export const BUGS = {
   /** A leader serves reads without checking its lease. */
-  'lease unchecked': [/const found = [^;]*\.leaseRead\(read\);/, 'const found = { value: read() };'],
+  'lease unchecked': [/const found = [^;]*\.leaseRead\((read\d*)\);/, 'const found = { value: $1() };'],
   /** One replica's acknowledgement counts as a majority, for entries and for heartbeats. */
   'majority of one': [
     /return scratch\d*\[count >> 1\];/,

@@ -16,16 +16,19 @@ import { type Fixture, HeldClock, openFixture, put, remove, scanQuery, text, utf
 const OTHERS = ['n2', 'n3', 'n4'];
 const seed = seedFromEnv();
 const rng = new Rng(seed);
-/** The store as if it had replicas of these groups only. */
-const restrictedTo = (store: Store, groups: ReadonlySet<number>): Store => {
-  const has = (group: GroupId): boolean => groups.has(group);
-  const overrides: Partial<Store> = { mayLead: has, isActive: has, isBlank: () => false };
-  return new Proxy(store, {
-    get: (target, name: keyof Store) => {
-      const member = overrides[name] ?? target[name];
+
+const overriding = <T extends object>(object: T, overrides: Partial<T>): T =>
+  new Proxy(object, {
+    get: (target, name) => {
+      const member = overrides[name as keyof T] ?? target[name as keyof T];
       return typeof member === 'function' ? member.bind(target) : member;
     },
   });
+
+/** The store as if it had replicas of these groups only. */
+const restrictedTo = (store: Store, groups: ReadonlySet<number>): Store => {
+  const has = (group: GroupId): boolean => groups.has(group);
+  return overriding(store, { log: overriding(store.log, { mayLead: has }), isActive: has, isBlank: () => false });
 };
 
 let fixture: Fixture;

@@ -7,10 +7,18 @@ import { build, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
-/** The released commits, whose programs and data must keep working, and the feature level of each. */
-export const RELEASES: readonly { readonly commit: string; readonly level: number }[] = [
+
+export interface Release {
+  readonly commit: string;
+  /** The highest feature level that it supports. */
+  readonly level: number;
+}
+
+/** The released commits, whose programs and data must keep working, oldest first. */
+export const RELEASES: readonly Release[] = [
   { commit: '0a0fee2', level: 1 },
   { commit: 'd8ed619', level: 3 },
+  { commit: 'b23aef0', level: 6 },
 ];
 
 /** False in a shallow clone or a source archive. */

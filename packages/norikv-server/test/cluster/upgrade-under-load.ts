@@ -1,0 +1,154 @@
+// A cluster of a released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
+// new formats are written only once all nodes can read them. A release of level 3 can be rolled back to until the
+// cluster has a user. Transactions and watches are refused while a node without them remains, and work otherwise.
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Rng, seedFromEnv, sleep } from 'nori-testkit';
+import { expect, onTestFinished, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
+import { AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL, USERS_LEVEL } from '../../src/domain/cluster/features.js';
+import { startNodeOn } from '../../src/node.js';
+import { silentLogger } from '../../src/ports/logger.js';
+import type { UserAdmin } from '../../src/ports/users.js';
+import { testConfig } from '../../src/testing/test-config.js';
+import type { NodeHost } from '../../src/wiring/node-host.js';
+import { systemHost } from '../../src/wiring/system-host.js';
+import { add } from '../domain/users/samples.js';
+import { Load } from './load.js';
+import { buildReleased, connectReleased, hasReleased, type Release } from './released-build.js';
+import { ServerCluster, textOf } from './server-cluster.js';
+import { ServerProcess } from './server-process.js';
+import { UpgradeFeatures } from './upgrade-features.js';
+
+const LEVEL = 'cluster_feature_level';
+const EPOCH = 'cluster_epoch';
+
+const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
+  for (;;) {
+    const levels = await Promise.all(one.numbers.map((number) => one.metric(number, LEVEL)));
+    if (levels.every((each) => each === level)) return;
+    await sleep(100);
+  }
+};
+
+/** Declares the test of one release. */
+export const testUpgrade = ({ commit, level }: Release): void =>
+  // Building a release needs the git history.
+  test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'))(
+    `a cluster of ${commit} is upgraded node by node, under load`,
+    { timeout: 300_000 },
+    () => upgradeUnderLoad(commit, level),
+  );
+
+const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
+  const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
+  onTestFinished(() => rm(dir, { recursive: true, force: true }));
+  const binary = await buildReleased(commit, dir);
+  const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
+  onTestFinished(() => one.close());
+  const hasTransactions = level >= TRANSACTIONS_LEVEL;
+  const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;
+  const released = await connectReleased(
+    binary,
+    one.numbers.map((number) => one.rpc(number)),
+  );
+  onTestFinished(() => released.close());
+  const features = new UpgradeFeatures(one, await one.client({ timeoutMs: 60_000 }), released);
+  let round = 0;
+  const expectMixed = async (number: number): Promise<void> => {
+    if (hasTransactions) {
+      await features.count(round++);
+      await features.expectExpiring();
+      await untilLevel(one, TRANSACTIONS_LEVEL);
+      return;
+    }
+    await features.expectUnimplemented();
+    await features.expectExpiring(level);
+    expect(await one.metric(number, LEVEL)).toBe(level);
+  };
+  await features.putExpiring();
+  const load = new Load(one, new Rng(seedFromEnv()), 'upgrade');
+  let isUpgraded = false;
+  const running = load.run(() => isUpgraded && load.isEnough());
+  running.catch(() => {});
+  try {
+    for (const number of one.numbers) {
+      await sleep(2000);
+      await Promise.race([one.upgrade(number), one.broken, running]);
+      // As an operator does: the next node is stopped only when this one is ready, with old leaders or new ones.
+      await Promise.race([untilReady(one, number), one.broken, running]);
+      if (number < one.numbers.length) await Promise.race([expectMixed(number), one.broken, running]);
+    }
+    await Promise.race([untilLevel(one, hasTransactions ? TRANSACTIONS_LEVEL : AUTOMATIC_LEVEL_MAX), one.broken]);
+    await sleep(1000);
+    isUpgraded = true;
+    await Promise.race([running, one.broken]);
+    // Restart all nodes, so that they read what they wrote in the new formats.
+    if (hasNewFormats) for (const number of one.numbers) await one.upgrade(number);
+    else await Promise.race([rollBack(one, 1).then(() => expectMixed(2)), one.broken]);
+    await Promise.race([load.readEverything(), one.broken]);
+    load.check();
+  } finally {
+    isUpgraded = true;
+    await load.close();
+  }
+  // The first node has been rolled back, so the watch spans both builds.
+  if (hasTransactions) return Promise.race([features.expectWatched(round), one.broken]);
+  if (!hasNewFormats) await addFirstUser(one, 1);
+  await Promise.race([useTransactions(one, features), one.broken]);
+  await expectRefused(one, binary);
+};
+
+const useTransactions = async (one: ServerCluster, features: UpgradeFeatures): Promise<void> => {
+  await features.expectExpiring();
+  expect(await one.metric(1, LEVEL)).toBeLessThan(TRANSACTIONS_LEVEL);
+  await features.count(0);
+  await untilLevel(one, TRANSACTIONS_LEVEL);
+  await features.expectWatched(1);
+  await features.expectExpiring();
+};
+
+/** Adds it through a new node in this process, because the port would need TLS. @param old the node to upgrade first */
+const addFirstUser = async (one: ServerCluster, old: number): Promise<void> => {
+  let admin!: UserAdmin;
+  const host: NodeHost = {
+    ...systemHost,
+    ports: (deps) => {
+      admin = deps.users.admin;
+      return systemHost.ports(deps);
+    },
+  };
+  const config = testConfig([{ rpc: 0, http: 0, peer: 0, gossip: 0 }], 0, 'new', join(one.dir, 'new'), undefined);
+  const seeds = one.argumentsOfNew('new').at(-1)!.split(',');
+  const node = await startNodeOn(host, { ...config, join: seeds }, { logger: silentLogger });
+  const outcome = () => admin.change({ expectedRevision: 0, changeId: 1, change: add('shop') }).then(String, String);
+  try {
+    await expect.poll(outcome, { timeout: 60_000 }).toMatch(`Node n${old} runs version`);
+    await one.upgrade(old);
+    await expect.poll(outcome, { timeout: 60_000 }).toBe('1');
+    await Promise.race([untilLevel(one, USERS_LEVEL), one.broken]);
+  } finally {
+    await node.stop('done');
+  }
+};
+
+/** The epoch rises with the old node's registration only if its own state machine accepts that entry too. */
+const rollBack = async (one: ServerCluster, number: number): Promise<void> => {
+  const before = await one.metric(number, EPOCH);
+  await one.rollBack(number);
+  await untilReady(one, number);
+  while ((await one.metric(number, EPOCH)) <= before) await sleep(100);
+};
+
+const untilReady = async (one: ServerCluster, number: number): Promise<void> => {
+  while (!(await fetch(`${one.http(number)}/readyz`)).ok) await sleep(100);
+};
+
+/** A node of the released build cannot read the new formats, so it must not join. */
+const expectRefused = async (one: ServerCluster, binary: string): Promise<void> => {
+  const node = new ServerProcess({ args: one.argumentsOfNew('old'), binary });
+  const exit = await node.exited;
+  expect(exit.code, textOf(exit)).not.toBe(0);
+  expect(exit.log).toContain('Start it with the version that the other nodes run');
+};

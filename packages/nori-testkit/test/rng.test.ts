@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Rng, seedFromEnv } from '../src/index.js';
 
 describe('Rng', () => {
@@ -79,9 +79,12 @@ describe('seedFromEnv', () => {
     expect(withSeed('12345')).toBe(12345);
   });
 
-  test('makes a new seed when it is not set', () => {
-    const seed = withSeed(undefined);
-    expect(Number.isSafeInteger(seed) && seed >= 0).toBe(true);
+  test('is fixed when it is not set, unless the soak has drawn a seed', ({ onTestFinished }) => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('NORI_FIRST_SEED', undefined);
+    expect(withSeed(undefined)).toBe(1);
+    vi.stubEnv('NORI_FIRST_SEED', '77');
+    expect([withSeed(undefined), withSeed('5')]).toEqual([77, 5]);
   });
 
   test.each(['x', '-1', '1.5', '9007199254740993000'])('refuses %j', (text) => {

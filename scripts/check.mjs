@@ -1,15 +1,18 @@
 // Runs the static checks, one per core at a time. All of them run even if one fails, and the output of failed checks is
-// printed. The results are written to .reports/checks.json.
+// printed. The results are written to checks.json in the folder NORI_REPORTS, if that is set.
 //
 //   node scripts/check.mjs [name …]     only the steps whose name contains one of the given words
+//   node scripts/check.mjs package      the archives of the built packages, which are not checked by default
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
+import { languageSteps } from './check-languages.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Bounds memory on machines with many cores. */
 const STEPS_AT_ONCE_MAX = 4;
+const IS_CI = !['', '0', 'false'].includes(process.env.CI ?? '');
 const protocol = join(root, 'packages/norikv-protocol');
 const scratch = mkdtempSync(join(tmpdir(), 'norikv-check-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
@@ -72,10 +75,15 @@ async function generatedCode() {
 
 const baseline = join(protocol, 'proto-baseline.binpb');
 
-const steps = [
-  ['format and lint', () => run('biome', ['check', '--error-on-warnings', '--max-diagnostics=100', '.'])],
+/** A step is a function, or the reason why it cannot run here. The longest come first. */
+const sourceSteps = [
   ['types', () => run('tsc', ['-p', '.', '--pretty', 'false'])],
+  ['format and lint', () => run('biome', ['check', '--error-on-warnings', '--max-diagnostics=100', '.'])],
+  ['unused code and dependencies', () => run('knip', ['--no-progress', '--no-config-hints'])],
+  ['documents and repository rules', () => run('env', ['NORI_TIERS=static', 'vitest', 'run'])],
+  ...languageSteps({ root, run }),
   ['types of the dashboard', () => run('tsc', ['-p', 'packages/norikv-server/dashboard', '--pretty', 'false'])],
+  ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
   [
     'protocol compatibility',
@@ -83,20 +91,24 @@ const steps = [
       ? () => run('buf', ['breaking', '--against', baseline], protocol)
       : 'packages/norikv-protocol/proto-baseline.binpb is missing',
   ],
-  ['generated code', generatedCode],
-  ['unused code and dependencies', () => run('knip', ['--no-progress', '--no-config-hints'])],
+];
+const steps = [
+  ...sourceSteps,
   ['package norikv', () => checkPackage(root)],
   ...publicPackages().map(({ name, dir }) => [`package ${name}`, () => checkPackage(dir)]),
 ];
 
 const wanted = process.argv.slice(2);
-const selected = steps.filter(([name]) => wanted.length === 0 || wanted.some((word) => name.includes(word)));
+const isWanted = ([name]) => wanted.some((word) => name.toLowerCase().includes(word.toLowerCase()));
+const selected = wanted.length === 0 ? sourceSteps : steps.filter(isWanted);
 const results = [];
 
 async function runStep(name, step) {
   if (typeof step === 'string') {
-    console.log(`check  ${name.padEnd(32)} SKIPPED: ${step}`);
-    results.push({ name, outcome: 'skipped', durationMs: 0 });
+    // CI installs every tool.
+    const outcome = IS_CI ? 'failed' : 'skipped';
+    console.log(`check  ${name.padEnd(32)} ${outcome.toUpperCase()}: ${step}`);
+    results.push({ name, outcome, reason: step, durationMs: 0 });
     return;
   }
   const started = performance.now();
@@ -115,8 +127,8 @@ await Promise.all(
   }),
 );
 
-mkdirSync(join(root, '.reports'), { recursive: true });
-writeFileSync(join(root, '.reports/checks.json'), `${JSON.stringify(results, undefined, 2)}\n`);
+const reports = process.env.NORI_REPORTS;
+if (reports) writeFileSync(join(reports, 'checks.json'), `${JSON.stringify(results, undefined, 2)}\n`);
 const failed = results.filter(({ outcome }) => outcome === 'failed');
 if (failed.length > 0) {
   console.log(`check  ${failed.length} of ${results.length} failed: ${failed.map(({ name }) => name).join(', ')}`);

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Builds, then runs the static checks listed in check.mjs.
+# Runs the static checks listed in check.mjs. Only those of the archives need a build.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/build.sh
+case "$*" in *package*) sh scripts/build.sh ;; esac
 . scripts/setup.sh
 exec node scripts/check.mjs "$@"

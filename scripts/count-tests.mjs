@@ -1,17 +1,18 @@
-// Summarizes the reports that `npm test` left in .reports: what was skipped and how to enable it, what failed, and a
-// last line `N passed, N failed`, with `, N skipped` when there are any. A failed check counts as a failed test, and so
-// does a test file that could not be loaded. Exits with 1 if anything failed or nothing was tested.
+// Summarizes the reports that tiers of tests left in .reports: the slowest files, what was skipped and how to enable
+// it, what failed, and a last line `N passed, N failed`, with `, N skipped` when there are any. A failed check counts
+// as a failed test, and so does a test file that could not be loaded. Exits with 1 if anything failed or nothing was
+// tested.
 //
-//   node scripts/count-tests.mjs <exit code of npm test>
-import { readFileSync } from 'node:fs';
-import { relative } from 'node:path';
+//   node scripts/count-tests.mjs <exit code of the tiers> <tier> …
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const OTHER_SKIP = 'for another platform or Node.js version, or not selected';
 
 /**
  * @param report vitest's JSON report, undefined if there is none
- * @param checks .reports/checks.json, undefined if there is none
+ * @param checks the results of scripts/check.mjs, undefined if there are none
  * @param exitCode of the run; what failed without being counted (an unhandled error, say) counts as one failure
  */
 export function count(report, checks, exitCode) {
@@ -65,29 +66,34 @@ export function skips(report, remedies, root) {
   return lines.sort();
 }
 
-function readText(name) {
-  try {
-    return readFileSync(new URL(`../.reports/${name}`, import.meta.url), 'utf8');
-  } catch {
-    return undefined;
-  }
-}
-
-function read(name) {
-  try {
-    return JSON.parse(readText(`${name}.json`));
-  } catch {
-    return undefined;
-  }
+/** The files whose tests took longest, a line each. */
+export function slowest(report, root, most) {
+  return report.testResults
+    .map(({ name, startTime, endTime }) => ({ name, ms: endTime - startTime }))
+    .sort((a, b) => b.ms - a.ms)
+    .slice(0, most)
+    .map(({ name, ms }) => `${(ms / 1000).toFixed(1).padStart(5)} s  ${relative(root, name)}`);
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const testResults = ['vitest', 'vitest-next'].flatMap((name) => read(name)?.testResults ?? []);
-  const { passed, failed, skipped } = count({ testResults }, read('checks'), Number(process.argv[2] ?? 0));
-  const remedies = (readText('skipped.jsonl')?.split('\n') ?? []).filter(Boolean).map((line) => JSON.parse(line));
+  const [exitCode, ...tiers] = process.argv.slice(2);
   const root = fileURLToPath(new URL('..', import.meta.url));
-  for (const each of skips({ testResults }, remedies, root)) console.log(`skipped ${each}`);
-  for (const each of failures({ testResults }, read('checks'))) console.log(`failed  ${each}`);
+  const folders = tiers.map((tier) => join(root, '.reports', tier)).filter((folder) => existsSync(folder));
+  const read = (pattern) =>
+    folders.flatMap((folder) =>
+      readdirSync(folder).flatMap((name) => (pattern.test(name) ? readFileSync(join(folder, name), 'utf8') : [])),
+    );
+  const report = { testResults: read(/^vitest-.*\.json$/).flatMap((text) => JSON.parse(text).testResults) };
+  const checks = read(/^checks\.json$/).flatMap((text) => JSON.parse(text));
+  const lines = read(/^skipped\.jsonl$/).flatMap((text) => text.trimEnd().split('\n'));
+  const remedies = lines.map((line) => JSON.parse(line));
+
+  const { passed, failed, skipped } = count(report, checks, Number(exitCode));
+  for (const each of slowest(report, root, 5 * Math.min(tiers.length, 4))) console.log(`slowest ${each}`);
+  for (const { name, outcome, reason } of checks)
+    if (outcome === 'skipped') console.log(`skipped check ${name}: ${reason}`);
+  for (const each of skips(report, remedies, root)) console.log(`skipped ${each}`);
+  for (const each of failures(report, checks)) console.log(`failed  ${each}`);
   console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
   process.exitCode = failed > 0 ? 1 : 0;
 }

@@ -18,6 +18,9 @@ cd "$folder/norikv"
 rm -rf "$tests/golden"
 cp -R "$here/$tests"/*golden* "$tests/"
 sh scripts/build.sh
+# The support code that today's tests import.
+cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
+case "$tests" in */end-to-end) cp "$here/$tests"/launch*.ts "$tests/" && cp "$here/$tests/../node-process.ts" "$tests/.." ;; esac
 . scripts/setup.sh
 NORI_UPDATE_GOLDEN=$name vitest run "$tests/golden.test.ts" -t "^$name[ /]"
 cp -R "$tests/golden/$name" "$here/$tests/golden/"

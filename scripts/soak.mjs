@@ -1,21 +1,29 @@
-// The long tests, which `npm test` runs only in short forms.
+// The long tests. Unlike the tiers, which repeat fixed seeds, the soak starts from a fresh one unless `--seed` is
+// given.
 //
-//   npm run soak -- --hours N [--nodes 3,5] [--seed S] [--faults identity]
+//   npm run soak -- --hours N [--nodes 3,5] [--faults identity]
 //     injects faults into clusters of real nodes (packages/norikv-server/test/cluster), until the first failure
 //   npm run soak -- --simulations N
 //     runs N seeds of the cluster, multi-Raft and Raft core simulations
+//   npm run soak -- --random N
+//     runs the long forms of the unit and integration tests N times, each time with other seeds
 //   npm run soak -- --mutants raft|cluster|all
-//     checks that the simulations find every known bug
+//     checks that the simulations find every known bug, and records the cluster's seeds that have changed
 //   npm run soak -- --crashes N
-//     runs the crash, kill and model tests of the storage layers with N times the rounds of `npm test`
+//     runs the crash, kill and model tests of the storage layers with N times the rounds of their long forms
 //   npm run soak -- --membership
 //     runs the long forms of the tests that add, replace and decommission real nodes
 import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 
-const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--seed S] [--faults identity]
-       npm run soak -- [--simulations N] [--mutants raft|cluster|all] [--crashes N] [--membership]`;
+const USAGE = `usage: npm run soak -- --hours N [--nodes 3,5] [--faults identity] [--seed S]
+       npm run soak -- [--simulations N] [--random N] [--mutants raft|cluster|all] [--crashes N] [--membership] [--seed S]`;
 const COUNT = /^[1-9]\d*$/;
+
+/** The cluster simulation alternates between its two rotations of profiles after this many seeds. */
+const RANGE = 100_000;
 
 const wrong = (text) => {
   console.error(`${text}\n${USAGE}`);
@@ -23,7 +31,7 @@ const wrong = (text) => {
 };
 
 const read = () => {
-  const strings = ['hours', 'nodes', 'seed', 'faults', 'simulations', 'mutants', 'crashes'];
+  const strings = ['hours', 'nodes', 'seed', 'faults', 'simulations', 'random', 'mutants', 'crashes'];
   const options = Object.fromEntries(strings.map((name) => [name, { type: 'string' }]));
   try {
     return parseArgs({ options: { ...options, membership: { type: 'boolean' } } }).values;
@@ -32,19 +40,21 @@ const read = () => {
   }
 };
 
-/** One run of vitest. A test is named by its package and its path below `test`, without the extension. */
-const step = (env, ...tests) => ({
-  env,
-  files: tests.map((name) => `packages/${name.replace('/', '/test/')}.test.ts`),
-});
+/** A test is named by its package and its path below `test`, without the extension. Its tier may be left out. */
+const fileOf = (name) => {
+  const path = `packages/${name.replace('/', '/test/')}`;
+  const files = ['', '.integration', '.long', '.release'].map((tier) => `${path}${tier}.test.ts`);
+  return files.find((file) => existsSync(file)) ?? wrong(`there is no test ${name}`);
+};
 
-const faultSteps = ({ hours, nodes = '3,5', seed, faults }) => {
+/** One run of vitest. */
+const step = (env, ...tests) => ({ env, files: tests.map(fileOf) });
+
+const faultSteps = ({ hours, nodes = '3,5', faults }) => {
   if (!(Number(hours) > 0)) wrong('--hours must be a number above 0');
   if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(nodes)) wrong('--nodes must be numbers of nodes, such as 5 or 3,5');
-  if (seed !== undefined && !/^\d+$/.test(seed)) wrong('--seed must be a whole number');
   if (faults !== undefined && faults !== 'identity') wrong('--faults must be identity, or be left out for all faults');
   const env = { NORI_SOAK_MINUTES: Number(hours) * 60, NORI_SOAK_NODES: nodes };
-  if (seed !== undefined) env.NORI_SEED = seed;
   if (faults !== undefined) env.NORI_SOAK_FAULTS = faults;
   return [step(env, 'norikv-server/cluster/nemesis')];
 };
@@ -53,15 +63,21 @@ const simulationSteps = (seeds) => {
   if (!COUNT.test(seeds)) wrong('--simulations must be a number of seeds, such as 2000');
   const raft = ['nori-raft/multi-simulation', 'nori-raft/simulation', 'nori-raft/simulation-2'];
   return [
-    step({ NORI_WORLD_SEEDS: seeds, NORI_SEEDS: seeds }, 'norikv-server/simulation/seeds', ...raft),
-    // The profiles with transactions and watch have a range of seeds of their own.
-    step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: '100001' }, 'norikv-server/simulation/seeds'),
+    step({ NORI_SEEDS: seeds, NORI_SEED_FROM: first }, ...raft),
+    step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first }, 'norikv-server/simulation/seeds'),
+    step({ NORI_WORLD_SEEDS: seeds, NORI_SEED: first + RANGE }, 'norikv-server/simulation/seeds'),
   ];
 };
 
+const randomSteps = (times) => {
+  if (!COUNT.test(times)) wrong('--random must be a number of runs, such as 5');
+  const env = { NORI_LONG: 1, NORI_TIERS: 'unit,integration' };
+  return Array.from({ length: Number(times) }, (_, run) => step({ ...env, NORI_FIRST_SEED: first + run * RANGE }));
+};
+
 const mutantSteps = (which) => {
-  const raft = step({ NORI_RAFT_MUTANT_SEEDS: 'recorded' }, 'nori-raft/mutants', 'nori-raft/multi-mutants');
-  const cluster = step({ NORI_WORLD_MUTANTS: 'all' }, 'norikv-server/simulation/mutants');
+  const raft = step({}, 'nori-raft/raft.mutants');
+  const cluster = step({ NORI_WORLD_RECORD: 1 }, 'norikv-server/simulation/cluster.mutants');
   const steps = new Map(Object.entries({ raft: [raft], cluster: [cluster], all: [raft, cluster] }));
   return steps.get(which) ?? wrong('--mutants must be raft, cluster or all');
 };
@@ -81,9 +97,12 @@ const membershipSteps = () => [
   step({ NORIKV_LONG: 1 }, 'norikv-server/end-to-end/cluster-grows', 'norikv-server/end-to-end/cluster-placement'),
 ];
 
-const { simulations, mutants, crashes, membership, ...faultOptions } = read();
+const { seed, simulations, random, mutants, crashes, membership, ...faultOptions } = read();
+if (seed !== undefined && !/^\d{1,15}$/.test(seed)) wrong('--seed must be a whole number');
+const first = seed === undefined ? randomInt(1, 20_000) * 2 * RANGE + 1 : Number(seed);
 const steps = [
   ...(simulations === undefined ? [] : simulationSteps(simulations)),
+  ...(random === undefined ? [] : randomSteps(random)),
   ...(mutants === undefined ? [] : mutantSteps(mutants)),
   ...(crashes === undefined ? [] : crashSteps(crashes)),
   ...(membership === undefined ? [] : membershipSteps()),
@@ -92,7 +111,8 @@ if (steps.length === 0 || Object.keys(faultOptions).length > 0) steps.push(...fa
 
 // Every step runs even if one fails, so that a long run reports everything.
 const failed = [];
-for (const { env, files } of steps) {
+for (const { env: own, files } of steps) {
+  const env = { NORI_FIRST_SEED: first, ...own };
   const command = [...Object.entries(env).map((each) => each.join('=')), 'npx vitest run', ...files].join(' ');
   console.log(`soak  ${command}`);
   const run = spawnSync('vitest', ['run', ...files], { stdio: 'inherit', env: { ...process.env, ...env } });

@@ -1,21 +1,61 @@
 #!/bin/sh
-# Builds, runs the static checks and runs the tests. Arguments go to vitest (`npm test -- packages/nori-wal`). Tests run
-# even if a check failed, so that one run reports everything. The output ends with the skipped tests and a count.
-# NORI_NEXT_NODE=24 repeats the version-sensitive tests on that Node.js release.
+# Builds, then runs tiers of tests in order. All run even if one fails, so that one run reports everything.
+# The output ends with the slowest files, the skipped tests and a count. test/runner/suites.ts defines the tiers.
+#
+#   sh scripts/test.sh TIER[,TIER…] [arguments of vitest]
+#
+# `check` is the static checks, `packaging` checks the archives, and `oldest-node` runs scripts/oldest-node.sh. `all` is
+# every tier, with the long forms of the tests.
 set -eu
 cd "$(dirname "$0")/.."
-rm -rf .reports
+tiers=$(echo "$1" | tr , ' ')
+shift
+if [ "$tiers" = all ]; then
+  tiers='check packaging unit smoke integration long oldest-node mutants e2e sdks release'
+  export NORI_LONG=1
+fi
+
+# shellcheck source=scripts/setup.sh
 . scripts/setup.sh
-# The README examples import the root package. It is built from the sources, so it need not wait for the packages.
-node scripts/bundle.mjs &
-bundling=$!
-sh scripts/build.sh || { wait; exit 1; }
-wait "$bundling"
+case "$tiers" in
+  *packaging* | *long* | *release*) sh scripts/build.sh && node scripts/bundle.mjs ;;
+  *) sh scripts/build.sh --no-declarations ;;
+esac || exit 1
+
+# run_tier TIER [arguments of vitest]
+run_tier() {
+  name=$1 code=0 started=$(date +%s)
+  shift
+  export NORI_REPORTS="$PWD/.reports/$name"
+  rm -rf "$NORI_REPORTS"
+  mkdir "$NORI_REPORTS"
+  case "$name" in
+    check) node scripts/check.mjs ;;
+    packaging) node scripts/check.mjs package ;;
+    oldest-node) sh scripts/oldest-node.sh ;;
+    mutants) NORI_TIERS=$name nice -n 19 vitest run --passWithNoTests "$@" ;;
+    *) NORI_TIERS=$name vitest run --passWithNoTests "$@" ;;
+  esac || code=1
+  say "$name took $(($(date +%s) - started)) s"
+  return "$code"
+}
 
 status=0
-node scripts/check.mjs || status=1
-vitest run --reporter=default --reporter=json --outputFile.json=.reports/vitest.json "$@" || status=1
-if [ -n "${NORI_NEXT_NODE:-}" ]; then sh scripts/next-node.sh "$NORI_NEXT_NODE" || status=1; fi
+mutants=
+for tier in $tiers; do
+  if [ "$tier" = mutants ]; then
+    # The simulations have no real deadlines, so they get the processor time that the following tiers leave idle.
+    run_tier mutants "$@" >.reports/mutants.log 2>&1 &
+    mutants=$!
+  else
+    run_tier "$tier" "$@" || status=1
+  fi
+done
+if [ -n "$mutants" ]; then
+  wait "$mutants" || status=1
+  cat .reports/mutants.log
+fi
 if [ "$status" -ne 0 ]; then say 'FAILED, see above.'; fi
-node scripts/count-tests.mjs "$status" || status=1
+# shellcheck disable=SC2086 # several tiers
+node scripts/count-tests.mjs "$status" $tiers || status=1
 exit "$status"

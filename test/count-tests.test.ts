@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 // @ts-expect-error a script without declarations
-import { count, failures, skips } from '../scripts/count-tests.mjs';
+import { count, failures, skips, slowest } from '../scripts/count-tests.mjs';
 
 const file = (status: string, ...statuses: string[]) => ({
   status,
@@ -57,4 +57,9 @@ test('each file with skipped tests is listed once, with what enables them', () =
     'linux.ts (2): for another platform or Node.js version, or not selected',
     'sdk.ts (2): to enable, install Go; install Java',
   ]);
+});
+
+test('the slowest files are listed first', () => {
+  const testResults = [1200, 30_000, 5].map((ms) => ({ name: `/repo/${ms}.ts`, startTime: 7, endTime: 7 + ms }));
+  expect(slowest({ testResults }, '/repo', 2)).toEqual([' 30.0 s  30000.ts', '  1.2 s  1200.ts']);
 });

@@ -1,5 +1,5 @@
-// The allowed imports between packages and between the server's layers. import-directions.test.ts applies these rules
-// to every source file, and forbids import cycles.
+// The allowed imports between packages and between the server's layers. import-directions.static.test.ts applies these
+// rules to every source file, and forbids import cycles.
 import { posix } from 'node:path';
 import ts from 'typescript';
 

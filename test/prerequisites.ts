@@ -1,10 +1,10 @@
 // Tests that need more than Node.js declare it here, so that `npm test` can list what it skipped and how to enable it.
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { appendFileSync } from 'node:fs';
 import { expect } from 'vitest';
 
-const REPORTS = fileURLToPath(new URL('../.reports/', import.meta.url));
+/** Set by scripts/test.sh. */
+const REPORTS = process.env.NORI_REPORTS;
 
 /** CI installs every prerequisite, so a missing one fails its tests there instead of skipping them. */
 export const IS_CI: boolean = !['', '0', 'false'].includes(process.env.CI ?? '');
@@ -20,9 +20,8 @@ export function runs(command: string, ...args: readonly string[]): boolean {
  * @param remedy what to do so that the tests run, such as `set NORI_SEEDS=1000`
  */
 export function skipping(isSkipped: boolean, remedy: string): boolean {
-  if (!isSkipped) return false;
-  mkdirSync(REPORTS, { recursive: true });
-  appendFileSync(`${REPORTS}skipped.jsonl`, `${JSON.stringify({ file: expect.getState().testPath, remedy })}\n`);
+  if (!isSkipped || !REPORTS) return isSkipped;
+  appendFileSync(`${REPORTS}/skipped.jsonl`, `${JSON.stringify({ file: expect.getState().testPath, remedy })}\n`);
   return true;
 }
 

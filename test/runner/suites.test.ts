@@ -1,3 +1,5 @@
+import fc from 'fast-check';
+import { seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { workspacePackages } from '../workspace.js';
 import { classify, testFiles } from './suites.js';
@@ -7,24 +9,41 @@ const HELPER = 'packages/p/test/helper.ts';
 const IMPORTS = "import { a } from '../../src/a.js';\nimport { b } from '../helper.js';\n";
 const classified = (texts: Readonly<Record<string, string>>) => classify(FILE, (path) => texts[path] ?? '');
 
-test('the fast tests cover every package', () => {
-  const fast = testFiles().filter(({ isFast }) => isFast);
-  const isCovered = (folder: string) => fast.some(({ path }) => path.startsWith(`packages/${folder}/`));
+test('the unit tests cover every package', () => {
+  const unit = testFiles().filter(({ tier }) => tier === 'unit');
+  const isCovered = (folder: string) => unit.some(({ path }) => path.startsWith(`packages/${folder}/`));
   expect(workspacePackages().filter(({ folder }) => !isCovered(folder))).toEqual([]);
 });
 
-test('a plain file is fast and shares a worker, whatever the product code does', () => {
+test.each([
+  ['packages/p/test/core/a.test.ts', 'unit'],
+  ['packages/p/test/core/cluster/a.test.ts', 'unit'],
+  ['packages/p/test/release.test.ts', 'unit'],
+  ['packages/p/test/core/a.integration.test.ts', 'integration'],
+  ['packages/p/test/cluster/a.test.ts', 'e2e'],
+  ['packages/p/test/cluster/a.release.test.ts', 'release'],
+  ['test/clients/scenarios/a.test.ts', 'sdks'],
+  ['test/static/a.test.ts', 'static'],
+])('%s is in the tier %s', (path, tier) => {
+  expect(classify(path, () => '').tier).toBe(tier);
+});
+
+test('a plain file shares a worker, whatever the product code does', () => {
   const texts = { [FILE]: `${IMPORTS}afterEach(close);`, 'packages/p/src/a.ts': "import 'node:worker_threads';" };
-  expect(classified(texts)).toMatchObject({ isFast: true, sharesWorker: true });
+  expect(classified(texts).sharesWorker).toBe(true);
 });
 
-test('a file whose helper starts programs is slow and isolated', () => {
-  const texts = { [FILE]: IMPORTS, [HELPER]: "import { spawn } from 'node:child_process';" };
-  expect(classified(texts)).toMatchObject({ isFast: false, sharesWorker: false });
-});
+test.each([
+  "import { spawn } from 'node:child_process';",
+  "vi.mock('x');",
+  'process.memoryUsage();',
+  'afterEach(close);',
+])('a helper with %s isolates', (code) =>
+  expect(classified({ [FILE]: IMPORTS, [HELPER]: code }).sharesWorker).toBe(false),
+);
 
-test.each(["vi.mock('x');", 'process.memoryUsage();', 'afterEach(close);'])('a helper with %s isolates', (code) => {
-  expect(classified({ [FILE]: IMPORTS, [HELPER]: code })).toMatchObject({ isFast: true, sharesWorker: false });
+test('fast-check uses the seed of the other randomized tests', () => {
+  expect(fc.sample(fc.integer(), 5)).toEqual(fc.sample(fc.integer(), { numRuns: 5, seed: seedFromEnv() }));
 });
 
 test('byte arrays are equal only with the same class and bytes', () => {

@@ -1,16 +1,39 @@
-// Classifies test files by what they and their helpers do, so that a new file rarely needs an entry in a list.
+// Assigns each test file to a tier by its suffix or folder, and decides whether it can share a worker process.
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, readText, root } from '../workspace.js';
 
-const TEST_FILE = /^(packages\/[^/]+\/)?test\/.*\.test\.ts$/;
+export type Tier = 'static' | 'unit' | 'smoke' | 'integration' | 'e2e' | 'sdks' | 'long' | 'release' | 'mutants';
+
+interface TierRules {
+  /** The folders below `test/` whose files belong to the tier, unless their suffix names another. */
+  readonly folders?: readonly string[];
+  /** One file runs at a time, because real clusters have real deadlines. Other tiers run one file per core. */
+  readonly runsAlone?: boolean;
+  /** Its tests may use package registries. */
+  readonly downloads?: boolean;
+}
+
+/** In the order in which they run. A suffix such as `.e2e` puts a file in that tier; the default is `unit`. */
+export const TIERS: Readonly<Record<Tier, TierRules>> = {
+  static: { folders: ['static'] },
+  unit: {},
+  smoke: { runsAlone: true },
+  integration: { folders: ['cli'] },
+  e2e: { folders: ['cluster', 'end-to-end'], runsAlone: true },
+  sdks: { folders: ['clients'], runsAlone: true, downloads: true },
+  long: { downloads: true },
+  release: { runsAlone: true, downloads: true },
+  // Each file uses every core.
+  mutants: { runsAlone: true },
+};
+
+const TEST_FILE = /^(?:packages\/[^/]+\/)?test\/(.*)\.test\.ts$/;
 const RELATIVE_IMPORT = /from '(\.[^']*)\.js'/g;
 
-/** Other programs or threads: they cost a second or more each, and may outlive a failed test. */
-const STARTS_PROGRAMS = /'node:(child_process|worker_threads)'|\/(chromium|prerequisites)\.js'/;
-
-/** Code that changes or measures the state of its process. */
-const USES_PROCESS_STATE: readonly RegExp[] = [
+/** Code that starts programs or threads, or changes or measures the state of its process. */
+const NEEDS_PROCESS: readonly RegExp[] = [
+  /'node:(child_process|worker_threads)'|\/(chromium|prerequisites)\.js'/,
   /\bvi\.(mock|doMock|resetModules|stub\w+|useFakeTimers)\(/,
   /\bprocess\.(on|once|chdir|memoryUsage|getActiveResourcesInfo)\b|\bprocess\.env\.\w+ = /,
   /'node:(v8|vm|async_hooks|diagnostics_channel)'|\b(globalThis|WeakRef|FinalizationRegistry)\b/,
@@ -21,21 +44,20 @@ const USES_PROCESS_STATE: readonly RegExp[] = [
 /** A helper is evaluated once per process, so its top-level hooks would apply only to the first file. */
 const TOP_LEVEL_HOOK = /^(before|after)(Each|All)\(/m;
 
-/** The names of files that run many random rounds. */
-const RANDOMIZED = /(simulation|crash|fuzz|faults|metamorphic|-model|property)[^/]*$/;
-
-/** The remaining files that take over four seconds in `npm test`, except for the main test of a subsystem. */
-const OTHER_SLOW = new Set(readText('test/runner/slow-tests.txt').split('\n'));
-
 export interface TestFile {
   /** Relative to the repository root. */
   readonly path: string;
-  readonly startsPrograms: boolean;
-  /** Whether `npm run test:fast` runs it. */
-  readonly isFast: boolean;
+  readonly tier: Tier;
   /** Whether it runs in a worker process that other files use too. */
   readonly sharesWorker: boolean;
 }
+
+const tierOf = (path: string): Tier => {
+  const name = TEST_FILE.exec(path)![1]!;
+  const tiers = Object.keys(TIERS) as Tier[];
+  const bySuffix = tiers.find((tier) => name.endsWith(`.${tier}`));
+  return bySuffix ?? tiers.find((tier) => TIERS[tier].folders?.includes(name.split('/')[0]!)) ?? 'unit';
+};
 
 const texts = new Map<string, string>();
 
@@ -55,11 +77,11 @@ export const classify = (path: string, read: (path: string) => string = textOf):
     }
   }
   const sources = [...modules].map((each) => read(each));
-  const occurs = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text));
-  const startsPrograms = occurs(STARTS_PROGRAMS);
-  const isFast = !startsPrograms && !RANDOMIZED.test(path) && !OTHER_SLOW.has(path);
-  const needsProcess = USES_PROCESS_STATE.some(occurs) || sources.slice(1).some((text) => TOP_LEVEL_HOOK.test(text));
-  return { path, startsPrograms, isFast, sharesWorker: isFast && !needsProcess };
+  const needsProcess =
+    NEEDS_PROCESS.some((pattern) => sources.some((text) => pattern.test(text))) ||
+    sources.slice(1).some((text) => TOP_LEVEL_HOOK.test(text));
+  const tier = tierOf(path);
+  return { path, tier, sharesWorker: !needsProcess && !TIERS[tier].runsAlone };
 };
 
 /** Every test file of the repository. */

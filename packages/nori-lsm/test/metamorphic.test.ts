@@ -4,13 +4,13 @@
 // `npm test` does many short runs. For a soak test:
 //   NORI_ROUNDS=300 NORI_STEPS=3000 npx vitest run packages/nori-lsm/test/metamorphic.test.ts
 // A failing run is shrunk and printed with the NORI_SEED that reproduces it.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { type PlannedStep, plan } from './metamorphic/plan.js';
 import { Run } from './metamorphic/run.js';
 import { STEPS } from './metamorphic/steps.js';
 
-const RUNS = Number(process.env.NORI_ROUNDS ?? (process.env.NORI_SEED === undefined ? 500 : 1));
+const RUNS = process.env.NORI_SEED === undefined ? roundsFromEnv(50, 500) : roundsFromEnv(1, 1);
 const STEPS_MAX = Number(process.env.NORI_STEPS ?? 60);
 const TRIES_TO_SHORTEN = 300;
 const TRACE_LINES_MAX = 60;

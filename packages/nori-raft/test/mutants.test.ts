@@ -1,37 +1,20 @@
-// Mutation tests of the core: the simulation must catch each injected bug. See mutants/README.md.
+// Checks that the known bugs can still be put into the source. raft.mutants.test.ts runs them.
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { skipping } from '../../../test/prerequisites.js';
 import { patched } from './mutants/build.js';
-import { COARSE_PROBES } from './mutants/core-mutants.js';
+import { MULTI_MUTANTS } from './mutants/multi-mutants.js';
 import { MUTANTS } from './mutants/mutants.js';
-import { IS_LONG_FORM, recordedSeeds, SEEDS_MAX } from './mutants/recorded-seeds.js';
-import { type Hunt, hunt } from './mutants/run-mutant.js';
+import { recordedSeeds } from './mutants/recorded-seeds.js';
 
-/** Seeds to search when the recorded one no longer catches a mutant. */
-const SEEDS_MORE = 150;
-const TIMEOUT_MS = 900_000;
-
-/** These livelock the cluster, and take minutes to reach the simulation's event limit. */
-const SLOW = ['append-done-of-replaced-entries', 'probe-ignores-hint-and-repeats'];
-
+const ALL = [...MUTANTS, ...MULTI_MUTANTS];
 const recorded = recordedSeeds();
 
-test('the simulation passes without a mutant', { timeout: TIMEOUT_MS }, async () => {
-  const { result, seeds, violation } = await hunt([], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 3) });
-  expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
+test('mutant IDs are unique and match seeds.json', () => {
+  expect([...recorded.keys()].sort()).toEqual(ALL.map(({ id }) => id).sort());
 });
 
-test('the simulation passes with coarse probes, which some mutants need', {
-  timeout: TIMEOUT_MS,
-}, async () => {
-  const { result, seeds, violation } = await hunt([COARSE_PROBES], { seedsMax: SEEDS_MAX ?? (IS_LONG_FORM ? 20 : 8) });
-  expect(result, `seed ${seeds}: ${violation}`).toBe('survived');
-});
-
-test('mutant IDs are unique and have a recorded seed', () => {
-  const ids = MUTANTS.map(({ id }) => id);
-  expect(new Set(ids).size).toBe(ids.length);
-  expect(ids.filter((id) => typeof recorded.get(id) !== 'number')).toEqual([]);
+test('every mutant of the core has a recorded seed', () => {
+  expect(MUTANTS.filter(({ id }) => typeof recorded.get(id) !== 'number')).toEqual([]);
 });
 
 test('a patch that does not match exactly once throws', () => {
@@ -41,16 +24,11 @@ test('a patch that does not match exactly once throws', () => {
   expect(() => patched('x', [patch])).toThrow('0 times');
 });
 
-const isShort = skipping(!IS_LONG_FORM, 'set NORI_RAFT_MUTANT_SEEDS=recorded');
-
-for (const [at, { id, what, patches }] of MUTANTS.entries()) {
-  test.skipIf(isShort && (at % 3 !== 0 || SLOW.includes(id)))(`${id}: ${what}`, { timeout: TIMEOUT_MS }, async () => {
-    let found: Hunt;
-    if (SEEDS_MAX !== undefined) found = await hunt(patches, { seedsMax: SEEDS_MAX });
-    else {
-      found = await hunt(patches, { from: recorded.get(id) ?? 1, seedsMax: 1 });
-      if (found.result === 'survived') found = await hunt(patches, { seedsMax: SEEDS_MORE });
+test('every patch applies', () => {
+  for (const { id, patches } of ALL) {
+    for (const patch of patches) {
+      const text = readFileSync(new URL(`../${patch.file}`, import.meta.url), 'utf8');
+      expect.soft(() => patched(text, [patch]), id).not.toThrow();
     }
-    expect(found.result, `after ${found.seeds} seeds`).toBe('caught');
-  });
-}
+  }
+});

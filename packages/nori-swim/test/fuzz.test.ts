@@ -2,11 +2,11 @@
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { PacketCodec, resolveProtocol, Swim, SwimCore, SwimError } from 'nori-swim';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { record } from './helpers/core-harness.js';
 
-const rounds = Number(process.env.NORI_ROUNDS ?? 20_000);
+const rounds = roundsFromEnv(4000, 20_000);
 
 /** Packets as a cluster sends them. */
 function corpus(codec: PacketCodec): Uint8Array[] {

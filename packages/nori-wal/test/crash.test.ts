@@ -4,14 +4,14 @@
 // A run captures disk images at many crash points. NORI_ROUNDS=n sets the number of runs.
 import { crc32c } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { Wal, type WalOptions, type WalPosition } from 'nori-wal';
 import { expect, test } from 'vitest';
 import { readAll } from './helpers.js';
 
 const DIR = '/data/log';
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 60);
+const ROUNDS = roundsFromEnv(6, 60);
 /** Minimum average number of distinct (crash point, surviving set) pairs per round. */
 const PAIRS_PER_ROUND_MIN = 25;
 

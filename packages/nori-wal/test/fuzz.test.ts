@@ -2,7 +2,7 @@
 // typed error. NORI_ROUNDS=n sets the rounds of each test.
 import { crc32c, writeU32LE, writeU64LE, writeVarint } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { WalError } from 'nori-wal';
 import { expect, test } from 'vitest';
 import { segmentSalt } from '../src/record-format.js';
@@ -10,7 +10,7 @@ import { decodeHeader, encodeHeader } from '../src/segment-format.js';
 import { bytes, DIR, openMemory, readAll, replaceAll, segmentFiles, texts } from './helpers.js';
 
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 400);
+const ROUNDS = roundsFromEnv(100, 400);
 const HEADER = encodeHeader({ id: 1, base: 0, previousEnd: 0, createdMs: 0, previousId: 0, recycled: false });
 
 /** Opens, reads, appends to and rereads a log of these files. Returns its records, or undefined if it is rejected. */

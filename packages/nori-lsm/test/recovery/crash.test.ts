@@ -7,7 +7,7 @@
 //   NORI_CRASHES=1000000 npx vitest run packages/nori-lsm/test/recovery/crash.test.ts
 // A failure prints the NORI_SEED that reproduces it.
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { Lsm, type LsmStats } from '../../src/index.js';
 import { checkRecovered, type RecoveryPromise } from '../metamorphic/compare.js';
@@ -18,7 +18,7 @@ import { STEPS } from '../metamorphic/steps.js';
 import { hex, utf8 } from '../support.js';
 
 /** Distinct pairs of operation and outcome. */
-const CRASHES = Number(process.env.NORI_CRASHES ?? 4_000);
+const CRASHES = roundsFromEnv(400, 4_000, 'NORI_CRASHES');
 const RUNS_MAX = process.env.NORI_SEED === undefined ? CRASHES : 1;
 const TRIES = 2;
 const STEPS_MAX = 24;
@@ -132,7 +132,8 @@ const crashUntil = async (pairs: number, wal: boolean): Promise<Tally> => {
   const first = seedFromEnv();
   const root = new Rng(first);
   const tally = new Tally();
-  while (tally.pairs.size < pairs && tally.runs < RUNS_MAX) {
+  // Few workloads may not compact.
+  while ((tally.pairs.size < pairs || tally.compactions <= tally.runs) && tally.runs < RUNS_MAX) {
     await crashEverywhere(tally.runs === 0 ? first : root.uint32(), wal, tally);
     tally.runs++;
   }

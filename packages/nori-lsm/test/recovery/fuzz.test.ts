@@ -5,7 +5,7 @@
 //   NORI_ROUNDS=200000 npx vitest run packages/nori-lsm/test/recovery/fuzz.test.ts
 import { crc32c, writeVarint } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { Wal } from 'nori-wal';
 import { beforeAll, expect, test } from 'vitest';
 import { type Lsm, LsmError } from '../../src/index.js';
@@ -19,7 +19,7 @@ import {
 import { bytesOf, DIR, namesOf, open, overwrite } from '../faults-support.js';
 import { utf8, withSeed } from '../support.js';
 
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 800);
+const ROUNDS = roundsFromEnv(100, 800);
 const MEMORY_MAX = 256 * 1024 * 1024;
 const TIMEOUT = { timeout: 120_000 + ROUNDS * 20 };
 /** Boundary values for decoders. */

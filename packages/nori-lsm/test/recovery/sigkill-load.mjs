@@ -1,4 +1,4 @@
-// The workload of sigkill.test.ts, as both a program and a library.
+// The workload of sigkill.integration.test.ts, as both a program and a library.
 //
 //   node sigkill-load.mjs <directory> <existing operations> <seed>
 //

@@ -1,5 +1,5 @@
 // Runs batches of seeds, and checks that together they cover enough faults and activity.
-import { seedFromEnv } from 'nori-testkit';
+import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { FAULT_TYPES } from './plan.js';
 import { failureText, runSeed } from './run-seeds.js';
@@ -85,7 +85,7 @@ export function testSeeds(part: number, parts: number): void {
     return;
   }
   const from = integer('NORI_SEED_FROM', 1);
-  const count = integer('NORI_SEEDS', 300);
+  const count = roundsFromEnv(40, 300, 'NORI_SEEDS');
   const mine = Math.floor((count * (part + 1)) / parts) - Math.floor((count * part) / parts);
   const first = from + Math.floor((count * part) / parts);
   const totals: Totals = { seeds: 0, sums: new Map() };

@@ -4,7 +4,7 @@
 // A run captures the disk at many moments, each with a random choice of the unsynced data that survives. NORI_CRASHES=n
 // sets the number of runs.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
   compacted,
@@ -21,7 +21,7 @@ import {
 } from './helpers.js';
 
 const SEED = seedFromEnv();
-const RUNS = Number(process.env.NORI_CRASHES ?? 25);
+const RUNS = roundsFromEnv(4, 25, 'NORI_CRASHES');
 /** The minimum average number of distinct (moment, surviving data) pairs per run. */
 const PAIRS_PER_RUN_MIN = 40;
 

@@ -1,7 +1,7 @@
 // Full and failing disks, and corrupt files.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { RaftError } from 'nori-raft';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import {
   compacted,
@@ -21,7 +21,7 @@ import {
 } from './helpers.js';
 
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 40);
+const ROUNDS = roundsFromEnv(8, 40);
 
 async function withGroup(fs = new MemoryFileSystem()) {
   const storage = await openStorage(fs);

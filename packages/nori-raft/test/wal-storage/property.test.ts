@@ -1,7 +1,7 @@
 // Random writes, compactions, removals and reopenings against a model. NORI_ROUNDS=n makes n rounds.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { entryBytes } from 'nori-raft';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
   compacted,
@@ -16,7 +16,7 @@ import {
 } from './helpers.js';
 
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 40);
+const ROUNDS = roundsFromEnv(8, 40);
 
 async function run(seed: number): Promise<void> {
   const rng = new Rng(seed);

@@ -1,12 +1,12 @@
 // Split across two files to use two cores. NORI_SEED=n repeats a run, and NORI_ROUNDS=n runs more.
-import { seedFromEnv } from 'nori-testkit';
+import { roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { runRandomFaults } from '../helpers/random-faults.js';
 
-const rounds = process.env.NORI_SEED === undefined ? Number(process.env.NORI_ROUNDS ?? 300) / 2 : 1;
+const rounds = process.env.NORI_SEED === undefined ? roundsFromEnv(40, 300) / 2 : 1;
 
 test('the invariants hold under random faults, and views converge afterwards', {
-  timeout: 3_600_000,
+  timeout: 120_000 + rounds * 1000,
 }, () => {
   const first = seedFromEnv();
   let events = 0;

@@ -5,6 +5,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Lsm } from 'nori-lsm';
+import { IS_LONG } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import type { NodeProcess } from '../node-process.js';
@@ -26,7 +27,9 @@ if (level?.startsWith('level-') === true) {
     await dir.remove();
   }
 }
-const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.br'));
+/** The clusters take four times as long as the single nodes. */
+const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
+const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith(ENDING));
 
 const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string, string][]> => {
   const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc) });

@@ -329,3 +329,8 @@ export const seedsOf = (profiles: readonly string[] | undefined, first: number, 
   }
   return seeds;
 };
+
+export const firstSeedOf = (profile: ProfileName): number => seedsOf([profile], 1, 1)[0]!;
+
+/** The profiles of `npm test`. The integration tier runs all others. */
+export const QUICK_PROFILES: readonly ProfileName[] = ['mixed', 'failover', 'txnRetries'];

@@ -12,6 +12,9 @@ import { TABLE_OPTIONS_PATCH } from './small-tables.js';
 /** Effect records are trimmed once a minute, and most runs are shorter. */
 const FREQUENT_TRIMS = patch('core/history/history-retention', 'TRIM_INTERVAL_MS = 60_000', 'TRIM_INTERVAL_MS = 1000');
 
+/** For test timeouts. A seed takes a few seconds. */
+export const SEED_TIMEOUT_MS = 60_000;
+
 export interface SeedRun extends SeedWork {
   readonly patches?: readonly Patch[];
   /** Default: 1. */

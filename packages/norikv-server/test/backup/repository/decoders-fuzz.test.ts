@@ -1,6 +1,6 @@
 // The decoders accept what the encoders wrote, in any chunks, and reject anything else with their own errors.
 import { crc32c } from 'nori-io';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { encodeEntries, LogDecoder } from '../../../src/backup/repository/log-stream.js';
 import { Repository } from '../../../src/backup/repository/repository.js';
@@ -11,7 +11,7 @@ import { Archive, chunksOf, collect } from './archive.js';
 import { snapshotWithTables } from './tables.js';
 
 const seed = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 100);
+const ROUNDS = roundsFromEnv(20, 100);
 const VALUES = [undefined, null, -1, 0, 1, 2, 1.5, 1025, 2 ** 53, '', '../x', [], [[]], {}, true];
 
 const spoil = (rng: Rng, bytes: Uint8Array): Uint8Array => {

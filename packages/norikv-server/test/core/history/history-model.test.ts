@@ -1,7 +1,7 @@
 // Folding the changes after any earlier position gives exactly what the storage holds, or the history is refused for a
 // reason. Random entries meet crashes at random disk operations, flushes, repairs and trimming.
 import type { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { Command } from '../../../src/domain/kv/command.js';
 import type { TxnWrite } from '../../../src/domain/kv/txn.js';
@@ -11,7 +11,7 @@ import type { EntryChanges } from '../../../src/ports/change-history.js';
 import { text, utf8 } from '../fixture.js';
 import { batchOf, deleteOf, GROUP, incrementOf, putOf, RecordedGroup, txnOf } from './recorded-group.js';
 
-const RUNS = Number(process.env.NORI_RUNS ?? 2);
+const RUNS = roundsFromEnv(1, 2, 'NORI_RUNS');
 const STEPS = 50;
 const KEYS = [...'abcdefghijkl'];
 

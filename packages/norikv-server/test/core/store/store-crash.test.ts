@@ -3,11 +3,11 @@
 // opens the clone. Every acknowledged write must be there, every key must hold a value that was written to it and is
 // not older than the last acknowledged, and a retry of any write must not be applied twice.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { get, openFixture, put } from '../fixture.js';
 
-const RUNS = Number(process.env.NORI_RUNS ?? 60);
+const RUNS = roundsFromEnv(10, 60, 'NORI_RUNS');
 const KEYS = 24;
 const WRITERS = 8;
 const WRITES_PER_WRITER = 30;

@@ -1,6 +1,6 @@
 // Random transactions and plain writes on a real store, against a model that executes them one at a time.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { Store } from '../../../src/core/store/store.js';
 import type { Txn, TxnCheck, TxnRead, TxnResult, TxnWrite, TxnWriteResult } from '../../../src/domain/kv/txn.js';
@@ -10,7 +10,7 @@ import { HeldClock, openFixture, put, text, utf8 } from '../fixture.js';
 import { check, deleteOf, incrementOf, putOf, requestOf, touchOf, txnOf } from '../txns.js';
 
 const seed = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 50);
+const ROUNDS = roundsFromEnv(10, 50);
 const KEYS = Array.from({ length: 8 }, (_, i) => `{t}${i}`);
 const INT64_MAX = 2n ** 63n - 1n;
 const VALUES = ['0', '7', '-3', '007', `${INT64_MAX}`, `${-INT64_MAX}`, 'text', ''];

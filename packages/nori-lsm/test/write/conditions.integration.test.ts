@@ -1,6 +1,6 @@
 // Conditional writes are evaluated in call order and applied atomically.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import {
   type BatchOperation,
@@ -13,7 +13,7 @@ import {
 import { TestClock, text, utf8, withSeed } from '../support.js';
 
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 60);
+const ROUNDS = roundsFromEnv(12, 60);
 const failed = { name: 'LsmError', code: 'LSM_CONDITION_FAILED' };
 
 const open = (fs: MemoryFileSystem, options: Partial<LsmOptions> = {}): Promise<Lsm> =>

@@ -73,14 +73,14 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs'))(
       };
       await expect.poll(readinessAfterRefusal, { timeout: 20_000 }).toBe(503);
       expect((await fetch(`${node.http}/livez`)).status).toBe(200);
-      expect(node.log()).toContain('Writes are refused. The disk');
+      expect(node.log).toContain('Writes are refused. The disk');
 
       await rm(ballast);
       await expect.poll(() => client.put('after', 'space').then(() => 'done'), { timeout: 30_000 }).toBe('done');
       await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, { timeout: 30_000 }).toBe(200);
       for (let i = 0; i < acknowledged; i += 50) expect((await client.get(`key ${i}`))?.value).toEqual(VALUE);
       await expect
-        .poll(() => node.log().trimEnd().split('\n').at(-1), { timeout: 30_000 })
+        .poll(() => node.log.trimEnd().split('\n').at(-1), { timeout: 30_000 })
         .toContain('Writes are accepted again');
       await client.close();
       expect(await node.stop()).toBe(0);

@@ -1,6 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
-// nodes are covered by test/install.test.ts and packages/norikv-server/test/deploy, and those for a secure cluster by
-// test/security-page.test.ts and test/backup-page.test.ts.
+// nodes are covered by test/install.release.test.ts and packages/norikv-server/test/deploy, and those for a secure
+// cluster by test/security-page.release.test.ts and test/backup-page.release.test.ts.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

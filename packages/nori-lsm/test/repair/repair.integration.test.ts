@@ -2,10 +2,10 @@
 // intact, contain only values that were written, and keep everything from the intact files. No file may be deleted, and
 // a second repair must find nothing. All this must also hold after a crash during the repair.
 //
-//   NORI_ROUNDS=5000 npx vitest run packages/nori-lsm/test/repair/repair.test.ts
+//   NORI_ROUNDS=5000 npx vitest run packages/nori-lsm/test/repair/repair.integration.test.ts
 import { crc32c } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { readLog, Wal } from 'nori-wal';
 import { expect, test } from 'vitest';
 import { Lsm, LsmError, type LsmOptions } from '../../src/index.js';
@@ -23,8 +23,8 @@ import {
   settled,
 } from './repair-support.js';
 
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 24);
-const CRASH_ROUNDS = Math.ceil(ROUNDS / 12);
+const ROUNDS = roundsFromEnv(4, 24);
+const CRASH_ROUNDS = Math.max(2, Math.ceil(ROUNDS / 12));
 
 /** Returns the report, or undefined if the directory is no longer recognizable as a database. */
 const repaired = async (fs: MemoryFileSystem): Promise<RepairReport | undefined> => {

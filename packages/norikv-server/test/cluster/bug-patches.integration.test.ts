@@ -1,4 +1,5 @@
-// A patch that no longer applies would otherwise show only after minutes, as a bug that bugs.test.ts fails to find.
+// A patch that no longer applies would otherwise show only after minutes, as a bug that bugs.release.test.ts fails to
+// find.
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 

@@ -1,13 +1,13 @@
 // `readLog` classifies a log as `open` does, modifies nothing, and tolerates a concurrent writer.
 import type { File, FileSystem, OpenMode } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { readLog, type Wal, type WalRecord } from 'nori-wal';
 import { describe, expect, test } from 'vitest';
 import { bytes, DIR, openMemory, readAll, replaceAll, segmentFiles, texts } from './helpers.js';
 
 const SEED = seedFromEnv();
-const ROUNDS = Number(process.env.NORI_ROUNDS ?? 30);
+const ROUNDS = roundsFromEnv(5, 30);
 
 const decode = (record: WalRecord): string => new TextDecoder().decode(record.data);
 

@@ -1,4 +1,5 @@
-// The consistency check on three real stores, in virtual time. test/cli/check.test.ts covers repair and the meta group.
+// The consistency check on three real stores, in virtual time. test/cli/check.release.test.ts covers repair and the
+// meta group.
 import { createHash } from 'node:crypto';
 import { noopMeter } from 'nori-observe';
 import { Rng } from 'nori-testkit';

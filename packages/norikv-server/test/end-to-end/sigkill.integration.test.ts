@@ -2,13 +2,13 @@
 // last acknowledged value or a later one that was in flight, and a compare-and-set counter includes every acknowledged
 // increment once.
 
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { NoriClient, NoriError } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { NodeProcess } from '../node-process.js';
 import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
-const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 4);
+const ROUNDS = roundsFromEnv(2, 4, 'NORI_KILL_ROUNDS');
 const KEYS = 64;
 const CALLERS = 32;
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { IS_CI, skipping } from './prerequisites.js';
 import { root } from './workspace.js';
 
@@ -19,7 +20,6 @@ import { NoriClient } from 'norikv';
 import { Lsm } from 'norikv/lsm';
 import { NoriLevel } from 'norikv/lsm/abstract-level';
 import { Wal } from 'norikv/wal';
-import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 
 const client = await NoriClient.connect({ endpoints: [process.argv[2]] });
 await client.put('from', 'the client');

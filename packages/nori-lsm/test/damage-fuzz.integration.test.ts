@@ -1,7 +1,7 @@
 // Damages tables anywhere, repairs the reported key prefixes in random order, and crashes in between. A read must
 // return what the model says, or fail on a key that the damage report contains.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng } from 'nori-testkit';
+import { Rng, roundsFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../src/base/bytes.js';
 import { inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../src/index.js';
@@ -11,7 +11,7 @@ import { hex, Model, smallOptions, withSeed } from './support.js';
 
 const GROUPS = [0, 1, 2, 3, 4];
 const KEYS = 24;
-const SEEDS = Number(process.env.NORI_SEEDS ?? 20);
+const SEEDS = roundsFromEnv(3, 20, 'NORI_SEEDS');
 
 const keyOf = (group: number, i: number): Uint8Array => Uint8Array.of(0, group, 1, i, 7);
 const prefixOf = (group: number): Uint8Array => Uint8Array.of(0, group);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { filesBelow, readText, workspacePackages } from './workspace.js';
 
-const THIS_FILE = 'test/repository.test.ts';
+const THIS_FILE = 'test/repository.static.test.ts';
 const TEXT = /\.(ts|mjs|js|json|yaml|yml|md|sh|grit|proto|toml)$|(^|\/)(run|Dockerfile)$/;
 // Generated files and local data.
 const SKIPPED = /^pnpm-lock\.yaml$|^data\/|\.tmp\//;

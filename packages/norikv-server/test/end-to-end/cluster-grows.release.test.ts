@@ -70,9 +70,9 @@ const statusOf = async (id: string): Promise<string> =>
 
 /** The node exits with `NODE_REMOVED`. */
 const expectRemoved = async (id: string): Promise<void> => {
-  const { exited, log } = nodes.get(id)!;
-  expect((await exited).code).toBe(4);
-  expect(log()).toContain('NODE_REMOVED');
+  const { code, log } = await nodes.get(id)!.exited;
+  expect(code).toBe(4);
+  expect(log).toContain('NODE_REMOVED');
   nodes.delete(id);
 };
 

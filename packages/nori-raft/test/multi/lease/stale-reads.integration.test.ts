@@ -1,12 +1,12 @@
 // Lease reads cost no messages and are never stale. While clocks stay within `maxClockDrift`, a local read includes
 // every acknowledged write, whatever happens to clocks and processes.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { slowestRate } from '../../sim/node-clock.js';
 import { bytes, MultiCluster, outcomeOf } from '../cluster.js';
 import { RestlessNode } from '../helpers/restless-node.js';
 
-const SEEDS = Number(process.env.NORI_SEEDS ?? 5);
+const SEEDS = roundsFromEnv(1, 5, 'NORI_SEEDS');
 
 test('lease reads cost no round and no frame', async () => {
   const c = await MultiCluster.start({ groups: 30 });

@@ -5,6 +5,7 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { until } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { lacking, runs } from '../../../../../test/prerequisites.js';
 import { startHttpPort } from '../support/ports.js';
@@ -122,7 +123,6 @@ const JAVA = `
 import java.net.URI;
 import java.net.http.*;
 import java.net.http.HttpRequest.BodyPublishers;
-import { until } from 'nori-testkit';
 
 class Main {
   public static void main(String[] arguments) throws Exception {

@@ -2,20 +2,20 @@
 // worker threads. After each kill the database must hold a prefix of the batches that includes every one acknowledged
 // with sync, batch or os. Requires the build.
 //
-//   NORI_KILL_ROUNDS=200 npx vitest run packages/nori-lsm/test/recovery/sigkill.test.ts
+//   NORI_KILL_ROUNDS=200 npx vitest run packages/nori-lsm/test/recovery/sigkill.integration.test.ts
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Lsm } from '../../src/index.js';
 import { text, withSeed } from '../support.js';
 import { batchAt, COUNTER } from './sigkill-load.mjs';
 
-const ROUNDS = Number(process.env.NORI_KILL_ROUNDS ?? 4);
+const ROUNDS = roundsFromEnv(2, 4, 'NORI_KILL_ROUNDS');
 const LOAD = fileURLToPath(new URL('./sigkill-load.mjs', import.meta.url));
 const ACKNOWLEDGEMENTS_MAX = 4000;
 

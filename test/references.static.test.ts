@@ -106,7 +106,7 @@ describe('files', () => {
 
 describe('names in code spans', () => {
   const code = sources
-    .filter((path) => path !== 'test/references.test.ts')
+    .filter((path) => path !== 'test/references.static.test.ts')
     .map(readText)
     .join('\n');
   const words = new Set(code.match(/[A-Za-z_$][\w$]*/g));

@@ -1,5 +1,5 @@
-// Tests the check of processes.test.ts: under the same faults, client histories expose nodes with an injected bug, and
-// pass for correct ones.
+// Tests the check of processes.release.test.ts: under the same faults, client histories expose nodes with an injected
+// bug, and pass for correct ones.
 import { checkLinearizability, Rng, registerMap } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { historyOf } from './judge.js';

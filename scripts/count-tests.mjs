@@ -5,7 +5,7 @@
 //
 //   node scripts/count-tests.mjs <exit code of the tiers> <tier> …
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const OTHER_SKIP = 'for another platform or Node.js version, or not selected';
@@ -79,16 +79,23 @@ if (import.meta.url === pathToFileURL(process.argv[1]).href) {
   const [exitCode, ...tiers] = process.argv.slice(2);
   const root = fileURLToPath(new URL('..', import.meta.url));
   const folders = tiers.map((tier) => join(root, '.reports', tier)).filter((folder) => existsSync(folder));
-  const read = (pattern) =>
-    folders.flatMap((folder) =>
+  const read = (pattern, from = folders) =>
+    from.flatMap((folder) =>
       readdirSync(folder).flatMap((name) => (pattern.test(name) ? readFileSync(join(folder, name), 'utf8') : [])),
     );
-  const report = { testResults: read(/^vitest-.*\.json$/).flatMap((text) => JSON.parse(text).testResults) };
+  const reportOf = (from) => ({
+    testResults: read(/^vitest-.*\.json$/, from).flatMap((text) => JSON.parse(text).testResults),
+  });
+  const report = reportOf(folders);
   const checks = read(/^checks\.json$/).flatMap((text) => JSON.parse(text));
   const lines = read(/^skipped\.jsonl$/).flatMap((text) => text.trimEnd().split('\n'));
   const remedies = lines.map((line) => JSON.parse(line));
 
-  const { passed, failed, skipped } = count(report, checks, Number(exitCode));
+  // The static tests ignore the arguments that select tests, so they must not hide that none was selected.
+  const selectable = folders.filter((folder) => !['check', 'packaging'].includes(basename(folder)));
+  const isEmpty = selectable.length > 0 && count(reportOf(selectable), [], 0).passed === 0;
+  if (isEmpty) console.log('failed  no test of these tiers passed. `npx vitest run FILE` runs a file of any tier.');
+  const { passed, failed, skipped } = count(report, checks, isEmpty ? 1 : Number(exitCode));
   for (const each of slowest(report, root, 5 * Math.min(tiers.length, 4))) console.log(`slowest ${each}`);
   for (const { name, outcome, reason } of checks)
     if (outcome === 'skipped') console.log(`skipped check ${name}: ${reason}`);

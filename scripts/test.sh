@@ -33,8 +33,8 @@ run_tier() {
     check) node scripts/check.mjs ;;
     packaging) node scripts/check.mjs package ;;
     oldest-node) sh scripts/oldest-node.sh ;;
-    mutants) NORI_TIERS=$name nice -n 19 vitest run --passWithNoTests "$@" ;;
-    *) NORI_TIERS=$name vitest run --passWithNoTests "$@" ;;
+    mutants) NORI_TIERS=$name nice -n 19 vitest run ${1:+--passWithNoTests} "$@" ;;
+    *) NORI_TIERS=$name vitest run ${1:+--passWithNoTests} "$@" ;;
   esac || code=1
   say "$name took $(($(date +%s) - started)) s"
   return "$code"

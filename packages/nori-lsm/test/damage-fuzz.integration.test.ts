@@ -1,7 +1,7 @@
 // Damages tables anywhere, repairs the reported key prefixes in random order, and crashes in between. A read must
 // return what the model says, or fail on a key that the damage report contains.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { Rng, roundsFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { compareKeys } from '../src/base/bytes.js';
 import { inlineExecutor, Lsm, type LsmOptions, WriteBatch } from '../src/index.js';
@@ -212,7 +212,7 @@ class Run {
 }
 
 test('damage anywhere gives no wrong value, and replacing the reported ranges removes it', async () => {
-  const seeds = process.env.NORI_SEED ? [Number(process.env.NORI_SEED)] : Array.from({ length: SEEDS }, (_, i) => i);
+  const seeds = Array.from({ length: process.env.NORI_SEED ? 1 : SEEDS }, (_, i) => seedFromEnv() + i);
   let failedReads = 0;
   for (const seed of seeds) {
     const run = new Run(seed);

@@ -75,5 +75,5 @@ test(`${RUNS} runs of random operations under random options agree with a sorted
     deaths += outcome.notes.filter((note) => note.startsWith('  recovered')).length;
   }
   // Check that the runs exercised the interesting cases.
-  if (RUNS >= 100) expect(deaths).toBeGreaterThan(RUNS / 4);
+  if (RUNS >= 50) expect(deaths).toBeGreaterThan(RUNS / 4);
 });

@@ -84,7 +84,7 @@ export function testSeeds(part: number, parts: number): void {
     test(`seeds for ${soakMs} ms`, { timeout: soakMs + TIMEOUT_MS }, () => soak(soakMs));
     return;
   }
-  const from = integer('NORI_SEED_FROM', 1);
+  const from = integer('NORI_SEED_FROM', seedFromEnv());
   const count = roundsFromEnv(40, 300, 'NORI_SEEDS');
   const mine = Math.floor((count * (part + 1)) / parts) - Math.floor((count * part) / parts);
   const first = from + Math.floor((count * part) / parts);
@@ -95,9 +95,11 @@ export function testSeeds(part: number, parts: number): void {
       for (let i = at; i < until; i++) add(totals, mustPass(first + i));
     });
   }
+  // Fewer seeds miss the rare events.
+  if (mine < 100) return;
   test('the seeds cover every fault and enough activity', () => {
     if (totals.seeds < mine) throw new Error('Some seeds failed.');
-    if (totals.seeds >= 100) expectCoverage(totals);
+    expectCoverage(totals);
   });
 }
 

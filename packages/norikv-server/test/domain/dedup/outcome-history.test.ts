@@ -2,7 +2,7 @@
 // decisions. A second replica is rebuilt from its encoded state again and again, and must decide the same. NORI_SEED=n
 // repeats one run, and NORI_SEEDS sets the number of runs.
 import { isDeepStrictEqual } from 'node:util';
-import { Rng, roundsFromEnv } from 'nori-testkit';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../../src/domain/codec/byte-reader.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
@@ -166,7 +166,7 @@ test.each(SMALL)(
     const given = process.env.NORI_SEED;
     const seeds =
       given === undefined
-        ? Array.from({ length: roundsFromEnv(4, 8, 'NORI_SEEDS') }, (_, i) => i + 1)
+        ? Array.from({ length: roundsFromEnv(4, 8, 'NORI_SEEDS') }, (_, i) => seedFromEnv() + i)
         : [Number(given)];
     const total = new Map<string, number>();
     for (const seed of seeds) {

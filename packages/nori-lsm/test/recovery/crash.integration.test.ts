@@ -4,7 +4,7 @@
 // durable marks.
 //
 // For a long run:
-//   NORI_CRASHES=1000000 npx vitest run packages/nori-lsm/test/recovery/crash.test.ts
+//   NORI_CRASHES=1000000 npx vitest run packages/nori-lsm/test/recovery/crash.integration.test.ts
 // A failure prints the NORI_SEED that reproduces it.
 import { MemoryFileSystem, type MemoryOperation } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';

@@ -53,7 +53,7 @@ const LANGUAGES = [
     id: 'shell',
     step: 'shell files',
     paths: ['scripts/added.sh', 'bin/without-extension'],
-    exempt: '.ci/run',
+    exempt: 'scripts/setup.sh',
     clean: '#!/bin/sh\necho "$1"\n',
     faulty: '#!/bin/sh\necho $1\n',
     findings: ['SC2086'],

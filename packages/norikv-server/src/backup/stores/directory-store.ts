@@ -1,9 +1,11 @@
 import { type FileSystem, IoError, type IoErrorCode, parentOf, syncParents } from 'nori-io';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 import { isLitter } from './litter.js';
-import type { ObjectInfo, ObjectStore } from './object-store.js';
+import { type ObjectInfo, type ObjectStore, UnreadableError } from './object-store.js';
 
 const TEMPORARY = /\.\d+\.norikv-tmp$/;
+/** Errors that concern one file. */
+const UNREADABLE = /^(EIO|EBADMSG|EISDIR)$/;
 /** The number of directory entries that a listing examines concurrently. */
 const STAT_BATCH = 64;
 
@@ -16,13 +18,18 @@ const STAT_BATCH = 64;
  */
 export class DirectoryStore implements ObjectStore {
   readonly location: string;
+  readonly isVersioned = false;
+  readBytes = 0;
   readonly #fs: FileSystem;
+  readonly #setOwner: ((path: string) => Promise<void>) | undefined;
   /** The directories that are known to exist durably. */
   readonly #directories = new Set<string>();
   /** The temporary files of writes in flight. */
   readonly #writing = new Set<string>();
 
-  constructor(fs: FileSystem, dir: string) {
+  /** @param setOwner receives each directory that the store writes to, and each file before it gets its name */
+  constructor(fs: FileSystem, dir: string, setOwner?: (path: string) => Promise<void>) {
+    this.#setOwner = setOwner;
     this.#fs = fs;
     this.location = dir;
   }
@@ -37,7 +44,7 @@ export class DirectoryStore implements ObjectStore {
       try {
         await this.#fs.link(temporary, path);
       } catch {
-        const existing = await this.get(name);
+        const existing = await this.get(name, { offset: 0, bytes: bytes.length + 1 });
         // FAT and some network file systems have no hard links.
         if (existing === undefined) return this.#fs.rename(temporary, path);
         isCreated = Buffer.compare(existing, bytes) === 0;
@@ -51,14 +58,19 @@ export class DirectoryStore implements ObjectStore {
     try {
       const file = await this.#fs.open(this.#pathOf(name), 'read');
       try {
-        const bytes = new Uint8Array(part?.bytes ?? file.sizeSync());
-        return bytes.subarray(0, await file.read(bytes, part?.offset ?? 0));
+        const bytes = new Uint8Array(Math.min(part?.bytes ?? Number.POSITIVE_INFINITY, file.sizeSync()));
+        const length = await file.read(bytes, part?.offset ?? 0);
+        this.readBytes += length;
+        return bytes.subarray(0, length);
       } finally {
         await file.close();
       }
     } catch (error) {
       if (hasCode(error, 'IO_NOT_FOUND')) return undefined;
-      throw await this.#explain(error);
+      const failure = await this.#explain(error);
+      const { code = '' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
+      if (!(failure instanceof BackupError && UNREADABLE.test(code))) throw failure;
+      throw new UnreadableError(failure.code, failure.message, code);
     }
   }
 
@@ -136,6 +148,7 @@ export class DirectoryStore implements ObjectStore {
     try {
       const file = await this.#fs.open(temporary, 'create', 0o600);
       try {
+        await this.#setOwner?.(temporary);
         await file.write([bytes], 0);
         await file.datasync();
       } finally {
@@ -158,6 +171,7 @@ export class DirectoryStore implements ObjectStore {
     // The mode applies only to the last component of a path.
     await this.#fs.mkdir(this.location, 0o700);
     await this.#fs.mkdir(dir, 0o700);
+    await this.#setOwner?.(dir);
     await syncParents(this.#fs, dir);
     this.#directories.add(dir);
   }

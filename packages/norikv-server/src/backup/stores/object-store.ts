@@ -1,3 +1,16 @@
+import { BackupError, type BackupErrorCode } from '../backup-error.js';
+
+/** The store works, but cannot read this object: a sector is bad, or it was archived. */
+export class UnreadableError extends BackupError {
+  constructor(
+    code: BackupErrorCode,
+    message: string,
+    readonly reason: string,
+  ) {
+    super(code, message);
+  }
+}
+
 /** An object in a listing. */
 export interface ObjectInfo {
   readonly name: string;
@@ -11,6 +24,10 @@ export interface ObjectInfo {
 export interface ObjectStore {
   /** The destination as the operator wrote it, for messages. */
   readonly location: string;
+  /** The bytes that `get` has returned so far. */
+  readonly readBytes: number;
+  /** Whether a response has shown that the store retains deleted objects. */
+  readonly isVersioned: boolean;
   /** Creates or replaces an object, atomically and durably. `bytes` may be reused once it resolves. */
   put(name: string, bytes: Uint8Array): Promise<void>;
   /**

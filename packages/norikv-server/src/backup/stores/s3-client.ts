@@ -6,6 +6,7 @@ import type { Clock } from 'nori-io';
 import { sleep } from '../../core/time/waiting.js';
 import { asClause } from '../../domain/punctuation.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
+import { UnreadableError } from './object-store.js';
 import type { S3Settings } from './s3-settings.js';
 import { parseError } from './s3-xml.js';
 
@@ -57,6 +58,8 @@ interface Failure {
   readonly code: BackupErrorCode;
   readonly why: string;
   readonly isTransient: boolean;
+  /** Set if the failure concerns only this object. */
+  readonly unreadable?: string;
 }
 
 /**
@@ -70,6 +73,10 @@ export class S3Client {
   readonly #agent: http.Agent;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   #hasResponded = false;
+  /** Once the endpoint has served a request, a response that is not of S3 comes from a proxy in front of it. */
+  #hasServed = false;
+  /** Whether a response has shown that the bucket keeps versions. */
+  isVersioned = false;
 
   constructor(settings: S3Settings, options: S3ClientOptions) {
     this.#settings = settings;
@@ -90,7 +97,13 @@ export class S3Client {
         const response = await this.#attempt(request, headers);
         this.#hasResponded = true;
         failure = this.#failureOf(request, response);
-        if (failure === undefined) return response;
+        if (failure === undefined) {
+          const { 'x-amz-delete-marker': marker, 'x-amz-version-id': version } = response.headers;
+          // A bucket whose versioning is suspended gives everything the version `null`.
+          this.isVersioned ||= version === undefined ? marker === 'true' : version !== 'null';
+          this.#hasServed = true;
+          return response;
+        }
       } catch (error) {
         failure = this.#networkFailure(error as NodeJS.ErrnoException);
       }
@@ -100,7 +113,9 @@ export class S3Client {
         ];
         const target = `${this.#settings.location}${request.name === undefined ? '' : `/${request.name}`}`;
         const attempts = attempt === 1 ? '' : ` in ${attempt} attempts`;
-        throw new BackupError(failure.code, `Cannot ${verb} ${target}${attempts}: ${failure.why}`);
+        const message = `Cannot ${verb} ${target}${attempts}: ${failure.why}`;
+        if (failure.unreadable !== undefined) throw new UnreadableError(failure.code, message, failure.unreadable);
+        throw new BackupError(failure.code, message);
       }
       const delayMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** (attempt - 1)) * (0.5 + random() / 2);
       await sleep(clock, delayMs);
@@ -142,15 +157,36 @@ export class S3Client {
     }
   }
 
-  #failureOf({ expected = [] }: S3Request, { status, headers, body }: S3Response): Failure | undefined {
-    if (status >= 200 && status < 300) return undefined;
+  #failureOf({ method, name, expected = [] }: S3Request, { status, headers, body }: S3Response): Failure | undefined {
+    // A range of an object can have any content.
+    if (status === 206) return undefined;
     const { code, message } = parseError(body);
+    const isOk = status >= 200 && status < 300;
+    // A server may send its status before it fails, and a proxy may send a page of its own.
+    const isPage =
+      name !== undefined &&
+      headers.etag === undefined &&
+      (method === 'PUT'
+        ? body.length > 0
+        : /^\s*<(!doctype )?html/i.test(String.fromCharCode(...body.subarray(0, 64))));
+    if (isOk && code === '' && !isPage) return undefined;
     if (expected.includes(status) && (status !== 404 || code === 'NoSuchKey')) return undefined;
     const said = printable(`HTTP ${status}${code && ` ${code}`}${message && ` (${asClause(message)})`}`);
     if (status === 507 || FULL.test(code)) {
       return { code: 'DESTINATION_FULL', why: `${said}. Free some space, or raise the quota.`, isTransient: false };
     }
-    if (status >= 500 || status === 408 || status === 429 || TRANSIENT.test(code)) {
+    if (code === 'InvalidObjectState') {
+      const why = `${said}. Keep backups in a storage class that can be read at once.`;
+      return { code: 'DESTINATION_DENIED', why, isTransient: false, unreadable: 'it is in an archive storage class' };
+    }
+    if (status === 413) {
+      const why = `${said}. The server and any proxy must accept uploads of 16 MiB.`;
+      return { code: 'DESTINATION_DENIED', why, isTransient: false };
+    }
+    if (code === '' && status < 500 && this.#hasServed) {
+      return { code: 'DESTINATION_UNAVAILABLE', why: `${said}, which is not a response of S3.`, isTransient: true };
+    }
+    if ((isOk && code !== '') || status >= 500 || status === 408 || status === 429 || TRANSIENT.test(code)) {
       return { code: 'DESTINATION_UNAVAILABLE', why: `${said}.`, isTransient: true };
     }
     const region = String(headers['x-amz-bucket-region'] ?? this.#settings.region);
@@ -173,6 +209,9 @@ export class S3Client {
       case 'AuthorizationHeaderMalformed':
       case 'PermanentRedirect':
         return 'Check AWS_REGION.';
+      case 'SecondLevelDomainForbidden':
+      case 'PathStyleDomainForbidden':
+        return 'This server needs the bucket in the host name: set AWS_ENDPOINT_URL to https://{bucket}.HOST.';
       case 'AccessDenied':
         return 'The key needs permission to list the bucket, and to get, put and delete objects.';
       case '':

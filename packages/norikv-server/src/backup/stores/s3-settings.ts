@@ -53,7 +53,7 @@ export const parseS3Settings = (url: string, variables: Variables): S3Settings =
   const endpoint = read('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL');
   return {
     location: `s3://${bucket}/${prefix}`.slice(0, -1),
-    bucketUrl: endpoint === undefined ? awsUrl(bucket, region.toLowerCase()) : `${parseEndpoint(endpoint)}/${bucket}`,
+    bucketUrl: endpoint === undefined ? awsUrl(bucket, region.toLowerCase()) : endpointUrl(endpoint, bucket),
     prefix,
     region: endpoint === undefined ? region.toLowerCase() : region,
     accessKeyId,
@@ -91,11 +91,16 @@ const awsUrl = (bucket: string, region: string): string => {
   return HOST_LABEL.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
 };
 
-const parseEndpoint = ({ name, value }: { readonly name: string; readonly value: string }): string => {
+/** The bucket takes the place of `{bucket}`, or else is appended to the path. */
+const endpointUrl = ({ name, value }: { readonly name: string; readonly value: string }, bucket: string): string => {
   if (value.includes('@')) throw invalid(`${name} must not contain credentials.`);
-  const url = /^https?:\/\//i.test(value) && URL.canParse(value) ? new URL(value) : undefined;
+  const filled = value.replace(/\$?\{bucket\}/gi, bucket);
+  const url = /^https?:\/\/[^{}]*$/i.test(filled) && URL.canParse(filled) ? new URL(filled) : undefined;
   if (url === undefined || url.search !== '' || url.hash !== '') {
-    throw invalid(`${name}: ${shown(value)} is not allowed; allowed: https://HOST[:PORT] or http://HOST[:PORT]`);
+    throw invalid(
+      `${name}: ${shown(value)} is not allowed; allowed: https://HOST[:PORT] or http://HOST[:PORT], ` +
+        'where HOST may contain {bucket}',
+    );
   }
-  return `${url.origin}${url.pathname.replace(/\/+$/, '')}`;
+  return `${url.origin}${url.pathname.replace(/\/+$/, '')}${filled === value ? `/${bucket}` : ''}`;
 };

@@ -14,6 +14,7 @@ export interface S3StoreOptions extends S3ClientOptions {
 /** An {@link ObjectStore} below a prefix of an S3 bucket. Objects are small enough to need no multipart uploads. */
 export class S3Store implements ObjectStore {
   readonly location: string;
+  readBytes = 0;
   readonly #client: S3Client;
   readonly #prefix: string;
   readonly #pageSize: number;
@@ -25,13 +26,18 @@ export class S3Store implements ObjectStore {
     this.#pageSize = options.pageSize ?? 1_000;
   }
 
+  get isVersioned(): boolean {
+    return this.#client.isVersioned;
+  }
+
   async put(name: string, bytes: Uint8Array): Promise<void> {
     await this.#client.send({ method: 'PUT', name, body: bytes });
   }
 
   async create(name: string, bytes: Uint8Array): Promise<boolean> {
     // Some servers ignore `If-None-Match`, and some refuse it.
-    let existing = await this.get(name);
+    const part = { offset: 0, bytes: bytes.length + 1 };
+    let existing = await this.get(name, part);
     if (existing === undefined) {
       const headers = { 'if-none-match': '*' };
       const expected = [STATUS.exists, STATUS.notImplemented];
@@ -39,7 +45,7 @@ export class S3Store implements ObjectStore {
       if (status === STATUS.notImplemented) await this.put(name, bytes);
       if (status !== STATUS.exists) return true;
       // An earlier attempt, whose response was lost, may have created it.
-      existing = await this.get(name);
+      existing = await this.get(name, part);
     }
     return existing !== undefined && Buffer.compare(existing, bytes) === 0;
   }
@@ -51,6 +57,7 @@ export class S3Store implements ObjectStore {
     const { status, body } = await this.#client.send({ method: 'GET', name, headers: headers ?? {}, expected });
     if (status === STATUS.notFound) return undefined;
     if (status === STATUS.beyondEnd) return new Uint8Array(0);
+    this.readBytes += body.length;
     if (part === undefined) return body;
     const start = status === STATUS.partial ? 0 : part.offset;
     return body.subarray(start, start + part.bytes);

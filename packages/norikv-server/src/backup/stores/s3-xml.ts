@@ -1,6 +1,8 @@
 // The two XML documents that the S3 store reads: an error, and a page of ListObjectsV2.
 import { parseXml, XmlElement } from '@rgrove/parse-xml';
 
+const ERROR_BYTES_MAX = 64 * 1024;
+
 export interface ListingPage {
   readonly objects: readonly { readonly key: string; readonly bytes: number }[];
   /** Undefined on the last page. */
@@ -9,7 +11,7 @@ export interface ListingPage {
 
 /** Both fields are empty if the body is not an S3 error, such as a proxy's error page. */
 export const parseError = (body: Uint8Array): { readonly code: string; readonly message: string } => {
-  const root = rootOf(body, 'Error');
+  const root = body.length <= ERROR_BYTES_MAX ? rootOf(body, 'Error') : undefined;
   return { code: textOf(root, 'Code') ?? '', message: textOf(root, 'Message') ?? '' };
 };
 
@@ -29,7 +31,7 @@ export const parseListing = (body: Uint8Array): ListingPage | undefined => {
 
 const rootOf = (body: Uint8Array, name: string): XmlElement | undefined => {
   try {
-    const { root } = parseXml(new TextDecoder().decode(body));
+    const { root } = parseXml(new TextDecoder().decode(body).trimStart());
     return root?.name === name ? root : undefined;
   } catch {
     return undefined;

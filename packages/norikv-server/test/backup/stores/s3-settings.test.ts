@@ -15,6 +15,7 @@ describe('parseS3Settings', () => {
     ['s3://my.bucket', { AWS_DEFAULT_REGION: 'cn-north-1' }, 'https://s3.cn-north-1.amazonaws.com.cn/my.bucket', ''],
     ['s3://bucket/a', { AWS_ENDPOINT_URL: 'http://127.0.0.1:9000/s3/' }, 'http://127.0.0.1:9000/s3/bucket', 'a/'],
     ['s3://bucket/', { AWS_ENDPOINT_URL: 'x', AWS_ENDPOINT_URL_S3: 'https://[::1]:1' }, 'https://[::1]:1/bucket', ''],
+    ['s3://prod/a', { AWS_ENDPOINT_URL: 'https://{Bucket}.s3.example/' }, 'https://prod.s3.example', 'a/'],
   ])('locates %s with %o', (url, variables, bucketUrl, prefix) => {
     expect(parseS3Settings(url, { ...KEYS, ...variables })).toMatchObject({ bucketUrl, prefix });
   });
@@ -32,6 +33,7 @@ describe('parseS3Settings', () => {
     ['s3://bucket', { AWS_REGION: 'a.example/' }, /AWS_REGION: .* a region such as/],
     ['s3://bucket', { AWS_ENDPOINT_URL: 'localhost:9000' }, /allowed: https:\/\/HOST/],
     ['s3://bucket', { AWS_ENDPOINT_URL: 'http://id:hidden@localhost' }, /must not contain credentials/],
+    ['s3://bucket', { AWS_ENDPOINT_URL: 'https://{bukcet}.s3.example' }, /may contain \{bucket\}/],
     ['s3://id:hidden/secret@bucket/a', {}, /must not contain credentials/],
     ['s3://bucket/a?secret=hidden', {}, /not from a query/],
     ['s3://localhost:9000/bucket', {}, /AWS_ENDPOINT_URL/],

@@ -122,6 +122,32 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     expect(proxy.faults).toEqual([]);
   });
 
+  test.each([
+    ['an error with status 200', s3Error(200, 'InternalError')],
+    ["a proxy's page with status 200", { status: 200, body: '<!DOCTYPE html><p>Maintenance' }],
+    ["a proxy's 404", { status: 404, body: '404 page not found' }],
+    ["a proxy's redirect", { status: 302 }],
+  ])('retries %s', async (_, fault) => {
+    const { store, proxy } = await open();
+    await store.get('a');
+    proxy.faults.push(fault, 'pass', fault, 'pass', fault);
+    await store.put('a', bytes('a'));
+    expect(await store.get('a')).toEqual(bytes('a'));
+    await store.delete('a');
+    expect(await store.get('a')).toBeUndefined();
+  });
+
+  test('notices a versioned bucket, and an archived object', async () => {
+    const { store, proxy } = await open();
+    await store.put('a', bytes('a'));
+    await store.delete('a');
+    expect(store.isVersioned).toBe(false);
+    proxy.faults.push({ status: 204, headers: { 'x-amz-delete-marker': 'true' } }, s3Error(403, 'InvalidObjectState'));
+    await store.delete('a');
+    expect(store.isVersioned).toBe(true);
+    await expect(store.get('a')).rejects.toMatchObject({ reason: 'it is in an archive storage class' });
+  });
+
   test('retries a request whose connection stays silent', async () => {
     const { store, proxy } = await open({ options: { idleTimeoutMs: 500 } });
     await store.list('').next();

@@ -247,7 +247,9 @@ type GetLayoutResponse struct {
 	GroupOfShard []uint32 `protobuf:"varint,4,rep,packed,name=group_of_shard,json=groupOfShard,proto3" json:"group_of_shard,omitempty"`
 	GroupCount   uint32   `protobuf:"varint,5,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	// All members, including those that are down.
-	Members       []string `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
+	Members []string `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
+	// The time of the cluster's latest backup, as far as this node knows. Absent if there is none.
+	LastBackupMs  *uint64 `protobuf:"varint,7,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +324,13 @@ func (x *GetLayoutResponse) GetMembers() []string {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *GetLayoutResponse) GetLastBackupMs() uint64 {
+	if x != nil && x.LastBackupMs != nil {
+		return *x.LastBackupMs
+	}
+	return 0
 }
 
 type StartGroupsRequest struct {
@@ -667,7 +676,9 @@ type SurveyNodeResponse struct {
 	Users  []byte `protobuf:"bytes,5,opt,name=users,proto3" json:"users,omitempty"`
 	Fenced bool   `protobuf:"varint,6,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	// The voters of the meta group, in the configuration that the member has applied. Empty for a removed node.
-	MetaVoters    []string `protobuf:"bytes,7,rep,name=meta_voters,json=metaVoters,proto3" json:"meta_voters,omitempty"`
+	MetaVoters []string `protobuf:"bytes,7,rep,name=meta_voters,json=metaVoters,proto3" json:"meta_voters,omitempty"`
+	// The highest p99 latency of the member's gets, puts and scans in the last seconds. 0 if it served none.
+	ClientP99Ms   float64 `protobuf:"fixed64,8,opt,name=client_p99_ms,json=clientP99Ms,proto3" json:"client_p99_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -749,6 +760,13 @@ func (x *SurveyNodeResponse) GetMetaVoters() []string {
 		return x.MetaVoters
 	}
 	return nil
+}
+
+func (x *SurveyNodeResponse) GetClientP99Ms() float64 {
+	if x != nil {
+		return x.ClientP99Ms
+	}
+	return 0
 }
 
 type SetFenceRequest struct {
@@ -2105,7 +2123,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xd1\x01\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x8f\x02\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2114,7 +2132,9 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x0egroup_of_shard\x18\x04 \x03(\rR\fgroupOfShard\x12\x1f\n" +
 	"\vgroup_count\x18\x05 \x01(\rR\n" +
 	"groupCount\x12\x18\n" +
-	"\amembers\x18\x06 \x03(\tR\amembers\"E\n" +
+	"\amembers\x18\x06 \x03(\tR\amembers\x12)\n" +
+	"\x0elast_backup_ms\x18\a \x01(\x04H\x00R\flastBackupMs\x88\x01\x01B\x11\n" +
+	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +
 	"\x13StartGroupsResponse\"A\n" +
@@ -2133,7 +2153,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\atime_ms\x18\x02 \x01(\x04R\x06timeMs\"\x16\n" +
 	"\x14RecordBackupResponse\"D\n" +
 	"\x11SurveyNodeRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xd1\x04\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xf5\x04\n" +
 	"\x12SurveyNodeResponse\x12A\n" +
 	"\breplicas\x18\x01 \x03(\v2%.norikv.v1.SurveyNodeResponse.ReplicaR\breplicas\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12E\n" +
@@ -2142,7 +2162,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x05users\x18\x05 \x01(\fR\x05users\x12\x16\n" +
 	"\x06fenced\x18\x06 \x01(\bR\x06fenced\x12\x1f\n" +
 	"\vmeta_voters\x18\a \x03(\tR\n" +
-	"metaVoters\x1a\xc5\x01\n" +
+	"metaVoters\x12\"\n" +
+	"\rclient_p99_ms\x18\b \x01(\x01R\vclientP99Ms\x1a\xc5\x01\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x14\n" +
@@ -2370,6 +2391,7 @@ func file_norikv_v1_backup_proto_init() {
 	if File_norikv_v1_backup_proto != nil {
 		return
 	}
+	file_norikv_v1_backup_proto_msgTypes[3].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[19].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[31].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[32].OneofWrappers = []any{}

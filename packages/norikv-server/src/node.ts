@@ -492,6 +492,7 @@ class NodeLifecycle {
       cluster,
       users: this.#users,
       fs: this.#fs,
+      clientP99Ms: () => this.#monitor.clientP99Ms,
       lastBackupPath: (await dataDir.store()).lastBackup,
       clock: this.#clock,
       time: this.#time,

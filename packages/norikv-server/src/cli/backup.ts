@@ -19,6 +19,7 @@ interface BackupFlags {
   readonly follow?: true;
   readonly intervalS: string;
   readonly keepDays?: string;
+  readonly verifyHours: string;
   readonly maxMbPerS: string;
 }
 
@@ -31,6 +32,7 @@ export const backupCommand = (): Command =>
     .option('--follow', 'keep running, and take a backup every interval')
     .option('--interval-s <N>', 'seconds between backups with --follow', '10')
     .option('--keep-days <N>', 'afterwards, prune the backups that are older (default: keep all)')
+    .option('--verify-hours <N>', 'build only on data that was written or verified in the last N hours', '20')
     .option('--max-mb-per-s <N>', 'limit on reading from the cluster, in MiB/s; 0 is unlimited', '32')
     .addCommand(listCommand())
     .addCommand(pruneCommand())
@@ -91,6 +93,7 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
     isFull: flags.full === true,
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),
+    verifyAgeMs: 3_600_000 * parseNumber('--verify-hours', flags.verifyHours, 0, 8760),
     bytesPerSecond: 1024 * 1024 * parseNumber('--max-mb-per-s', flags.maxMbPerS, 0, 1_000_000),
   };
 };

@@ -25,6 +25,8 @@ export interface ClusterLayout {
   readonly groupCount: number;
   /** All members, including those that are down. */
   readonly members: readonly string[];
+  /** The time of the cluster's latest backup, if the node knows of one. */
+  readonly lastBackupMs?: number | undefined;
 }
 
 /** One committed position per group. Together they describe the whole cluster at one instant. */
@@ -70,6 +72,8 @@ export interface NodeSurvey {
   readonly users: Uint8Array;
   /** See {@link BackupNode.setFence}. */
   readonly isFenced: boolean;
+  /** The recent p99 latency of the node's clients. 0 if it has none, or is too old to report it. */
+  readonly clientP99Ms: number;
 }
 
 /** Asks a replica to retain what a backup is going to read. Replaces the session's earlier hold on the group. */

@@ -26,6 +26,7 @@ export interface BackupDependencies {
   readonly time: ClusterTime;
   /** The cluster's time, or the node's own while that is unknown. */
   readonly nowMs: () => number;
+  readonly clientP99Ms: () => number;
   readonly meter: Meter;
   readonly logger: Logger;
 }
@@ -65,6 +66,7 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
     lastBackup,
     metaConfig: () => log.control(META_GROUP)?.config,
     connected: () => cluster.calls?.reachable() ?? [],
+    clientP99Ms: deps.clientP99Ms,
     relay: (nodeId) => relayedMember(cluster.calls, nodeId),
   });
   cluster.serve(PEER_METHOD.backupRelay, serveRelay(service.local));

@@ -1,12 +1,16 @@
 // The commands that need only a repository: backup list, backup prune and verify.
+import { chownSync, readdirSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { nodeFileSystem } from 'nori-io';
 import { describe, expect, test } from 'vitest';
+import { skipping } from '../../../../test/prerequisites.js';
 import type { BackupSummary } from '../../src/backup/repository/backup.js';
+import { openDestination } from '../../src/cli/backup/destination.js';
 import { formatListing } from '../../src/cli/backup/list.js';
+import { withBackup } from '../../src/cli/backup/reader.js';
 import { openSystemWriter } from '../../src/cli/backup/writer.js';
-import { RecordingStore } from '../backup/repository/archive.js';
+import { collect, RecordingStore } from '../backup/repository/archive.js';
 import { unpackGolden } from '../backup/repository/golden-repository.js';
 import { norikv, withDirectory } from './norikv.js';
 
@@ -79,10 +83,35 @@ test('prune names the holder of the lock, which a dry run and a listing do not n
     expect(locked.stderr).toContain(`process ${process.pid} on host "${hostname().slice(0, 20)}`);
     const { backups } = JSON.parse(listed.text) as { readonly backups: readonly BackupSummary[] };
     expect(backups.map(({ id }) => id)).toEqual(['b1', 'b2', 'b128']);
-    // The golden backups may be ahead of this machine's clock.
-    const removedBackups = backups.slice(0, -1).filter(({ timeMs }) => timeMs < Date.now()).length;
+    const removedBackups = 2;
     expect(JSON.parse(dryRun.text)).toMatchObject({ removedBackups, dryRun: true });
     expect(JSON.parse((await norikv(prune)).text)).toMatchObject({ removedBackups, dryRun: false });
     expect(await store.all('backups/')).toHaveLength(3 - removedBackups);
     expect(await store.all('locks/')).toEqual([]);
   }));
+
+test('a reader pins its backup, and tells the next writer of damage', () =>
+  withDirectory(async (dir) => {
+    await unpackGolden(GOLDEN, dir);
+    const store = new RecordingStore(nodeFileSystem, dir);
+    const reading = withBackup(dir, 'b2', async (reader) => {
+      const writer = await openSystemWriter(store);
+      expect(await writer.prune(() => 3).finally(() => writer.close())).toMatchObject({ removedBackups: 1 });
+      for (const { name } of await store.all('objects/')) await store.delete(name);
+      await collect(reader.snapshot(1));
+    });
+    await expect(reading).rejects.toMatchObject({ code: 'BACKUP_CORRUPT' });
+    expect(await store.all('notes/')).toEqual([{ name: 'notes/b2.damaged', bytes: 0 }]);
+  }));
+
+test.skipIf(skipping(process.geteuid?.() !== 0, 'run as root'))("root gives its files to the repository's owner", () =>
+  withDirectory(async (dir) => {
+    chownSync(dir, 65534, 65534);
+    const store = await openDestination(`${dir}/new/backups`);
+    const writer = await openSystemWriter(store, 'c1');
+    await store.put('objects/a', Uint8Array.of(1));
+    const owners = readdirSync(dir, { recursive: true }).map((name) => statSync(`${dir}/${name}`).uid);
+    await writer.close();
+    expect(owners).toEqual(new Array(8).fill(65534));
+  }),
+);

@@ -136,8 +136,13 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
     (await cluster(target)).node(target?.nodeId ?? '');
   return {
     async getLayout({ target }) {
-      const layout = await (await cluster(target)).layout();
-      return { ...layout, groupOfShard: [...layout.groupOfShard], members: [...layout.members] };
+      const { lastBackupMs, ...layout } = await (await cluster(target)).layout();
+      return {
+        ...layout,
+        groupOfShard: [...layout.groupOfShard],
+        members: [...layout.members],
+        ...(lastBackupMs !== undefined && { lastBackupMs: toUint64(lastBackupMs) }),
+      };
     },
     async startGroups({ target }) {
       await (await cluster(target)).startGroups();
@@ -174,6 +179,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
         connected: [...connected],
         users,
         fenced: isFenced,
+        clientP99Ms: survey.clientP99Ms,
       };
     },
     async setFence({ target, fence }) {
@@ -224,8 +230,19 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
 /** A `BackupSource` that sends its calls as messages. Data in the results is a view of the response, not a copy. */
 export const backupClient = (call: BackupCall): BackupSource => ({
   async layout() {
-    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members } = await call('getLayout', {});
-    return { nodeId, clusterId, featureLevel, groupOfShard: Uint16Array.from(groupOfShard), groupCount, members };
+    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members, lastBackupMs } = await call(
+      'getLayout',
+      {},
+    );
+    return {
+      nodeId,
+      clusterId,
+      featureLevel,
+      groupOfShard: Uint16Array.from(groupOfShard),
+      groupCount,
+      members,
+      lastBackupMs: lastBackupMs === undefined ? undefined : Number(lastBackupMs),
+    };
   },
   async startGroups() {
     await call('startGroups', {});
@@ -243,7 +260,8 @@ export const backupClient = (call: BackupCall): BackupSource => ({
 
 const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
   async survey() {
-    const { replicas, epoch, placement, metaVoters, connected, users, fenced } = await call('surveyNode', {}, nodeId);
+    const survey = await call('surveyNode', {}, nodeId);
+    const { replicas, epoch, placement, metaVoters, connected, users, fenced, clientP99Ms } = survey;
     return {
       replicas: replicas.map(({ group, leader, voter, appliedIndex, last, snapshotBytes }) => ({
         group: asGroupId(group),
@@ -260,6 +278,7 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
       connected,
       users,
       isFenced: fenced,
+      clientP99Ms,
     };
   },
   async setFence(fence) {

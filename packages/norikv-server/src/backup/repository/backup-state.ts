@@ -30,7 +30,7 @@ export const applyManifest = (
   parent: BackupState | undefined,
 ): BackupState => {
   const malformed = (reason: string): DamageError => new DamageError(store, listed.name, `is malformed (${reason})`);
-  const { clusterId, featureLevel, users = parent?.users } = manifest;
+  const { clusterId, featureLevel, verified, users = parent?.users } = manifest;
   const layout = manifest.layout ?? parent;
   if (layout === undefined || users === undefined) throw malformed('it lacks the shard map or the users');
   if (parent !== undefined && parent.clusterId !== clusterId) throw malformed('its parent is of another cluster');
@@ -45,7 +45,7 @@ export const applyManifest = (
   }
   if (listed.kind !== 'recovery' && groups.size !== groupCount) throw malformed('it lacks groups');
   const baseSequence = parent?.baseSequence ?? listed.sequence;
-  return { ...listed, clusterId, featureLevel, groupCount, groupOfShard, users, groups, baseSequence };
+  return { ...listed, clusterId, featureLevel, verified, groupCount, groupOfShard, users, groups, baseSequence };
 };
 
 /**

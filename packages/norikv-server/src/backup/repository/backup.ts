@@ -2,11 +2,14 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
 
+/** The clocks of two machines may differ by this much without either counting as wrong. */
+export const CLOCK_TOLERANCE_MS = 5 * 60_000;
+
 /** What a listing shows of a backup. */
 export interface BackupSummary {
   /** `b` and a sequence number, such as `b17`. Never reused in a repository. */
   readonly id: string;
-  /** The time of the cut. It never decreases from one backup to the next. */
+  /** The time of the cut, by the cluster's clock, which may have been wrong. The ID gives the order. */
   readonly timeMs: number;
   /**
    * - `full`: every group has a new snapshot.
@@ -41,7 +44,15 @@ export interface BackupHeader {
   readonly users: Uint8Array;
 }
 
+/** A moment since which every object of a backup has been written or verified, by two clocks. */
+export interface Verification {
+  readonly writerMs: number;
+  readonly clusterMs: number;
+}
+
 export interface Backup extends BackupSummary, BackupHeader {
+  /** Undefined if the writer did not record it. */
+  readonly verified?: Verification | undefined;
   /** As hex. */
   readonly clusterId: string;
   /** Only a recovery lacks groups. They are restored empty. */
@@ -85,14 +96,28 @@ export interface BackupDraft {
   commit(header: BackupHeader, options?: { readonly isRecovery: boolean }): Promise<Backup>;
 }
 
+/** How many of the backups, which are in order of their IDs, a prune should remove from the start. */
+export type Retention = (backups: readonly BackupSummary[]) => number;
+
 /** Holds the repository's lock, and renews it until `close`. */
 export interface BackupWriter {
-  /** Undefined if there is none. A commit updates it. */
+  /** Undefined if there is none, or it was found damaged. A commit updates it. */
   readonly latest: Backup | undefined;
+  /** Whether {@link check} will soon have to wait for a verification, unless {@link verify} comes first. */
+  readonly isVerificationDue: boolean;
+  /** Whether a backup at this cluster time may build on `latest`. Verifies it if that was last done too long ago. */
+  check(timeMs: number): Promise<boolean>;
+  /** Reads all of `latest`, which is undefined afterwards if it is damaged. It may run beside drafts and commits. */
+  verify(): Promise<void>;
+  /** Whether a prune would remove a backup. */
+  hasExpired(retention: Retention): Promise<boolean>;
   /** One draft at a time. The objects of a draft that is never committed are deleted by the next prune. */
   begin(): BackupDraft;
-  /** Deletes the backups before `beforeMs`, except the latest backup, and all objects that no other backup needs. */
-  prune(beforeMs: number, options?: { readonly isDryRun: boolean }): Promise<PruneReport>;
+  /**
+   * Deletes the expired backups, except the latest, and all objects that no other backup needs.
+   * @throws BackupError `BACKUP_CORRUPT` if it would delete a backup, and cannot verify one that it keeps
+   */
+  prune(retention: Retention): Promise<PruneReport>;
   close(): Promise<void>;
 }
 
@@ -100,4 +125,6 @@ export interface PruneReport {
   readonly removedBackups: number;
   readonly keptBackups: number;
   readonly freedBytes: number;
+  /** Sentences for the operator. */
+  readonly warnings: readonly string[];
 }

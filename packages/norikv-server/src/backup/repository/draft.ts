@@ -19,8 +19,12 @@ export interface DraftTarget {
   readonly parent: BackupState | undefined;
   readonly pool: BufferPool;
   putObject(serial: number, bytes: Uint8Array): Promise<StoredObject>;
-  /** Writes the manifest. `addedBytes` counts the objects. */
-  publish(facts: Pick<ListedBackup, 'timeMs' | 'kind' | 'addedBytes'>, manifest: Manifest): Promise<Backup>;
+  /** Writes the manifest. `addedBytes` counts the objects. @param isFull whether it inherits no group */
+  publish(
+    facts: Pick<ListedBackup, 'timeMs' | 'kind' | 'addedBytes'>,
+    manifest: Manifest,
+    isFull: boolean,
+  ): Promise<Backup>;
 }
 
 /** A group that the draft has restarted or extended. */
@@ -108,8 +112,9 @@ export class Draft implements BackupDraft {
     this.#isEnded = true;
     await this.#packer.flush();
     const manifest = this.#increment(header) ?? (await this.#base(header));
-    const kind = isRecovery ? 'recovery' : this.#inherited.size === 0 ? 'full' : 'incremental';
-    return this.#target.publish({ timeMs: header.timeMs, kind, addedBytes: this.#addedBytes }, manifest);
+    const isFull = this.#inherited.size === 0;
+    const kind = isRecovery ? 'recovery' : isFull ? 'full' : 'incremental';
+    return this.#target.publish({ timeMs: header.timeMs, kind, addedBytes: this.#addedBytes }, manifest, isFull);
   }
 
   /** Fails later calls. Resolves when no upload is running. */

@@ -1,12 +1,15 @@
 // The names in a repository (docs/formats/backup-repository.md).
 import { BackupError } from '../backup-error.js';
-import type { ObjectInfo, ObjectStore } from '../stores/object-store.js';
+import { type ObjectInfo, type ObjectStore, UnreadableError } from '../stores/object-store.js';
 import type { BackupSummary } from './backup.js';
 
 export const MARKER = 'norikv-backups.json';
 const MANIFESTS = 'backups/';
 export const OBJECTS = 'objects/';
 export const LOCKS = 'locks/';
+export const NOTES = 'notes/';
+/** As much of the marker or a lock as is read. A longer one is damaged. */
+export const SMALL_FILE = { offset: 0, bytes: 64 * 1024 };
 
 /** A manifest's parent is always in the same block of this many sequence numbers. */
 const BLOCK_LENGTH = 128;
@@ -17,6 +20,8 @@ const OBJECT_NAME = /^objects\/[0-9a-f]{64}$/;
 export interface ListedBackup extends BackupSummary {
   readonly name: string;
   readonly sequence: number;
+  /** Its size, if it comes from a listing. */
+  readonly bytes?: number;
 }
 
 export const blockOf = (sequence: number): number => Math.floor(sequence / BLOCK_LENGTH);
@@ -75,6 +80,15 @@ export class DamageError extends BackupError {
     );
   }
 }
+
+/** Like `store.get`, but a file that the store has and cannot read is damage, which a new backup can replace. */
+export const readFile = (
+  store: ObjectStore,
+  ...[name, part]: Parameters<ObjectStore['get']>
+): Promise<Uint8Array | undefined> =>
+  store.get(name, part).catch((error: unknown) => {
+    throw error instanceof UnreadableError ? new DamageError(store, name, `cannot be read (${error.reason})`) : error;
+  });
 
 /** Returns a {@link DamageError}, and throws any other error. */
 export const asDamage = (error: unknown): DamageError => {

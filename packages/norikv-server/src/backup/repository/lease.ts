@@ -4,7 +4,7 @@ import { sleep } from '../../core/time/waiting.js';
 import { toHex } from '../../domain/codec/hex.js';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import { LOCKS } from './layout.js';
+import { LOCKS, SMALL_FILE } from './layout.js';
 import { asCount, asFields, asText, parseJson } from './sealed-json.js';
 
 const RENEW_MS = 10_000;
@@ -198,10 +198,10 @@ const lockIds = async (store: ObjectStore): Promise<string[]> => {
 /** Removes the lock of another command. @throws BackupError `REPOSITORY_LOCKED` if that command may be running */
 const takeOver = async (store: ObjectStore, id: string, options: LeaseOptions): Promise<void> => {
   const { clock, holder, onNotice, signal } = options;
-  const bytes = await store.get(recordName(id));
+  const bytes = await store.get(recordName(id), SMALL_FILE);
   const record = bytes && decodeRecord(bytes);
   const assertNotRenewed = async (): Promise<void> => {
-    const now = await store.get(recordName(id));
+    const now = await store.get(recordName(id), SMALL_FILE);
     if (now !== undefined && (bytes === undefined || Buffer.compare(now, bytes) !== 0)) throw locked(store, record);
   };
   const isLocal = record?.host === holder.host && record.pidScope === (holder.pidScope ?? '');

@@ -4,10 +4,13 @@ import { asGroupId, type GroupId, SHARD_COUNT } from '../../domain/cluster/group
 import type { LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import type { ArchivedGroup, BackupHeader } from './backup.js';
-import { blockOf, type ListedBackup, parseManifestName } from './layout.js';
+import type { ArchivedGroup, BackupHeader, Verification } from './backup.js';
+import { blockOf, DamageError, type ListedBackup, parseManifestName, readFile } from './layout.js';
 import { type Piece, type PieceChain, PieceDecoder, PieceEncoder } from './pieces.js';
 import { asClusterId, asCount, asFields, asList, asText, type Fields, optional, seal, unseal } from './sealed-json.js';
+
+/** Enough for a full backup of four terabytes. */
+const MANIFEST_BYTES_MAX = 128 * 2 ** 20;
 
 /** A group in a backup, and where its bytes are. */
 export interface GroupState extends ArchivedGroup, PieceChain {}
@@ -23,6 +26,7 @@ export type ShardLayout = Pick<BackupHeader, 'groupCount' | 'groupOfShard'>;
 export interface Manifest {
   readonly clusterId: string;
   readonly featureLevel: number;
+  readonly verified?: Verification | undefined;
   readonly parent: ListedBackup | undefined;
   readonly layout: ShardLayout | undefined;
   readonly users: Uint8Array | undefined;
@@ -34,7 +38,7 @@ type Identity = Pick<ListedBackup, 'sequence' | 'timeMs' | 'kind'>;
 export const isWholeGroup = (group: GroupState | LogExtension): group is GroupState => 'snapshotPosition' in group;
 
 export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: Manifest): Uint8Array => {
-  const { clusterId, featureLevel, parent, layout, users } = manifest;
+  const { clusterId, featureLevel, verified, parent, layout, users } = manifest;
   const pieces = new PieceEncoder();
   const groups = [...manifest.groups].map(([id, group]) => ({
     group: id,
@@ -54,6 +58,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     timeMs,
     kind,
     featureLevel,
+    verified: verified && [verified.writerMs, verified.clusterMs],
     parent: parent?.name,
     groupCount: layout?.groupCount,
     groupOfShard: layout && [...layout.groupOfShard],
@@ -64,8 +69,11 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
 };
 
 /** @throws BackupError `BACKUP_CORRUPT`, `REPOSITORY_NEWER_FORMAT` */
-export const readManifest = async (store: ObjectStore, listed: ListedBackup): Promise<Manifest> =>
-  unseal(store, listed.name, await store.get(listed.name), (fields) => {
+export const readManifest = async (store: ObjectStore, listed: ListedBackup): Promise<Manifest> => {
+  if ((listed.bytes ?? 0) > MANIFEST_BYTES_MAX) {
+    throw new DamageError(store, listed.name, `is larger than ${MANIFEST_BYTES_MAX / 2 ** 20} MiB`);
+  }
+  return unseal(store, listed.name, await readFile(store, listed.name), (fields) => {
     const featureLevel = asCount(fields.featureLevel);
     refuseNewerLevel(`Backup ${listed.id} in ${store.location}`, featureLevel);
     if (fields.sequence !== listed.sequence || fields.timeMs !== listed.timeMs || fields.kind !== listed.kind) {
@@ -75,12 +83,14 @@ export const readManifest = async (store: ObjectStore, listed: ListedBackup): Pr
     return {
       clusterId: asClusterId(fields.clusterId),
       featureLevel,
+      verified: optional(fields.verified, decodeVerification),
       parent: optional(fields.parent, (name) => decodeParent(name, listed)),
       layout: optional(fields.groupCount, (groupCount) => decodeLayout(groupCount, fields.groupOfShard)),
       users: optional(fields.users, (text) => new Uint8Array(Buffer.from(asText(text, /^[\w+/=]*$/), 'base64'))),
       groups: new Map(asList(fields.groups).map((group) => decodeGroup(asFields(group), pieces))),
     };
   });
+};
 
 export const refuseNewerLevel = (subject: string, featureLevel: number): void => {
   if (featureLevel <= FEATURE_LEVEL) return;
@@ -98,6 +108,11 @@ const encodePosition = ({ term, index }: LogPosition): number[] => [term, index]
 const decodePosition = (value: unknown): LogPosition => {
   const [term, index] = asList(value);
   return { term: asCount(term), index: asCount(index) };
+};
+
+const decodeVerification = (value: unknown): Verification => {
+  const [writerMs, clusterMs] = asList(value);
+  return { writerMs: asCount(writerMs), clusterMs: asCount(clusterMs) };
 };
 
 const decodeParent = (name: unknown, { sequence }: ListedBackup): ListedBackup => {

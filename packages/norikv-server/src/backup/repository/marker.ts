@@ -3,7 +3,17 @@ import { shown } from '../../config/text.js';
 import { BackupError } from '../backup-error.js';
 import { isLitter } from '../stores/litter.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import { asDamage, DamageError, isObjectName, LOCKS, listBackups, MARKER, parseManifestName } from './layout.js';
+import {
+  asDamage,
+  DamageError,
+  isObjectName,
+  LOCKS,
+  listBackups,
+  MARKER,
+  NOTES,
+  parseManifestName,
+  SMALL_FILE,
+} from './layout.js';
 import { readManifest } from './manifest.js';
 import { asClusterId, type Fields, parseJson, refuseNewerFormat, seal, unseal } from './sealed-json.js';
 
@@ -17,7 +27,7 @@ export const encodeMarker = (clusterId: string): Uint8Array => seal({ clusterId 
 
 /** Undefined if the destination holds no repository. */
 export const readMarker = async (store: ObjectStore): Promise<Marker | undefined> => {
-  const bytes = await store.get(MARKER);
+  const bytes = await store.get(MARKER, SMALL_FILE);
   // A later format may have another kind of checksum.
   const format = bytes && (parseJson(bytes) as Fields | null | undefined)?.format;
   if (typeof format === 'number') refuseNewerFormat(store, MARKER, format);
@@ -49,7 +59,11 @@ export const createMarker = async (store: ObjectStore, clusterId: string): Promi
 };
 
 const isOurs = (name: string): boolean =>
-  name === MARKER || name.startsWith(LOCKS) || isObjectName(name) || parseManifestName(name) !== undefined;
+  name === MARKER ||
+  name.startsWith(LOCKS) ||
+  name.startsWith(NOTES) ||
+  isObjectName(name) ||
+  parseManifestName(name) !== undefined;
 
 export const noRepository = (store: ObjectStore): BackupError =>
   new BackupError(

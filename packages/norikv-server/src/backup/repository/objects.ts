@@ -1,6 +1,6 @@
 import { sha256 } from '../../adapters/process/sha256.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import { DamageError, isObjectName, OBJECTS, objectName } from './layout.js';
+import { DamageError, isObjectName, OBJECTS, objectName, readFile } from './layout.js';
 import type { StoredObject } from './pieces.js';
 
 /** Always writes, even if the name exists: that object may be damaged. */
@@ -9,6 +9,10 @@ export const putObject = async (store: ObjectStore, serial: number, bytes: Uint8
   await store.put(objectName(object.sha256), bytes);
   return object;
 };
+
+/** Reads one byte more than the object should have, which is enough to tell that it is too long. */
+export const getObject = (store: ObjectStore, object: StoredObject): Promise<Uint8Array | undefined> =>
+  readFile(store, objectName(object.sha256), { offset: 0, bytes: object.bytes + 1 });
 
 /** The size of each object, by name. */
 export const listObjects = async (store: ObjectStore): Promise<Map<string, number>> => {
@@ -24,8 +28,10 @@ export const checkSize = (
   foundBytes: number | undefined,
 ): DamageError | undefined => {
   if (foundBytes === object.bytes) return undefined;
-  const problem = foundBytes === undefined ? 'is missing' : `has ${foundBytes} bytes instead of ${object.bytes}`;
-  return new DamageError(store, objectName(object.sha256), problem);
+  const name = objectName(object.sha256);
+  if (foundBytes === undefined) return new DamageError(store, name, 'is missing');
+  if (foundBytes > object.bytes) return new DamageError(store, name, `has more than its ${object.bytes} bytes`);
+  return new DamageError(store, name, `has ${foundBytes} bytes instead of ${object.bytes}`);
 };
 
 export const checkObject = (

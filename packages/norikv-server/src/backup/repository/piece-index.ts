@@ -5,7 +5,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { asDamage, DamageError, objectName } from './layout.js';
 import { decodeGroupId } from './manifest.js';
-import { checkObject } from './objects.js';
+import { checkObject, getObject } from './objects.js';
 import { type GroupPieces, type PieceChain, PieceDecoder, PieceEncoder, type StoredObject } from './pieces.js';
 import { asFields, asList, seal, unseal } from './sealed-json.js';
 
@@ -96,7 +96,7 @@ const lacks = (store: ObjectStore, index: StoredObject, group: GroupId): DamageE
 
 const readIndex = async (store: ObjectStore, object: StoredObject): Promise<Map<GroupId, PieceChain>> => {
   const name = objectName(object.sha256);
-  const bytes = await store.get(name);
+  const bytes = await getObject(store, object);
   const damage = checkObject(store, object, bytes);
   if (damage !== undefined) throw damage;
   return unseal(store, name, bytes, (fields) => {

@@ -1,6 +1,6 @@
 import { crc32c } from 'nori-io';
 import type { ObjectStore } from '../stores/object-store.js';
-import { DamageError, objectName } from './layout.js';
+import { DamageError, objectName, readFile } from './layout.js';
 import { inWriteOrder, type Piece, type StoredObject } from './pieces.js';
 
 /** Smaller pieces are fetched together with their neighbours. */
@@ -81,7 +81,7 @@ export class PieceReader {
   }
 
   #get({ object, offset, bytes }: Piece | Span): Promise<Uint8Array | undefined> {
-    return this.#store.get(objectName(object.sha256), { offset, bytes });
+    return readFile(this.#store, objectName(object.sha256), { offset, bytes });
   }
 }
 

@@ -1,93 +1,175 @@
 // Pruning, in an order that leaves every listed backup whole if it stops at any point:
 //
-// 1. Read every manifest and index object that the kept backups need. Any damage ends the prune.
-// 2. Rewrite the oldest kept manifest as a base, if it is an increment.
-// 3. Delete the old manifests, each before its parent.
-// 4. Delete the objects that no kept backup needs. This includes those of drafts and of interrupted prunes.
+// 1. If a backup has expired, verify a kept one. Damage ends the prune.
+// 2. Read every manifest and index object that the kept backups need.
+// 3. Rewrite the oldest kept manifest as a base, if it is an increment, and read it back.
+// 4. Delete the old manifests, each before its parent.
+// 5. Delete the objects that no kept backup needs. This includes those of drafts and of interrupted prunes.
+import type { Clock } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import type { PruneReport } from './backup.js';
+import type { PruneReport, Retention } from './backup.js';
 import { type BackupState, baseManifestOf } from './backup-state.js';
+import type { LatestBackup } from './latest-backup.js';
 import { blockOf, DamageError, type ListedBackup, listBackups, objectName } from './layout.js';
 import type { Lease } from './lease.js';
 import { encodeManifest } from './manifest.js';
+import { deleteNotes, listNotes } from './notes.js';
 import { listObjects } from './objects.js';
 import { forEachConcurrently } from './read-ahead.js';
 import { walkBackups } from './walk.js';
 
-export interface PrunePlan extends PruneReport {
+interface PrunePlan extends PruneReport {
   /** The kept backups whose parents are removed. */
   readonly rebased: readonly BackupState[];
   readonly manifests: readonly ListedBackup[];
   readonly objects: readonly string[];
 }
 
+type Listing = Awaited<ReturnType<typeof listBackups>>;
+
+export interface PruneDependencies {
+  readonly store: ObjectStore;
+  readonly lease: Lease;
+  readonly clock: Clock;
+  readonly latest: LatestBackup;
+}
+
+/** The latest backup is always kept. */
+export const countRemovable = (listing: readonly ListedBackup[], retention: Retention): number =>
+  Math.max(0, Math.min(retention(listing), listing.length - 1));
+
+/** What a prune would do if the latest backup is whole. It changes nothing and needs no lock. */
+export const previewPrune = async (store: ObjectStore, retention: Retention, nowMs: number): Promise<PruneReport> => {
+  const objects = await listObjects(store);
+  const listing = await listBackups(store);
+  const { pinnedIds } = await listNotes(store, nowMs);
+  return reportOf(await planPrune(store, { objects, listing, pinnedIds }, countRemovable(listing, retention)));
+};
+
+interface Contents {
+  readonly objects: ReadonlyMap<string, number>;
+  readonly listing: Listing;
+  readonly pinnedIds: ReadonlySet<string>;
+}
+
 /**
- * Step 1. It changes nothing and needs no lock.
- * @param isKept selects the oldest backup to keep. Later ones, and the latest, are kept too.
+ * Step 2.
+ * @param expired the number of backups to remove, unless a reader has pinned one of them
  * @param lease ends the step early once it is no longer held
  */
-export const planPrune = async (
+const planPrune = async (
   store: ObjectStore,
-  isKept: (backup: ListedBackup) => boolean,
+  contents: Contents,
+  expired: number,
   lease?: Lease,
 ): Promise<PrunePlan> => {
-  const unneeded = await listObjects(store);
-  const listing = await listBackups(store);
-  const keptFrom = listing.findIndex((backup, at) => isKept(backup) || at === listing.length - 1);
-  const manifests = listing.slice(0, keptFrom);
-  const kept = listing.slice(keptFrom);
-  const removed = new Set(manifests.map(({ name }) => name));
-  const rebased: BackupState[] = [];
-  for await (const { listed, parent, state, changes } of walkBackups(store, kept, listing)) {
-    lease?.assertHeld();
-    if (state instanceof DamageError) throw unreadable(store, listed, state);
-    if (parent !== undefined && removed.has(parent.name)) rebased.push(state);
-    for (const { snapshot, log, followed, damage } of changes.values()) {
-      if (damage !== undefined) throw unreadable(store, listed, damage);
-      for (const { object } of snapshot.concat(log)) unneeded.delete(objectName(object.sha256));
-      for (const index of followed) unneeded.delete(objectName(index.sha256));
-    }
+  const { objects, listing, pinnedIds } = contents;
+  const warnings: string[] = [];
+  const pinned = listing.slice(0, expired).findIndex(({ id }) => pinnedIds.has(id));
+  if (pinned >= 0) warnings.push(`Backup ${listing[pinned]!.id} has expired, but a restore or export has pinned it.`);
+  const manifests = listing.slice(0, pinned >= 0 ? pinned : expired);
+  const kept = listing.slice(manifests.length);
+  const { needed, rebased, broken } = await findNeeds(store, kept, listing, lease);
+  let unneeded = [...objects.keys()].filter((name) => !needed.has(name));
+  if (broken !== undefined) {
+    // An object of unknown origin may belong to the damaged backup, which a copy of one file can still repair.
+    const old = await findNeeds(store, manifests, listing, lease);
+    unneeded = unneeded.filter((name) => old.needed.has(name));
+    warnings.push(`${broken} Its objects stay until it expires. \`norikv verify\` shows which backups are whole.`);
   }
-  const sizes = [...unneeded.values(), ...manifests.map(({ bytes }) => bytes)];
+  const sizes = [...unneeded.map((name) => objects.get(name)!), ...manifests.map(({ bytes }) => bytes)];
   const freedBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
-  const report = { removedBackups: manifests.length, keptBackups: kept.length, freedBytes };
-  return { ...report, rebased, manifests, objects: [...unneeded.keys()] };
+  const report = { removedBackups: manifests.length, keptBackups: kept.length, freedBytes, warnings };
+  return { ...report, rebased, manifests, objects: unneeded };
+};
+
+interface Needs {
+  /** The names of objects. */
+  readonly needed: Set<string>;
+  /** The backups whose parents are not among those examined. */
+  readonly rebased: BackupState[];
+  /** Describes the first backup whose needs are unknown. */
+  broken: string | undefined;
+}
+
+const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing, lease?: Lease): Promise<Needs> => {
+  const needs: Needs = { needed: new Set(), rebased: [], broken: undefined };
+  const names = new Set(backups.map(({ name }) => name));
+  for await (const { listed, parent, state, changes } of walkBackups(store, backups, listing)) {
+    lease?.assertHeld();
+    let found = state instanceof DamageError ? state : undefined;
+    if (!(state instanceof DamageError) && parent !== undefined && !names.has(parent.name)) needs.rebased.push(state);
+    for (const { snapshot, log, followed, damage } of changes.values()) {
+      found ??= damage;
+      for (const { object } of snapshot.concat(log)) needs.needed.add(objectName(object.sha256));
+      for (const index of followed) needs.needed.add(objectName(index.sha256));
+    }
+    if (found === undefined) continue;
+    // The older backups may be the only whole ones.
+    if (listed === listing.at(-1)) throw latestIsDamaged(store);
+    needs.broken ??= `Backup ${listed.id} is damaged: ${found.file} ${found.problem}.`;
+  }
+  return needs;
 };
 
 /** All steps. No draft may be open. */
-export const prune = async (
-  store: ObjectStore,
-  lease: Lease,
-  isKept: (backup: ListedBackup) => boolean,
-): Promise<PruneReport> => {
-  const plan = await planPrune(store, isKept, lease);
+export const prune = async (dependencies: PruneDependencies, retention: Retention): Promise<PruneReport> => {
+  const { store, lease, clock, latest } = dependencies;
+  const objects = await listObjects(store);
+  const listing = await listBackups(store);
+  let expired = countRemovable(listing, retention);
+  if (latest.state !== undefined || expired > 0) {
+    // It is not the last in the listing if a later commit took effect without a response.
+    expired = Math.min(
+      expired,
+      listing.findLastIndex(({ name }) => name === latest.state?.name),
+    );
+    if (expired < 0 || (expired > 0 && !(await latest.proveFrom(listing[expired]!.sequence)))) {
+      throw latestIsDamaged(store);
+    }
+  }
+  const { pinnedIds, expiredPins } = await listNotes(store, clock.now());
+  const contents = { objects, listing, pinnedIds };
+  const plan = await planPrune(store, contents, expired, lease);
   await lease.confirm();
   await store.removeLeftovers();
+  await deleteNotes(store, expiredPins);
   try {
     await rebase(store, lease, plan);
   } catch (error) {
     if (!(error instanceof BackupError && error.code === 'DESTINATION_FULL')) throw error;
     // Pruning up to the base manifest needs no space, and may free enough for the rest.
-    const first = await planPrune(store, ({ sequence }) => sequence >= plan.rebased[0]!.baseSequence);
+    const base = listing.findIndex(({ sequence }) => sequence >= plan.rebased[0]!.baseSequence);
+    const first = await planPrune(store, contents, base);
     await rebase(store, lease, first);
     await remove(store, lease, first);
     await rebase(store, lease, plan);
   }
   await remove(store, lease, plan);
-  return reportOf(plan);
+  return reportOf(store.isVersioned ? { ...plan, warnings: [...plan.warnings, VERSIONED] } : plan);
 };
 
-export const reportOf = ({ removedBackups, keptBackups, freedBytes }: PrunePlan): PruneReport => ({
+const VERSIONED =
+  'The bucket is versioned, so deleted backups keep their space and their data until a lifecycle rule expires ' +
+  'noncurrent versions.';
+
+const reportOf = ({ removedBackups, keptBackups, freedBytes, warnings }: PruneReport): PruneReport => ({
   removedBackups,
   keptBackups,
   freedBytes,
+  warnings,
 });
 
 const rebase = async (store: ObjectStore, lease: Lease, { rebased }: PrunePlan): Promise<void> => {
   for (const state of rebased) {
     await lease.ensure();
-    await store.put(state.name, encodeManifest(state, baseManifestOf(state)));
+    const bytes = encodeManifest(state, baseManifestOf(state));
+    await store.put(state.name, bytes);
+    const stored = await store.get(state.name);
+    if (stored === undefined || Buffer.compare(stored, bytes) !== 0) {
+      throw new DamageError(store, state.name, 'differs from what was just written');
+    }
   }
 };
 
@@ -106,10 +188,8 @@ const remove = async (store: ObjectStore, lease: Lease, { manifests, objects }: 
   await forEachConcurrently(objects, erase);
 };
 
-const unreadable = (store: ObjectStore, { id }: ListedBackup, { file, problem }: DamageError): BackupError =>
+const latestIsDamaged = ({ location }: ObjectStore): BackupError =>
   new BackupError(
     'BACKUP_CORRUPT',
-    `Cannot tell which objects backup ${id} needs, because ${file} in ${store.location} ${problem}. Nothing was ` +
-      `deleted. Take a full backup, and prune again with a limit that removes ${id}. ` +
-      '`norikv verify` shows all damage.',
+    `The latest backup in ${location} is damaged. Nothing was deleted. Take a backup first, which will be a full one.`,
   );

@@ -1,20 +1,29 @@
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
-import type { Backup, BackupDraft, BackupWriter, PruneReport } from './backup.js';
-import { applyManifest, type BackupState, loadState } from './backup-state.js';
+import {
+  type Backup,
+  type BackupDraft,
+  type BackupWriter,
+  CLOCK_TOLERANCE_MS,
+  type PruneReport,
+  type Retention,
+} from './backup.js';
+import { applyManifest } from './backup-state.js';
 import { Draft, type DraftTarget } from './draft.js';
-import { asDamage, type ListedBackup, listBackups, listedBackup, MARKER, objectName } from './layout.js';
+import { LatestBackup, type LatestBackupOptions } from './latest-backup.js';
+import { type ListedBackup, listBackups, listedBackup, MARKER } from './layout.js';
 import { Lease, type LeaseOptions } from './lease.js';
 import { encodeManifest } from './manifest.js';
 import { createMarker, encodeMarker, noRepository, readMarker } from './marker.js';
-import { checkSize, listObjects, putObject } from './objects.js';
+import { putObject } from './objects.js';
 import { BufferPool } from './packer.js';
-import { resolveChains } from './piece-index.js';
-import { planPrune, prune, reportOf } from './prune.js';
+import { countRemovable, prune } from './prune.js';
 
 const OBJECT_BYTES = 8 * 2 ** 20;
+/** Leaves a quarter of the maximum age for a verification that runs beside further backups. */
+const VERIFY_EARLY_SHARE = 0.75;
 
-export interface WriterOptions extends LeaseOptions {
+export interface WriterOptions extends LeaseOptions, LatestBackupOptions {
   /** As hex. If it is given, the repository must be of this cluster, and is created if there is none. */
   readonly clusterId?: string | undefined;
   /** The size of a full object. Default: 8 MiB. */
@@ -45,35 +54,17 @@ export const openWriter = async (store: ObjectStore, options: WriterOptions): Pr
       onNotice?.(`${MARKER} ${marker.damage.problem}. It was written again.`);
     }
     const listing = await listBackups(store);
-    const latest = await loadLatest(store, listing).catch((error: unknown) => {
-      const { file, problem } = asDamage(error);
-      onNotice?.(`Backup ${listing.at(-1)?.id} is damaged: ${file} ${problem}. The next backup will be a full one.`);
-      return undefined;
-    });
+    const latest = new LatestBackup(store, lease, options);
+    await latest.load(listing);
     const pool = new BufferPool(options.objectBytes ?? OBJECT_BYTES);
-    return new Writer({ store, lease, pool, clusterId: marker.clusterId }, latest, listing.at(-1));
+    return new Writer({ ...options, store, lease, pool, clusterId: marker.clusterId }, latest, listing.at(-1));
   } catch (error) {
     await lease.release();
     throw error;
   }
 };
 
-/** Also checks that the backup's objects exist and have their sizes. Only `verify` reads them. */
-const loadLatest = async (store: ObjectStore, listing: readonly ListedBackup[]): Promise<BackupState | undefined> => {
-  if (listing.length === 0) return undefined;
-  const state = await loadState(store, listing.at(-1)!, listing);
-  const sizes = await listObjects(store);
-  for (const chain of (await resolveChains(store, state.groups)).values()) {
-    let { damage } = chain;
-    for (const { object } of chain.snapshot.concat(chain.log)) {
-      damage ??= checkSize(store, object, sizes.get(objectName(object.sha256)));
-    }
-    if (damage !== undefined) throw damage;
-  }
-  return state;
-};
-
-interface WriterDependencies {
+interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice'> {
   readonly store: ObjectStore;
   readonly lease: Lease;
   readonly pool: BufferPool;
@@ -85,69 +76,88 @@ interface WriterDependencies {
  *
  * - A manifest is written after all its objects are durable, and only while the lease is confirmed.
  * - A sequence number is used once, even if writing its manifest fails, because that write may have taken effect.
+ * - No backup builds on one that is known to be damaged, and no backup is deleted before a kept one is verified.
  * - A prune never overlaps a draft or a commit, whose objects it would take for garbage. It abandons an open draft.
  */
 class Writer implements BackupWriter {
   readonly #dependencies: WriterDependencies;
-  #latest: BackupState | undefined;
+  readonly #latest: LatestBackup;
   /** The last manifest that may exist, readable or not. */
   #last: Pick<ListedBackup, 'sequence' | 'timeMs'>;
-  #isLatestDamaged: boolean;
   #draft: Draft | undefined;
-  /** Resolves when the uploads of abandoned drafts, and the write of a manifest, have ended. */
+  /** Resolves when the uploads of abandoned drafts, the write of a manifest and any verification have ended. */
   #settled: Promise<unknown> = Promise.resolve();
   /** What excludes a new draft. */
   #activity: 'commit' | 'prune' | undefined;
 
-  constructor(dependencies: WriterDependencies, latest: BackupState | undefined, last: ListedBackup | undefined) {
+  constructor(dependencies: WriterDependencies, latest: LatestBackup, last: ListedBackup | undefined) {
     this.#dependencies = dependencies;
     this.#latest = latest;
     this.#last = last ?? { sequence: 0, timeMs: 0 };
-    this.#isLatestDamaged = latest === undefined && last !== undefined;
   }
 
   get latest(): Backup | undefined {
-    return this.#latest;
+    return this.#latest.state;
+  }
+
+  get isVerificationDue(): boolean {
+    return this.#latest.isStale(VERIFY_EARLY_SHARE);
+  }
+
+  check(timeMs: number): Promise<boolean> {
+    return this.#await(this.#latest.check(timeMs));
+  }
+
+  verify(): Promise<void> {
+    return this.#await(this.#latest.verify());
+  }
+
+  async hasExpired(retention: Retention): Promise<boolean> {
+    return countRemovable(await listBackups(this.#dependencies.store), retention) > 0;
   }
 
   begin(): BackupDraft {
-    const { store, lease, pool, clusterId } = this.#dependencies;
+    const { store, lease, pool, clusterId, clock } = this.#dependencies;
+    const beganMs = Math.floor(clock.now());
     this.#assertIdle();
     this.#abandonDraft();
     const draft: Draft = new Draft({
       clusterId,
       pool,
       sequence: this.#last.sequence + 1,
-      parent: this.#latest,
+      parent: this.#latest.state,
       putObject: async (serial, bytes) => {
         lease.assertHeld();
         return putObject(store, serial, bytes);
       },
-      publish: (facts, manifest) => {
+      publish: (...commit) => {
         if (this.#draft !== draft)
           throw new BackupError('BACKUP_FAILED', 'The backup was abandoned before its commit.');
-        return this.#exclusively('commit', () => this.#publish(facts, manifest));
+        return this.#exclusively('commit', () => this.#publish(beganMs, ...commit));
       },
     });
     this.#draft = draft;
     return draft;
   }
 
-  async prune(beforeMs: number, options?: { readonly isDryRun: boolean }): Promise<PruneReport> {
-    const { store, lease } = this.#dependencies;
-    const isKept = ({ timeMs, name }: ListedBackup): boolean => timeMs >= beforeMs || name === this.#latest?.name;
-    if (this.#isLatestDamaged) {
-      const message = `The latest backup in ${store.location} is damaged. Nothing was deleted. Take a backup first.`;
-      throw new BackupError('BACKUP_CORRUPT', message);
-    }
-    if (options?.isDryRun === true) return reportOf(await planPrune(store, isKept));
+  async prune(retention: Retention): Promise<PruneReport> {
+    const { store, lease, clock } = this.#dependencies;
     this.#assertIdle();
     this.#abandonDraft();
     const uploads = this.#settled;
-    return this.#exclusively('prune', () => uploads.then(() => prune(store, lease, isKept)));
+    return this.#exclusively('prune', async () => {
+      await uploads;
+      try {
+        return await prune({ store, lease, clock, latest: this.#latest }, retention);
+      } catch (error) {
+        // Whichever step has found the damage, no backup may build on it.
+        if (error instanceof BackupError && error.code === 'BACKUP_CORRUPT') await this.#latest.verify();
+        throw error;
+      }
+    });
   }
 
-  /** A running prune stops at its next step. */
+  /** A running prune or verification stops at its next step. */
   async close(): Promise<void> {
     const { lease } = this.#dependencies;
     this.#abandonDraft();
@@ -161,12 +171,13 @@ class Writer implements BackupWriter {
   }
 
   #abandonDraft(): void {
-    if (this.#draft !== undefined) this.#await(this.#draft.abandon());
+    if (this.#draft !== undefined) void this.#await(this.#draft.abandon());
     this.#draft = undefined;
   }
 
-  #await(work: Promise<unknown>): void {
+  #await<T>(work: Promise<T>): Promise<T> {
     this.#settled = Promise.allSettled([this.#settled, work]).then(() => undefined);
+    return work;
   }
 
   #exclusively<T>(activity: 'commit' | 'prune', run: () => Promise<T>): Promise<T> {
@@ -174,22 +185,34 @@ class Writer implements BackupWriter {
     const result = run().finally(() => {
       this.#activity = undefined;
     });
-    this.#await(result);
-    return result;
+    return this.#await(result);
   }
 
-  async #publish(...[facts, manifest]: Parameters<DraftTarget['publish']>): Promise<Backup> {
-    const { store, lease } = this.#dependencies;
-    const timeMs = Math.max(Math.floor(facts.timeMs), this.#last.timeMs);
-    const identity = { sequence: this.#last.sequence + 1, timeMs, kind: facts.kind };
+  async #publish(beganMs: number, ...[facts, content, isFull]: Parameters<DraftTarget['publish']>): Promise<Backup> {
+    const { store, lease, onNotice } = this.#dependencies;
+    const [parent, last] = [this.#latest.state, this.#last];
+    if (!isFull && parent === undefined) {
+      throw new BackupError('BACKUP_FAILED', 'The backup was not stored, because it builds on a damaged one.');
+    }
+    const timeMs = Math.floor(facts.timeMs);
+    const manifest = {
+      ...content,
+      verified: isFull ? { writerMs: beganMs, clusterMs: timeMs } : this.#latest.verified,
+    };
+    const identity = { sequence: last.sequence + 1, timeMs, kind: facts.kind };
     const bytes = encodeManifest(identity, manifest);
     const listed = listedBackup({ ...identity, addedBytes: facts.addedBytes + bytes.length });
-    const state = applyManifest(store, listed, manifest, manifest.parent && this.#latest);
+    const state = applyManifest(store, listed, manifest, manifest.parent && parent);
     await lease.confirm();
     this.#last = listed;
     await store.put(listed.name, bytes);
-    this.#latest = state;
-    this.#isLatestDamaged = false;
+    await this.#latest.advance(state, isFull);
+    if (timeMs < last.timeMs - CLOCK_TOLERANCE_MS) {
+      onNotice?.(
+        `WARNING: Backup b${last.sequence} is dated later than ${listed.id}, so the cluster's clock was wrong for one ` +
+          'of them. `norikv backup list` shows their times; select the misdated one by its ID.',
+      );
+    }
     return state;
   }
 }

@@ -2,12 +2,12 @@ import { abortable, sleep } from '../../core/time/waiting.js';
 import type { Cut } from '../../ports/backup.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 import type { Backup, PruneReport } from '../repository/backup.js';
-import { freeSpaceAfter, pruneOlder } from './retention.js';
+import { freeSpaceAfter, retentionOf } from './pruning.js';
 import { BackupRun, type TakenBackup, type TakeOptions } from './take-backup.js';
 
 /** An idle cluster still gets a backup this often, so that a longer gap always means that no cut was taken. */
 const IDLE_BACKUP_MS = 60_000;
-/** No cut is taken during a prune, which reads every manifest. So a longer history is pruned less often. */
+/** A prune reads every manifest, and all of one backup. So a longer history is pruned less often. */
 const PRUNES_PER_HISTORY = 24;
 const PRUNE_INTERVAL_MIN_MS = 3_600_000;
 /** An election is over sooner, and is not worth a report. */
@@ -50,12 +50,15 @@ export const followCluster = (options: FollowOptions): Promise<void> => new Foll
  * longer read.
  *
  * A cut that equals the latest backup is reported to the cluster but not stored: the repository already has that state.
+ *
+ * A verification can take much longer than an interval, so it runs beside the cuts. A prune follows when it has ended.
  */
 class Follower {
   readonly #options: FollowOptions;
   #latestRun: BackupRun | undefined;
   #failingSinceMs: number | undefined;
   #pruneAtMs = Number.NEGATIVE_INFINITY;
+  #verification: Promise<unknown> | undefined;
 
   constructor(options: FollowOptions) {
     this.#options = options;
@@ -79,14 +82,14 @@ class Follower {
 
   /** Returns false if an outage prevented the backup. */
   async #attempt(startedMs: number): Promise<boolean> {
-    const { clock, writer, keepMs, onEvent } = this.#options;
+    const { clock, keepMs, onEvent } = this.#options;
     try {
       await this.#takeCut(startedMs);
-      await this.#pruneIfDue();
+      await this.#maintain(startedMs);
     } catch (error) {
       if (!(error instanceof BackupError && OUTAGE_CODES.has(error.code))) throw error;
       this.#reportFailure(error, startedMs);
-      await freeSpaceAfter(error, writer, keepMs);
+      await freeSpaceAfter(error, this.#options, keepMs);
       return false;
     }
     if (this.#failingSinceMs !== undefined) {
@@ -113,7 +116,7 @@ class Follower {
     let obsolete: BackupRun | undefined = run;
     try {
       const cut = await run.copy();
-      if (!isFirst && !run.hasSnapshots && isRedundant(cut, writer.latest!)) await run.record(cut);
+      if (!isFirst && !run.hasSnapshots && isRedundant(cut, writer.latest)) await run.record(cut);
       else onEvent({ kind: 'backup', taken: await run.commit(cut) });
       [obsolete, this.#latestRun] = [this.#latestRun, run];
     } finally {
@@ -121,12 +124,33 @@ class Follower {
     }
   }
 
-  async #pruneIfDue(): Promise<void> {
-    const { clock, writer, keepMs, onEvent, signal } = this.#options;
-    if (keepMs === undefined || clock.monotonic() < this.#pruneAtMs) return;
+  /** Verifies and prunes, if either is due. It waits for a verification only until the next cut. */
+  async #maintain(startedMs: number): Promise<void> {
+    const { clock, writer, intervalMs, keepMs, signal } = this.#options;
+    const isPruneDue = keepMs !== undefined && clock.monotonic() >= this.#pruneAtMs;
+    if (
+      this.#verification === undefined &&
+      (writer.isVerificationDue || (isPruneDue && (await writer.hasExpired(retentionOf(this.#options, keepMs)))))
+    ) {
+      // After a failure, the backup or prune that needs the verification repeats it, and reports the error.
+      this.#verification = Promise.allSettled([writer.verify()]);
+    }
+    if (this.#verification !== undefined) {
+      const remainingMs = startedMs + intervalMs - clock.monotonic();
+      const pause = new AbortController();
+      const elapsed = sleep(clock, Math.max(0, remainingMs), pause.signal);
+      const ended = await abortable(Promise.race([this.#verification, elapsed]), signal).finally(() => pause.abort());
+      if (ended === undefined) return;
+      this.#verification = undefined;
+    }
+    if (isPruneDue && writer.latest !== undefined) await this.#prune(keepMs);
+  }
+
+  async #prune(keepMs: number): Promise<void> {
+    const { clock, writer, onEvent, signal } = this.#options;
     this.#pruneAtMs = clock.monotonic() + Math.max(PRUNE_INTERVAL_MIN_MS, keepMs / PRUNES_PER_HISTORY);
     try {
-      onEvent({ kind: 'pruned', report: await abortable(pruneOlder(writer, keepMs), signal) });
+      onEvent({ kind: 'pruned', report: await abortable(writer.prune(retentionOf(this.#options, keepMs)), signal) });
     } catch (error) {
       // New backups matter more. If they are affected too, the next one fails.
       if (!(error instanceof BackupError)) throw error;
@@ -141,8 +165,9 @@ class Follower {
   }
 }
 
-const isRedundant = (cut: Cut, latest: Backup): boolean =>
-  cut.timeMs - latest.timeMs < IDLE_BACKUP_MS &&
+const isRedundant = (cut: Cut, latest: Backup | undefined): boolean =>
+  latest !== undefined &&
+  Math.abs(cut.timeMs - latest.timeMs) < IDLE_BACKUP_MS &&
   cut.featureLevel === latest.featureLevel &&
   Buffer.compare(cut.users, latest.users) === 0 &&
   [...cut.positions].every(([group, { index }]) => latest.groups.get(group)?.position.index === index);

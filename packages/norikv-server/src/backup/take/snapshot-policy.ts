@@ -57,7 +57,7 @@ const excessOf = (
 const SLOW_RESTORE = 'their archived logs had grown long enough to slow a restore';
 
 const EXPLANATIONS: Readonly<Record<SnapshotReason, string>> = {
-  first: 'the repository has no backup to continue',
+  first: 'the repository has no whole backup to continue',
   requested: '--full was given',
   recovery: 'the previous backup is a recovery, which no log continues',
   diverged: "the cluster's history differs from the previous backup, as after a rollback to copied data directories",

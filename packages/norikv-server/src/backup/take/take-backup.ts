@@ -36,6 +36,8 @@ export interface TakeOptions extends Omit<ReadSessionOptions, 'onBytes'> {
 export interface TakenBackup {
   readonly backup: Backup;
   readonly cut: Cut;
+  /** How far the cluster's clock was ahead of this machine's. */
+  readonly clockOffsetMs: number;
   /** The groups that have a new snapshot. */
   readonly snapshots: ReadonlyMap<GroupId, SnapshotReason>;
 }
@@ -65,6 +67,7 @@ interface Plan {
  * 2. Hold each group's log on one replica, after the draft's position. If none reaches back, open a snapshot instead.
  * 3. Take a cut.
  * 4. Copy the logs up to the cut, and then the snapshots. Logs go first, because nodes retain only so much of them.
+ * 5. If any group continues the previous backup, have the writer check that one. If it is damaged, start a new draft.
  *
  * A failure ends the round, but the draft keeps its entries and its complete snapshots. The next round takes the rest
  * from other replicas, and extends all logs to a new cut.
@@ -76,12 +79,13 @@ export class BackupRun {
   readonly #options: TakeOptions;
   readonly #snapshotBytesMax: number;
   readonly #session: ReadSession;
-  readonly #draft: BackupDraft;
+  #draft: BackupDraft;
   /** Set by the first round that reaches the cluster. */
   #plan: Plan | undefined;
   #copiedBytes = 0;
   #totalBytes: number | undefined;
   #copyingMs = 0;
+  #clockOffsetMs = 0;
 
   /** @param snapshotBytesMax see {@link planSnapshots} */
   constructor(options: TakeOptions, snapshotBytesMax = Number.POSITIVE_INFINITY) {
@@ -98,14 +102,20 @@ export class BackupRun {
 
   /** Fills the draft, and returns the cut that it ends at. */
   async copy(): Promise<Cut> {
-    const { clock, signal, onRetry } = this.#options;
+    const { clock, signal, onRetry, writer } = this.#options;
     // Time spent copying does not count as waiting, or one long transfer would use up the patience.
     const waitedMs = (): number => clock.monotonic() - this.#copyingMs;
     let progressMs = waitedMs();
     let fewestMissing = Number.POSITIVE_INFINITY;
     for (;;) {
       try {
-        return await this.#round();
+        const cut = await this.#round();
+        const isFull = this.#plan!.holds.reasons.size === cut.positions.size;
+        if (isFull || (await abortable(writer.check(cut.timeMs), signal))) return cut;
+        this.#draft = writer.begin();
+        this.#plan = undefined;
+        fewestMissing = Number.POSITIVE_INFINITY;
+        progressMs = waitedMs();
       } catch (error) {
         if (!isTransient(error)) throw error;
         const missing = this.#plan?.holds.missingSnapshots ?? Number.POSITIVE_INFINITY;
@@ -128,10 +138,10 @@ export class BackupRun {
     const { timeMs, featureLevel, users } = cut;
     const backup = await this.#draft.commit({ timeMs, featureLevel, groupOfShard, groupCount, users });
     await this.record(cut);
-    return { backup, cut, snapshots: holds.reasons };
+    return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: holds.reasons };
   }
 
-  /** Tells the cluster that the repository has its state as of `cut`. Only a metric depends on it. */
+  /** Tells the cluster that the repository has its state as of `cut`. Only monitoring depends on it. */
   async record({ timeMs }: Cut): Promise<void> {
     const { source, clock } = this.#options;
     await within(clock, COURTESY_MS, source.recordBackup(timeMs)).catch(() => undefined);
@@ -150,6 +160,7 @@ export class BackupRun {
     const replicas = await abortable(surveyReplicas(source, layout.members, clock), signal);
     await holds.acquire(replicas);
     const cut = await abortable(source.cut(), signal);
+    this.#clockOffsetMs = cut.timeMs - clock.now();
     await holds.check(cut);
     const startedMs = clock.monotonic();
     try {

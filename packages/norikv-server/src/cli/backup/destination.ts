@@ -26,11 +26,12 @@ const open = async (text: string, checkDir?: (dir: string) => Promise<void>): Pr
     throw usageFailure(`DEST: ${shown(start)} is not allowed; allowed: a directory or s3://BUCKET/PREFIX`);
   }
   await checkDir?.(dir);
-  const [{ nodeFileSystem }, { DirectoryStore }] = await Promise.all([
+  const [{ nodeFileSystem }, { DirectoryStore }, { repositoryOwner }] = await Promise.all([
     import('nori-io'),
     import('../../backup/stores/directory-store.js'),
+    import('./ownership.js'),
   ]);
-  return new DirectoryStore(nodeFileSystem, dir);
+  return new DirectoryStore(nodeFileSystem, dir, await repositoryOwner(dir));
 };
 
 const openS3 = async (url: string): Promise<ObjectStore> => {

@@ -1,6 +1,6 @@
 // `norikv backup list`.
 import { Command } from 'commander';
-import type { BackupSummary } from '../../backup/repository/backup.js';
+import { type BackupSummary, CLOCK_TOLERANCE_MS } from '../../backup/repository/backup.js';
 import { formatTable, writeError, writeJson, writeOut } from '../output.js';
 import { outputFormatOf } from '../session.js';
 import { formatBytes, formatDuration } from '../units.js';
@@ -29,6 +29,12 @@ export const listCommand = (): Command =>
       if (format === 'json') await writeJson({ clusterId: repository.clusterId, backups: backups.map(backupJson) });
       else if (backups.length === 0) writeError('The repository has no completed backup.');
       else await writeOut(formatListing(backups, flags.all === true));
+      const future = backups.filter(({ timeMs }) => timeMs > Date.now() + CLOCK_TOLERANCE_MS);
+      if (future.length === 0) return;
+      writeError(
+        `WARNING: The list has ${countOf(future.length, 'backup')} dated in the future, beginning with ` +
+          `${future[0]!.id}. The cluster's clock was wrong, or this machine's is. Select such a backup by its ID.`,
+      );
     });
 
 export const backupJson = ({ id, timeMs, kind, addedBytes }: BackupSummary): Record<string, unknown> => ({

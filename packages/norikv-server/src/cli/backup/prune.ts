@@ -1,11 +1,12 @@
 // `norikv backup prune`.
 import { Command } from 'commander';
 import { BackupError } from '../../backup/backup-error.js';
-import type { PruneReport } from '../../backup/repository/backup.js';
+import type { PruneReport, Retention } from '../../backup/repository/backup.js';
+import { keepFor } from '../../backup/repository/retention.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { parseNumber } from '../arguments.js';
 import { CommandFailure, usageFailure } from '../failure.js';
-import { writeResult } from '../output.js';
+import { writeError, writeResult } from '../output.js';
 import { outputFormatOf } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes } from '../units.js';
@@ -30,13 +31,16 @@ export const pruneCommand = (): Command =>
     .action(async (destination: string, flags: Flags, command: Command) => {
       const format = outputFormatOf(command);
       if (flags.keepDays === undefined) throw usageFailure('--keep-days is missing; give the number of days to keep');
-      const beforeMs = Date.now() - Math.round(parseNumber('--keep-days', flags.keepDays, 0, KEEP_DAYS_MAX) * DAY_MS);
+      const nowMs = Date.now();
+      const keepMs = Math.round(parseNumber('--keep-days', flags.keepDays, 0, KEEP_DAYS_MAX) * DAY_MS);
       const isDryRun = flags.dryRun === true;
-      const report = await (isDryRun ? plan : prune)(await openDestination(destination), beforeMs);
-      const [before, freed] = [formatTime(beforeMs), formatBytes(report.freedBytes)];
+      const store = await openDestination(destination);
+      const report = await (isDryRun ? plan : prune)(store, keepFor(keepMs, nowMs));
+      for (const warning of report.warnings) writeError(`WARNING: ${warning}`);
+      const [before, freed] = [formatTime(nowMs - keepMs), formatBytes(report.freedBytes)];
       const removed = `${countOf(report.removedBackups, 'backup')} from before ${before}`;
       await writeResult(format, {
-        json: { ...report, before, dryRun: isDryRun },
+        json: { ...report, before, dryRun: isDryRun, readBytes: store.readBytes },
         table: { REMOVED: String(report.removedBackups), KEPT: String(report.keptBackups), FREED: freed },
         plain: isDryRun
           ? `Would remove ${removed}, free ${freed} and keep ${report.keptBackups}. Nothing was changed.`
@@ -45,14 +49,14 @@ export const pruneCommand = (): Command =>
     });
 
 /** Takes no lock, so it also works beside a running backup. */
-const plan = async (store: ObjectStore, beforeMs: number): Promise<PruneReport> => {
+const plan = async (store: ObjectStore, retention: Retention): Promise<PruneReport> => {
   const { Repository } = await import('../../backup/repository/repository.js');
-  const { planPrune, reportOf } = await import('../../backup/repository/prune.js');
+  const { previewPrune } = await import('../../backup/repository/prune.js');
   await Repository.open(store);
-  return reportOf(await planPrune(store, ({ timeMs }) => timeMs >= beforeMs));
+  return previewPrune(store, retention, Date.now());
 };
 
-const prune = async (store: ObjectStore, beforeMs: number): Promise<PruneReport> => {
+const prune = async (store: ObjectStore, retention: Retention): Promise<PruneReport> => {
   const { openSystemWriter } = await import('./writer.js');
   const stop = new AbortController();
   const stopped = new StopSignal().received.then((signal) => {
@@ -66,7 +70,7 @@ const prune = async (store: ObjectStore, beforeMs: number): Promise<PruneReport>
   });
   try {
     stop.signal.throwIfAborted();
-    return await Promise.race([writer.prune(beforeMs), stopped.then(() => Promise.reject(stop.signal.reason))]);
+    return await Promise.race([writer.prune(retention), stopped.then(() => Promise.reject(stop.signal.reason))]);
   } finally {
     await writer.close();
   }

@@ -2,11 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock as clock } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
-import type { Backup, PruneReport } from '../../backup/repository/backup.js';
+import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
+import { listBackups } from '../../backup/repository/layout.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
-import { freeSpaceAfter, pruneOlder } from '../../backup/take/retention.js';
+import { backUpOnce } from '../../backup/take/once.js';
 import { explainSnapshots, type SnapshotReason } from '../../backup/take/snapshot-policy.js';
-import { type BackupProgress, type TakeOptions, takeBackup } from '../../backup/take/take-backup.js';
+import type { BackupProgress, TakenBackup, TakeOptions } from '../../backup/take/take-backup.js';
 import { abortable, sleep } from '../../core/time/waiting.js';
 import { CommandFailure } from '../failure.js';
 import { type OutputFormat, surviveBrokenPipe, writeResult } from '../output.js';
@@ -30,11 +32,12 @@ export interface BackupRequest {
   /** Set with `--follow`. */
   readonly intervalMs: number | undefined;
   readonly keepMs: number | undefined;
+  readonly verifyAgeMs: number;
   readonly bytesPerSecond: number;
 }
 
 export const runBackup = async (session: SessionOptions, dest: string, request: BackupRequest): Promise<void> => {
-  const { isFull, intervalMs, keepMs, bytesPerSecond } = request;
+  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond } = request;
   const store = await openDestinationToWrite(dest);
   const stop = new AbortController();
   const { signal } = stop;
@@ -47,12 +50,24 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const line = new ProgressLine();
   const work = withBackupSource(session, async (source) => {
     // Nothing is created at the destination before the cluster has responded.
-    const { clusterId } = await abortable(source.layout(), signal);
-    const writer = await openSystemWriter(store, clusterId, signal);
+    const { clusterId, lastBackupMs } = await abortable(source.layout(), signal);
+    const writer = await openSystemWriter(store, clusterId, signal, {
+      verifyAgeMs,
+      onNotice: (message) => line.note(intervalMs === undefined ? message : `${formatTime(clock.now())} ${message}`),
+      onVerifying: (bytes) => {
+        if (intervalMs === undefined) line.update(() => `Verified ${formatBytes(bytes)}`);
+      },
+    });
     const options = { source, writer, clusterId, clock, randomBytes, isFull, bytesPerSecond, signal };
     try {
-      if (intervalMs === undefined) await backUpOnce(options, keepMs, session.output, line);
-      else await followCluster({ ...options, intervalMs, keepMs, ...followOutput(session.output, line) });
+      if (lastBackupMs !== undefined && writer.latest === undefined && (await listBackups(store)).length === 0) {
+        line.note(
+          `WARNING: ${store.location} has no backups, although the cluster has one of ${formatTime(lastBackupMs)}. ` +
+            'Unless this destination is meant to be new, check its name, and that its disk is mounted.',
+        );
+      }
+      if (intervalMs === undefined) await runOnce(options, store, keepMs, session.output, line);
+      else await followCluster({ ...options, intervalMs, keepMs, ...followOutput(store, session.output, line) });
     } finally {
       await writer.close();
     }
@@ -66,40 +81,42 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   }
 };
 
-const backUpOnce = async (
+const runOnce = async (
   options: TakeOptions,
+  store: ObjectStore,
   keepMs: number | undefined,
   output: OutputFormat,
   line: ProgressLine,
 ): Promise<void> => {
-  const { writer, signal } = options;
   const startedMs = clock.monotonic();
   let lastCause = '';
   line.update('Starting the backup');
-  const { backup, snapshots } = await takeBackup({
+  const reporting: TakeOptions = {
     ...options,
     onProgress: (progress) => line.update(() => describeProgress(progress, startedMs)),
     onRetry: ({ message }) => {
       if (message !== lastCause) line.note(`Retrying: ${message}`);
       lastCause = message;
     },
-  }).catch(async (error: unknown) => {
-    await freeSpaceAfter(error, writer, keepMs);
-    throw error;
-  });
+  };
+  const taken = await backUpOnce(reporting, keepMs);
+  const { backup, snapshots, pruned } = taken;
   line.end();
-  for (const explanation of explainSnapshots(snapshots, backup.groupCount)) line.note(explanation);
-  await writeBackup(output, backup, snapshots);
-  if (keepMs === undefined) return;
-  const report = await abortable(pruneOlder(writer, keepMs), signal).catch((error: unknown) => {
+  for (const text of [...explainSnapshots(snapshots, backup.groupCount), ...clockWarnings(taken)]) line.note(text);
+  line.note(describeReads(backup, store.readBytes));
+  await writeBackup(output, taken, store.readBytes);
+  if (pruned === undefined) return;
+  if (pruned.status === 'rejected') {
+    const error: unknown = pruned.reason;
     if (!(error instanceof BackupError)) throw error;
     throw new BackupError(error.code, `Backup ${backup.id} was stored, but pruning failed: ${error.message}`);
-  });
-  line.note(describePruning(report));
+  }
+  for (const warning of pruned.value.warnings) line.note(`WARNING: ${warning}`);
+  line.note(describePruning(pruned.value));
 };
 
 /** JSON has every backup. Other output has the first, and then one per hour as a sign of life. */
-const followOutput = (output: OutputFormat, line: ProgressLine) => {
+const followOutput = (store: ObjectStore, output: OutputFormat, line: ProgressLine) => {
   const printedMs = new Map<string, number>();
   const isDue = (topic: string): boolean => {
     if (clock.monotonic() < (printedMs.get(topic) ?? Number.NEGATIVE_INFINITY) + REPEAT_MS) return false;
@@ -109,6 +126,7 @@ const followOutput = (output: OutputFormat, line: ProgressLine) => {
   const note = (text: string): void => line.note(`${formatTime(clock.now())} ${text}`);
   let startedMs = clock.monotonic();
   let lastCopiedBytes = 0;
+  let reportedReadBytes = 0;
   return {
     onProgress(progress: BackupProgress): void {
       if (progress.copiedBytes < lastCopiedBytes) startedMs = clock.monotonic();
@@ -124,14 +142,21 @@ const followOutput = (output: OutputFormat, line: ProgressLine) => {
       else if (event.kind === 'prune-failed')
         note(`WARNING: Backups go on, but pruning failed: ${event.error.message}`);
       else if (event.kind === 'pruned') {
+        for (const warning of event.report.warnings) note(`WARNING: ${warning}`);
         if (event.report.removedBackups > 0) note(describePruning(event.report));
       } else {
         const { backup, snapshots } = event.taken;
         const due = new Set([...new Set(snapshots.values())].filter(isDue));
         const unexplained = new Map([...snapshots].filter(([, reason]) => due.has(reason)));
         for (const explanation of explainSnapshots(unexplained, backup.groupCount)) note(explanation);
-        // Backups go on even if their output cannot be written.
-        if (isDue('backup') || output === 'json') writeBackup(output, backup, snapshots).catch(() => undefined);
+        for (const warning of clockWarnings(event.taken)) if (isDue('clock')) note(warning);
+        if (isDue('backup') || output === 'json') {
+          const readBytes = store.readBytes - reportedReadBytes;
+          reportedReadBytes = store.readBytes;
+          if (output !== 'json') note(describeReads(backup, readBytes));
+          // Backups go on even if their output cannot be written.
+          writeBackup(output, event.taken, readBytes).catch(() => undefined);
+        }
         if (process.stderr.isTTY) line.update(`Following; the latest backup is ${describeBackup(backup)}`);
       }
     },
@@ -147,16 +172,28 @@ const describeBackup = ({ id, kind, timeMs, addedBytes }: Backup): string =>
 const describePruning = ({ removedBackups, keptBackups, freedBytes }: PruneReport): string =>
   `Pruned ${removedBackups} of ${removedBackups + keptBackups} backups, and freed ${formatBytes(freedBytes)}.`;
 
+const describeReads = ({ id, verified }: Backup, readBytes: number): string =>
+  `Read ${formatBytes(readBytes)} from the destination. ` +
+  `All data of ${id} was written or verified since ${formatTime(verified!.writerMs)}.`;
+
+const clockWarnings = ({ backup, clockOffsetMs }: TakenBackup): string[] => {
+  if (Math.abs(clockOffsetMs) <= CLOCK_TOLERANCE_MS) return [];
+  const offset = `${formatDuration(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead of' : 'behind'}`;
+  return [
+    `WARNING: The cluster's clock, which dates ${backup.id}, is ${offset} this machine's. Correct the wrong one.`,
+  ];
+};
+
 const writeBackup = (
   output: OutputFormat,
-  backup: Backup,
-  reasons: ReadonlyMap<unknown, SnapshotReason>,
+  { backup, snapshots: reasons }: TakenBackup,
+  readBytes: number,
 ): Promise<void> => {
   const { id, kind, timeMs, addedBytes } = backup;
   const snapshots: Partial<Record<SnapshotReason, number>> = {};
   for (const reason of reasons.values()) snapshots[reason] = (snapshots[reason] ?? 0) + 1;
   return writeResult(output, {
-    json: { ...backupJson(backup), snapshots },
+    json: { ...backupJson(backup), snapshots, readBytes, verifiedSince: formatTime(backup.verified!.writerMs) },
     table: { ID: id, TIME: formatTime(timeMs), KIND: kind, ADDED: formatBytes(addedBytes) },
     plain: `OK ${describeBackup(backup)}`,
   });

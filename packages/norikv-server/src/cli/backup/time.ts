@@ -113,7 +113,15 @@ export const selectBackup = async (
   else {
     print(`Using backup ${nameOf(backup)}, the last one at or before ${formatTime(selector.timeMs)}.`);
     const gapMs = selector.timeMs - backup.timeMs;
-    const next = backups[backups.indexOf(backup) + 1];
+    const place = backups.indexOf(backup);
+    const next = backups[place + 1];
+    const misdated = backups.find(({ timeMs }, at) => (at < place ? timeMs > backup.timeMs : timeMs < backup.timeMs));
+    if (misdated !== undefined) {
+      print(
+        `WARNING: ${backup.id} and ${nameOf(misdated)} are dated out of order, so the cluster's clock was wrong for ` +
+          'one of them. IDs give the true order; see `norikv backup list`.',
+      );
+    }
     if (gapMs > GAP_WARNING_MS) {
       print(
         `WARNING: ${backup.id} is ${formatDuration(gapMs)} older than the requested time, and lacks any writes made ` +

@@ -1,6 +1,8 @@
 // `norikv verify`.
 import { Command } from 'commander';
-import type { VerifyReport } from '../../backup/verify.js';
+import { noteDamage } from '../../backup/repository/notes.js';
+import type { VerifyReport } from '../../backup/repository/verify.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { CommandFailure } from '../failure.js';
 import { writeJson, writeOut } from '../output.js';
 import { outputFormatOf } from '../session.js';
@@ -16,8 +18,12 @@ export const verifyCommand = (): Command =>
     .option('--at <ID|TIME>', 'check only this backup, or the last one at or before this time (default: all)')
     .action(async (destination: string, flags: { readonly at?: string }, command: Command) => {
       const format = outputFormatOf(command);
-      const report = await verify(destination, flags.at);
+      if (flags.at !== undefined) parseAt(flags.at);
+      const store = await openDestination(destination);
+      const report = await verify(store, flags.at);
       const { backups, damage, readBytes } = report;
+      const last = backups.at(-1)!;
+      const isNoted = !last.isWhole && (await noteDamage(store, last.id)) !== undefined;
       if (format === 'json') {
         await writeJson({
           backups: backups.map((backup) => ({ ...backupJson(backup), whole: backup.isWhole })),
@@ -25,14 +31,12 @@ export const verifyCommand = (): Command =>
           readBytes,
         });
       } else await writeOut(formatReport(report));
-      if (damage.length > 0) throw new CommandFailure('BACKUP_CORRUPT', describeDamage(report));
+      if (damage.length > 0) throw new CommandFailure('BACKUP_CORRUPT', describeDamage(report, isNoted));
     });
 
-const verify = async (destination: string, at: string | undefined): Promise<VerifyReport> => {
-  if (at !== undefined) parseAt(at);
-  const store = await openDestination(destination);
+const verify = async (store: ObjectStore, at: string | undefined): Promise<VerifyReport> => {
   const { Repository } = await import('../../backup/repository/repository.js');
-  const { verifyRepository } = await import('../../backup/verify.js');
+  const { verifyRepository } = await import('../../backup/repository/verify.js');
   const { describeTransfer, ProgressLine } = await import('./progress.js');
   const id = at === undefined ? undefined : (await selectBackup(await Repository.open(store), at)).id;
   const line = new ProgressLine();
@@ -71,11 +75,12 @@ const rangesOf = (backups: VerifyReport['backups'], isWhole: boolean): string =>
   return ranges.join(', ') || 'none';
 };
 
-const describeDamage = ({ backups, damage }: VerifyReport): string => {
+const describeDamage = ({ backups, damage }: VerifyReport, isNoted: boolean): string => {
   const broken = backups.filter(({ isWhole }) => !isWhole).length;
-  const advice = backups.at(-1)!.isWhole
-    ? 'Replace the damaged files if you have a copy.'
-    : 'Take a new backup with `norikv backup --full`, because an incremental one may build on the damage.';
+  const remedy = isNoted
+    ? 'Take a new backup now; it will not build on the damage.'
+    : 'Take a new backup with `norikv backup --full`, because this command could not record the damage.';
+  const advice = backups.at(-1)!.isWhole ? 'Replace the damaged files if you have a copy.' : remedy;
   const found = `Found ${countOf(damage.length, 'damaged file')}`;
   return `${found}; ${broken} of the ${countOf(backups.length, 'checked backup')} cannot be restored. ${advice}`;
 };

@@ -4,7 +4,7 @@ import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { systemClock } from 'nori-io';
 import type { BackupWriter } from '../../backup/repository/backup.js';
-import { openWriter } from '../../backup/repository/writer.js';
+import { openWriter, type WriterOptions } from '../../backup/repository/writer.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { writeError } from '../output.js';
 
@@ -16,6 +16,7 @@ export const openSystemWriter = async (
   store: ObjectStore,
   clusterId?: string,
   signal?: AbortSignal,
+  options?: Pick<WriterOptions, 'verifyAgeMs' | 'onNotice' | 'onVerifying'>,
 ): Promise<BackupWriter> =>
   openWriter(store, {
     clusterId,
@@ -24,6 +25,7 @@ export const openSystemWriter = async (
     holder: { host: hostname(), pid: process.pid, pidScope: await pidScope(), isAlive },
     onNotice: writeError,
     ...(signal && { signal }),
+    ...options,
   });
 
 /** Containers can share a host name without seeing each other's processes. Blank outside Linux. */

@@ -3,9 +3,8 @@ import { nodeFileSystem, systemClock } from 'nori-io';
 import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines } from '../../backup/transfer/export-lines.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
-import { openDestination } from '../backup/destination.js';
 import { ProgressLine } from '../backup/progress.js';
-import { parseAt, selectBackup } from '../backup/time.js';
+import { parseAt } from '../backup/time.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { writeOut } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
@@ -71,15 +70,17 @@ const withBackupKeys = async <T>(
   use: (keys: AsyncIterable<KeyRow>) => Promise<T>,
 ): Promise<T> => {
   if (at !== undefined) parseAt(at);
-  const [{ Repository }, { readKeys }] = await Promise.all([
-    import('../../backup/repository/repository.js'),
+  const [{ withBackup }, { readKeys }] = await Promise.all([
+    import('../backup/reader.js'),
     import('../../backup/restore/read-keys.js'),
   ]);
-  const repository = await Repository.open(await openDestination(from));
-  const reader = await repository.read((await selectBackup(repository, at)).id);
-  return withTempDir(tempDir, (dir) =>
-    use(
-      flatten(readKeys({ reader, prefix: Buffer.from(prefix), tempDir: dir, fs: nodeFileSystem, clock: systemClock })),
+  return withBackup(from, at, (reader) =>
+    withTempDir(tempDir, (dir) =>
+      use(
+        flatten(
+          readKeys({ reader, prefix: Buffer.from(prefix), tempDir: dir, fs: nodeFileSystem, clock: systemClock }),
+        ),
+      ),
     ),
   );
 };

@@ -30,11 +30,13 @@ export interface BackupBackend {
   readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
   readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
-  readonly lastBackup: Pick<LastBackup, 'record'>;
+  readonly lastBackup: Pick<LastBackup, 'record' | 'timeMs'>;
   /** The applied configuration of the meta group. Undefined: the node has no replica of it yet. */
   metaConfig(): GroupConfig | undefined;
   /** The other members that this node is connected to. */
   connected(): readonly string[];
+  /** See {@link NodeSurvey.clientP99Ms}. */
+  clientP99Ms(): number;
   /** Another member. */
   relay(nodeId: string): BackupMember;
 }
@@ -71,10 +73,18 @@ export class BackupService implements BackupSource {
   }
 
   async layout(): Promise<ClusterLayout> {
-    const { clusterId, meta } = this.#opened();
+    const { clusterId, meta, lastBackup } = this.#opened();
     const { level, groupOfShard, groups, nodes } = meta.state;
     const members = [...nodes.keys()].sort();
-    return { nodeId: this.#nodeId, clusterId, featureLevel: level, groupOfShard, groupCount: groups.length, members };
+    return {
+      nodeId: this.#nodeId,
+      clusterId,
+      featureLevel: level,
+      groupOfShard,
+      groupCount: groups.length,
+      members,
+      lastBackupMs: lastBackup.timeMs,
+    };
   }
 
   async startGroups(): Promise<void> {
@@ -116,7 +126,7 @@ const localMember = (backend: BackupBackend): BackupMember => ({
   recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
 
-const survey = ({ meta, peers, holds, fence, metaConfig, connected }: BackupBackend): NodeSurvey => {
+const survey = ({ meta, peers, holds, fence, metaConfig, connected, clientP99Ms }: BackupBackend): NodeSurvey => {
   const { state } = meta;
   const byGroup = (hostsOf: (group: GroupId) => readonly string[]) =>
     new Map(Array.from(state.groupIds(), (group) => [group, hostsOf(group)]));
@@ -131,6 +141,7 @@ const survey = ({ meta, peers, holds, fence, metaConfig, connected }: BackupBack
     connected: connected(),
     users: meta.users.encode(),
     isFenced: fence.isActive,
+    clientP99Ms: clientP99Ms(),
   };
 };
 

@@ -51,6 +51,12 @@ export class NodeMonitor {
     this.#events.record(event);
   }
 
+  /** The highest p99 latency of any kind of operation in the latest sample; 0 if there were none. */
+  get clientP99Ms(): number {
+    const { getP99Ms = 0, putP99Ms = 0, scanP99Ms = 0 } = this.#samples.latest ?? {};
+    return Math.max(getP99Ms, putP99Ms, scanP99Ms);
+  }
+
   get problems(): NodeStatus['problems'] {
     return this.#evaluator.problems;
   }

@@ -45,6 +45,9 @@ export const collect = async <T>(items: AsyncIterable<T>): Promise<T[]> => {
   return all;
 };
 
+/** Expires the backups before a time. */
+export const olderThan = (beforeMs) => (backups) => backups.filter(({ timeMs }) => timeMs < beforeMs).length;
+
 export const totalBytes = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0);
 

@@ -4,7 +4,7 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { BackupError } from '../../../src/backup/backup-error.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
-import { Archive, DIR, snapshotOf } from './archive.js';
+import { Archive, DIR, olderThan, snapshotOf } from './archive.js';
 
 const [G1, G2] = [asGroupId(1), asGroupId(2)];
 const seed = seedFromEnv();
@@ -49,7 +49,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     run: async (archive, promised) => {
       promised.push('b126');
       const writer = await archive.open();
-      await writer.prune(3000).finally(() => writer.close());
+      await writer.prune(olderThan(3000)).finally(() => writer.close());
     },
   },
 };
@@ -62,10 +62,13 @@ const expectSound = async (archive: Archive, promised: readonly string[]): Promi
   const { id } = await archive.backUp(writer, async (model) => {
     for (const group of archive.groups) await model.snapshot(group);
   });
-  await writer.prune(Number.POSITIVE_INFINITY);
+  await writer.prune(olderThan(Number.POSITIVE_INFINITY));
   await writer.close();
   expect(await archive.checkAll()).toEqual([id]);
-  const folders = ['', 'backups', 'objects', 'locks'].map((folder) => archive.fs.readdir(`${DIR}/${folder}`));
+  const folders = ['', 'backups', 'objects', 'locks'].map(async (folder) =>
+    (await archive.fs.readdir(`${DIR}/${folder}`)).filter((name) => name !== 'notes'),
+  );
+  expect(await archive.store.all('notes/')).toEqual([]);
   expect((await Promise.all(folders)).map(({ length }) => length)).toEqual([4, 1, 1, 0]);
 };
 
@@ -115,7 +118,7 @@ test('a prune makes room on a disk that is too full for its new base manifest', 
   await archive.backUp(writer, (model) => model.append(G1));
   archive.fs.capacityBytes = 2 ** 30;
   archive.fs.capacityBytes -= (await archive.fs.freeBytes(DIR)) - 8192;
-  expect(await writer.prune(3000)).toMatchObject({ removedBackups: 2 });
+  expect(await writer.prune(olderThan(3000))).toMatchObject({ removedBackups: 2 });
   expect(await archive.checkAll()).toEqual(['b3']);
 });
 
@@ -125,9 +128,9 @@ test('the ID of a manifest whose write failed late is not used again', async () 
   await archive.backUp(writer);
   archive.fs.inject({ on: 'sync-dir', path: `${DIR}/backups` });
   await expect(archive.backUp(writer, (model) => model.append(G1))).rejects.toThrow();
-  await writer.prune(Number.POSITIVE_INFINITY);
+  await writer.prune(olderThan(Number.POSITIVE_INFINITY));
   await archive.backUp(writer, (model) => model.append(G2));
   expect(await archive.checkAll()).toEqual(['b1', 'b2', 'b3']);
-  await writer.prune(2000);
+  await writer.prune(olderThan(2000));
   expect(await archive.checkAll()).toEqual(['b2', 'b3']);
 });

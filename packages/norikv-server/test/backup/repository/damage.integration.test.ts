@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { MARKER } from '../../../src/backup/repository/layout.js';
 import { seal } from '../../../src/backup/repository/sealed-json.js';
-import { verifyRepository } from '../../../src/backup/verify.js';
+import { verifyRepository } from '../../../src/backup/repository/verify.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
-import { Archive, type RecordingStore, snapshotOf, totalBytes } from './archive.js';
+import { Archive, olderThan, type RecordingStore, snapshotOf, totalBytes } from './archive.js';
 import { snapshotWithTables } from './tables.js';
 
 const [G1, G2] = [asGroupId(1), asGroupId(2)];
@@ -74,18 +74,21 @@ describe.each(Object.entries(DAMAGES))('a file that is %s', (kind, damage) => {
     }
   });
 
-  test('stops a prune, if it is a kept manifest, but not once it is old', async () => {
+  test('does not stop a prune if it is a kept manifest, and a copy still repairs it', async () => {
     const archive = await prepare();
     const { name, bytes } = (await archive.store.all('backups/'))[4]!;
+    const copy = await archive.store.get(name);
     await damage(archive.store, name, bytes);
     const writer = await archive.open();
     expect(archive.notices).toEqual([expect.stringContaining(`b6 is damaged: ${name}`)]);
     await archive.backUp(writer);
-    const before = await archive.store.all('objects/');
-    await expect(writer.prune(4000)).rejects.toThrow(/Nothing was deleted/);
-    expect(await archive.store.all('objects/')).toEqual(before);
-    await archive.check('b1');
-    await writer.prune(7000);
+    expect(await writer.prune(olderThan(4000))).toMatchObject({
+      removedBackups: 3,
+      warnings: [expect.stringContaining(name)],
+    });
+    await archive.store.put(name, copy);
+    expect(await archive.checkAll()).toEqual(['b4', 'b5', 'b6', 'b7']);
+    await writer.prune(olderThan(7000));
     expect(await archive.checkAll()).toEqual(['b7']);
   });
 });
@@ -105,10 +108,10 @@ test('a prune keeps the older backups while an object of the latest is missing',
   );
   await archive.store.delete(`objects/${objects[0][1]}`);
   const writer = await archive.open();
-  await expect(writer.prune(Number.POSITIVE_INFINITY)).rejects.toThrow(/latest backup in .* is damaged/);
+  await expect(writer.prune(olderThan(Number.POSITIVE_INFINITY))).rejects.toThrow(/latest backup in .* is damaged/);
   await archive.check('b5');
   expect(await archive.backUp(writer)).toMatchObject({ kind: 'full' });
-  expect(await writer.prune(Number.POSITIVE_INFINITY)).toMatchObject({ removedBackups: 6 });
+  expect(await writer.prune(olderThan(Number.POSITIVE_INFINITY))).toMatchObject({ removedBackups: 6 });
 });
 
 test('a full backup of the same bytes replaces a damaged object', async () => {
@@ -167,7 +170,16 @@ test('verify does not take the work of a concurrent prune for damage', async () 
   archive.fs.onRead = async (path) => {
     if (!path.includes('/objects/')) return;
     archive.fs.onRead = undefined;
-    await writer.prune(6000);
+    await writer.prune(olderThan(6000));
   };
   expect(await verifyRepository(archive.store)).toMatchObject({ damage: [], backups: [{ id: 'b6', isWhole: true }] });
+});
+
+test.each([MARKER, 'objects/'])('a file that has grown is reported without being read: %s', async (prefix) => {
+  const archive = await prepare();
+  const { name } = (await archive.store.all('')).find((each) => each.name.startsWith(prefix));
+  await archive.store.put(name, new Uint8Array(4_000_000));
+  archive.store.takeReads('');
+  expect((await verifyRepository(archive.store)).damage).toMatchObject([{ file: name }]);
+  expect(totalBytes(archive.store.takeReads(''))).toBeLessThan(100_000);
 });

@@ -6,7 +6,7 @@ import { encodeEntries, LogDecoder } from '../../../src/backup/repository/log-st
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { seal } from '../../../src/backup/repository/sealed-json.js';
 import { SnapshotCheck } from '../../../src/backup/repository/snapshot-check.js';
-import { verifyRepository } from '../../../src/backup/verify.js';
+import { verifyRepository } from '../../../src/backup/repository/verify.js';
 import { Archive, chunksOf, collect } from './archive.js';
 import { snapshotWithTables } from './tables.js';
 

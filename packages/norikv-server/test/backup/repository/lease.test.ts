@@ -1,7 +1,7 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { LeaseHolder } from '../../../src/backup/repository/lease.js';
-import { Archive } from './archive.js';
+import { Archive, olderThan } from './archive.js';
 
 const holder = (host: string, pid: number, more: Partial<LeaseHolder> = {}): LeaseHolder => ({
   host,
@@ -85,7 +85,7 @@ test('a writer that was suspended past its lease neither commits nor deletes', a
   await (await opening).close();
   const lost = { ...LOCKED, message: expect.stringContaining('lost its lock') };
   await expect(archive.backUp(suspended)).rejects.toMatchObject(lost);
-  await expect(suspended.prune(Number.POSITIVE_INFINITY)).rejects.toMatchObject(lost);
+  await expect(suspended.prune(olderThan(Number.POSITIVE_INFINITY))).rejects.toMatchObject(lost);
   expect(await archive.checkAll()).toEqual(['b1', 'b2']);
   expect(await archive.store.all('locks/')).toEqual([]);
 });
@@ -101,7 +101,7 @@ test('a prune that sleeps and loses its lock stops deleting', async () => {
     archive.clock.jumpWallTime(120_000);
     await archive.open();
   };
-  await expect(writer.prune(Number.POSITIVE_INFINITY)).rejects.toMatchObject(LOCKED);
+  await expect(writer.prune(olderThan(Number.POSITIVE_INFINITY))).rejects.toMatchObject(LOCKED);
   expect(await archive.checkAll()).toEqual(['b1', 'b2', 'b4']);
 });
 
@@ -109,7 +109,7 @@ test('closing a writer stops its prune before the lock is released', async () =>
   const archive = new Archive();
   const writer = await archive.open();
   for (let i = 0; i < 3; i++) await archive.backUp(writer);
-  const pruning = outcomeOf(writer.prune(Number.POSITIVE_INFINITY));
+  const pruning = outcomeOf(writer.prune(olderThan(Number.POSITIVE_INFINITY)));
   expect(() => writer.begin()).toThrow('busy with a prune');
   await writer.close();
   expect(await pruning).toMatchObject(LOCKED);

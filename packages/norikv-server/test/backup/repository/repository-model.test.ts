@@ -1,8 +1,8 @@
 // Random drafts, prunes and restarts, compared with a model. NORI_STEPS lengthens the run.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { verifyRepository } from '../../../src/backup/verify.js';
-import { Archive, type ModelDraft, snapshotOf } from './archive.js';
+import { verifyRepository } from '../../../src/backup/repository/verify.js';
+import { Archive, type ModelDraft, olderThan, snapshotOf } from './archive.js';
 
 const seed = seedFromEnv();
 const STEPS = Number(process.env.NORI_STEPS ?? 330);
@@ -36,7 +36,7 @@ test(`backups match their models after any drafts and prunes (NORI_SEED=${seed})
       const beforeMs = rng.pick(kept).timeMs + rng.int(2);
       const remaining = kept.filter((backup) => backup.timeMs >= beforeMs || backup === kept.at(-1));
       const report = { keptBackups: remaining.length, removedBackups: kept.length - remaining.length };
-      expect(await writer.prune(beforeMs)).toMatchObject(report);
+      expect(await writer.prune(olderThan(beforeMs))).toMatchObject(report);
       kept = remaining;
       await archive.check(kept[0]!.id);
       // Exactly the needed objects remain.

@@ -3,11 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { MARKER } from '../../../src/backup/repository/layout.js';
 import { putObject } from '../../../src/backup/repository/objects.js';
 import { resolveChains, writeIndexes } from '../../../src/backup/repository/piece-index.js';
+import { previewPrune } from '../../../src/backup/repository/prune.js';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { seal } from '../../../src/backup/repository/sealed-json.js';
 import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
-import { Archive, CLUSTER_ID, chunksOf, collect, DIR, snapshotOf, totalBytes } from './archive.js';
+import { Archive, CLUSTER_ID, chunksOf, collect, DIR, olderThan, snapshotOf, totalBytes } from './archive.js';
 
 const [G1, G2, G3] = [asGroupId(1), asGroupId(2), asGroupId(3)];
 const MIB = 2 ** 20;
@@ -38,11 +39,13 @@ describe('drafts', () => {
     await archive.checkAll();
   });
 
-  test('a backup is never older than the one before', async () => {
+  test('a backup keeps its own time if the one before is dated later', async () => {
     const archive = new Archive();
+    archive.timeMs = 1_000_000;
     await archive.backUp(await archive.open());
-    archive.timeMs = -500;
+    archive.timeMs = 0;
     expect(await archive.backUp(await archive.open())).toMatchObject({ id: 'b2', timeMs: 1000 });
+    expect(archive.notices).toEqual([expect.stringContaining('b1 is dated later than b2')]);
   });
 
   test('an incomplete draft is refused', async () => {
@@ -77,7 +80,12 @@ describe('drafts', () => {
     const writer = await archive.open();
     const model = archive.begin(writer);
     await model.snapshot(G1, snapshotOf(archive.rng.bytes(2500)));
-    expect(await writer.prune(0)).toEqual({ removedBackups: 0, keptBackups: 0, freedBytes: 2000 });
+    expect(await writer.prune(olderThan(0))).toEqual({
+      removedBackups: 0,
+      keptBackups: 0,
+      freedBytes: 2000,
+      warnings: [],
+    });
     await expect(archive.commit(model)).rejects.toThrow('abandoned');
     expect(await archive.store.all('objects/')).toEqual([]);
   });
@@ -141,13 +149,13 @@ describe('cost', () => {
     await archive.check('b383');
     expect(archive.store.takeReads('backups/')).toHaveLength(128);
 
-    const planned = await writer.prune(398_000, { isDryRun: true });
+    const planned = await previewPrune(archive.store, olderThan(398_000), 0);
     expect(await archive.ids()).toHaveLength(400);
-    expect(await writer.prune(398_000)).toEqual(planned);
+    expect(await writer.prune(olderThan(398_000))).toEqual(planned);
     expect(planned).toMatchObject({ removedBackups: 397, keptBackups: 3 });
     expect(await archive.checkAll()).toEqual(['b398', 'b399', 'b400']);
     await archive.backUp(writer, (model) => model.snapshot(G2));
-    await writer.prune(Number.POSITIVE_INFINITY);
+    await writer.prune(olderThan(Number.POSITIVE_INFINITY));
     expect(await archive.checkAll()).toEqual(['b401']);
     // The first backup's object, the index object that lists it, and the new snapshot.
     expect(await archive.store.all('objects/')).toHaveLength(3);
@@ -189,7 +197,7 @@ describe('destinations', () => {
     await archive.backUp(await archive.open());
     others.push('README', 'objects/README', 'backups/README', 'locks/README');
     for (const name of others) await archive.store.put(name, Uint8Array.of(1));
-    await (await archive.open()).prune(Number.POSITIVE_INFINITY);
+    await (await archive.open()).prune(olderThan(Number.POSITIVE_INFINITY));
     for (const name of others) expect(await archive.store.get(name), name).toBeDefined();
   });
 
@@ -232,7 +240,7 @@ test('a reader whose backup is pruned says so', async () => {
   const repository = await Repository.open(archive.store);
   const reader = await repository.read('b1');
   await archive.backUp(writer, (model) => model.snapshot(G1));
-  await writer.prune(Number.POSITIVE_INFINITY);
+  await writer.prune(olderThan(Number.POSITIVE_INFINITY));
   const pruned = failure('BACKUP_NOT_FOUND', 'b1 was pruned');
   await expect(collect(reader.snapshot(G1))).rejects.toMatchObject(pruned);
   await expect(repository.read('b1')).rejects.toMatchObject(pruned);

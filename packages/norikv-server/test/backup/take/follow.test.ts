@@ -129,15 +129,32 @@ test('prunes hourly, counting from the latest backup', async () => {
   await end();
 });
 
-test('keeps following if a damaged backup prevents pruning', async () => {
-  const { store, runBusy, reports, taken, end } = await start({ intervalMs: 10 * MINUTE_MS, keepMs: 600 * MINUTE_MS });
-  await runBusy(15 * MINUTE_MS);
-  const names: string[] = [];
-  for await (const { name } of store.list('backups/')) names.push(name);
-  const [manifest, bytes] = [names[0]!, (await store.get(names[0]!))!];
-  await store.put(manifest, bytes.subarray(0, 10));
-  await runBusy(70 * MINUTE_MS);
-  expect([reports(), taken().length]).toEqual([['pruned', 'prune-failed'], 9]);
-  await store.put(manifest, bytes);
+test('reports a damaged manifest, continues with a full backup, and still prunes', async () => {
+  const { store, runBusy, reports, notices, taken, list, end } = await start({
+    intervalMs: 10 * MINUTE_MS,
+    keepMs: 45 * MINUTE_MS,
+  });
+  await runBusy(45 * MINUTE_MS);
+  await store.flip((await store.all('backups/'))[3].name, 100);
+  await runBusy(30 * MINUTE_MS);
+  expect(notices).toEqual([expect.stringContaining('b5 is damaged')]);
+  expect([taken()[5].backup.kind, reports(), (await list())[0].id]).toEqual(['full', ['pruned', 'pruned'], 'b4']);
+  await end();
+});
+
+test('takes backups beside a slow verification, until the data is too old to build on', async () => {
+  const { store, skew, runBusy, taken, wait, end } = await start();
+  await runBusy(5000);
+  await store.flip((await store.all('objects/'))[0].name, 9);
+  const slow = wait(2 * MINUTE_MS);
+  store.beforeRead = (name) => (name.startsWith('objects/') ? slow : undefined);
+  skew.commandMs = 16 * 60 * MINUTE_MS;
+  await runBusy(MINUTE_MS);
+  expect(taken()).toHaveLength(7);
+  skew.commandMs = 20 * 60 * MINUTE_MS;
+  await runBusy(50_000);
+  expect(taken()).toHaveLength(7);
+  await runBusy(20_000);
+  expect(taken()[7].backup.kind).toBe('full');
   await end();
 });

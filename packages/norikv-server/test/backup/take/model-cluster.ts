@@ -15,6 +15,7 @@ import {
   type LogSlice,
   SESSION_IDLE_MS,
 } from '../../../src/ports/backup.js';
+import { snapshotOf } from '../repository/archive.js';
 
 const LATENCY_MS = 1;
 
@@ -78,7 +79,9 @@ export class ModelCluster implements BackupSource {
   /** Depends on all entries up to `index`. */
   snapshotAt(group: GroupId, index: number): Uint8Array {
     const entries = this.logs.get(group)!.slice(0, index);
-    return Buffer.alloc(this.snapshotBytes, `${group}/${crc32c(Buffer.concat(entries.map(({ data }) => data)))};`);
+    return snapshotOf(
+      Buffer.alloc(this.snapshotBytes - 8, `${group}/${crc32c(Buffer.concat(entries.map(({ data }) => data)))};`),
+    );
   }
 
   layout() {

@@ -4,32 +4,51 @@ import { Rng, VirtualClock } from 'nori-testkit';
 import { expect } from 'vitest';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { openWriter } from '../../../src/backup/repository/writer.js';
-import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
 import { sleep } from '../../../src/core/time/waiting.js';
 import type { LogEntry } from '../../../src/ports/backup.js';
+import { collect, RecordingStore } from '../repository/archive.js';
 import { ModelCluster } from './model-cluster.js';
 
 /** A directory that can be slow, or fail. */
-class FaultyStore extends DirectoryStore {
+class FaultyStore extends RecordingStore {
   beforeWrite: (name: string) => Promise<void> | void = () => {};
   afterWrite: (name: string) => void = () => {};
+  beforeRead: (name: string) => Promise<void> | void = () => {};
+  shuffle = (items) => items;
+
+  override async get(name, part) {
+    await this.beforeRead(name);
+    return super.get(name, part);
+  }
+
+  override async *list(prefix) {
+    yield* this.shuffle(await collect(super.list(prefix)));
+  }
 
   override async put(name: string, bytes: Uint8Array): Promise<void> {
     await this.beforeWrite(name);
     await super.put(name, bytes);
-    this.afterWrite(name);
+    await this.afterWrite(name);
   }
 }
 
 export const setUp = async (groupCount = 6, seed = 1) => {
   const clock = new VirtualClock();
   const rng = new Rng(seed);
-  const cluster = new ModelCluster(clock, groupCount);
+  /** What each wall clock adds to the virtual time. */
+  const skew = { clusterMs: 0, commandMs: 0 };
+  const skewed = (name) =>
+    new Proxy(clock, { get: (_, key) => (key === 'now' ? () => clock.now() + skew[name] : clock[key].bind(clock)) });
+  const cluster = new ModelCluster(skewed('clusterMs'), groupCount);
   const store = new FaultyStore(new MemoryFileSystem(), '/backups');
   const randomBytes = (length: number): Uint8Array => rng.bytes(length);
   const { clusterId } = cluster;
   const holder = { host: 'here', pid: 1, isAlive: () => true };
-  const writer = await openWriter(store, { clusterId, clock, randomBytes, holder, objectBytes: 64 * 1024 });
+  const notices: string[] = [];
+  const shared = { clusterId, clock: skewed('commandMs'), randomBytes };
+  const open = () =>
+    openWriter(store, { ...shared, holder, objectBytes: 64 * 1024, onNotice: (text) => notices.push(text) });
+  const writer = await open();
 
   /** Advances time until `work` has settled. */
   const finish = async <T>(work: Promise<T>): Promise<T> => {
@@ -63,7 +82,10 @@ export const setUp = async (groupCount = 6, seed = 1) => {
     cluster,
     store,
     writer,
-    options: { source: cluster, writer, clusterId, clock, randomBytes },
+    options: { source: cluster, writer, ...shared },
+    open,
+    skew,
+    notices,
     finish,
     list,
     expectWhole,

@@ -1,16 +1,16 @@
-import type { GroupId } from '../domain/cluster/groups.js';
-import type { BackupSummary } from './repository/backup.js';
-import { DamageError, type ListedBackup, listBackups, objectName, summaryOf } from './repository/layout.js';
-import { LogDecoder } from './repository/log-stream.js';
-import { noRepository, readMarker } from './repository/marker.js';
-import { checkObject } from './repository/objects.js';
-import { checkPiece } from './repository/piece-reader.js';
-import { inWriteOrder, type Piece, type StoredObject } from './repository/pieces.js';
-import { readAhead } from './repository/read-ahead.js';
-import { backupWithId } from './repository/repository.js';
-import { SnapshotCheck } from './repository/snapshot-check.js';
-import { type WalkedBackup, walkBackups } from './repository/walk.js';
-import type { ObjectStore } from './stores/object-store.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import type { BackupSummary } from './backup.js';
+import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
+import { LogDecoder } from './log-stream.js';
+import { noRepository, readMarker } from './marker.js';
+import { checkObject, getObject } from './objects.js';
+import { checkPiece } from './piece-reader.js';
+import { inWriteOrder, type Piece, type StoredObject } from './pieces.js';
+import { readAhead } from './read-ahead.js';
+import { backupWithId } from './repository.js';
+import { SnapshotCheck } from './snapshot-check.js';
+import { type WalkedBackup, walkBackups } from './walk.js';
 
 export interface Damage {
   /** Its name in the repository. */
@@ -49,7 +49,7 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
   const backups = options.id === undefined ? listing : [backupWithId(store, listing, options.id)];
   const load = async (step: Step) => ({
     step,
-    bytes: step.kind === 'object' ? await store.get(objectName(step.object.sha256)) : undefined,
+    bytes: step.kind === 'object' ? await getObject(store, step.object).catch(asDamage) : undefined,
   });
   const bytesOf = (step: Step): number => (step.kind === 'object' ? step.object.bytes : 0);
   let readBytes = 0;
@@ -57,7 +57,7 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
     if (step.kind === 'begin') verifier.begin(step.backup);
     else if (step.kind === 'end') await verifier.end(step.backup);
     else await verifier.check(step, bytes);
-    readBytes += bytes?.length ?? 0;
+    if (bytes instanceof Uint8Array) readBytes += bytes.length;
     options.onProgress?.(readBytes);
   }
   const remaining = await listBackups(store);
@@ -143,7 +143,11 @@ class Verifier {
     }
   }
 
-  async check({ listed, object, pieces }: ObjectStep, found: Uint8Array | undefined): Promise<void> {
+  async check({ listed, object, pieces }: ObjectStep, found: Uint8Array | DamageError | undefined): Promise<void> {
+    if (found instanceof DamageError) {
+      for (const { group } of pieces) this.#breakGroup(group, listed, found);
+      return;
+    }
     const objectDamage = checkObject(this.#store, object, found);
     if (objectDamage !== undefined) this.record(objectDamage);
     for (const { group, stream, piece } of pieces) {

@@ -1,0 +1,50 @@
+// Empty objects through which readers, which take no lock, inform the writer. A reader may lack the permission to
+// write, so no command fails because a note cannot be stored or deleted.
+import { BackupError } from '../backup-error.js';
+import type { ObjectStore } from '../stores/object-store.js';
+import { NOTES } from './layout.js';
+
+/** How long a pin lasts. A reader that needs longer adds another. */
+export const PIN_MS = 30 * 60_000;
+const DAMAGE_NAME = /^notes\/b\d+\.damaged$/;
+const PIN_NAME = /^notes\/(b\d+)-(\d+)-[0-9a-f]+\.pinned$/;
+
+const succeeds = (request: Promise<void>): Promise<boolean> =>
+  request.then(
+    () => true,
+    (error: unknown) => (error instanceof BackupError ? false : Promise.reject(error)),
+  );
+
+const leave = async (store: ObjectStore, name: string): Promise<string | undefined> =>
+  (await succeeds(store.put(name, new Uint8Array(0)))) ? name : undefined;
+
+/** Makes the next backup verify what it builds on. Returns the note's name if it was stored. */
+export const noteDamage = (store: ObjectStore, id: string): Promise<string | undefined> =>
+  leave(store, `${NOTES}${id}.damaged`);
+
+/** Keeps prunes from removing a backup. Returns the note's name if it was stored. @param nonce hexadecimal */
+export const pinBackup = (store: ObjectStore, id: string, nowMs: number, nonce: string): Promise<string | undefined> =>
+  leave(store, `${NOTES}${id}-${Math.floor(nowMs)}-${nonce}.pinned`);
+
+export const deleteNotes = async (store: ObjectStore, names: Iterable<string>): Promise<void> => {
+  for (const name of names) await succeeds(store.delete(name));
+};
+
+export interface Notes {
+  /** The names of the damage notes. */
+  readonly damage: string[];
+  readonly pinnedIds: Set<string>;
+  readonly expiredPins: string[];
+}
+
+export const listNotes = async (store: ObjectStore, nowMs: number): Promise<Notes> => {
+  const notes: Notes = { damage: [], pinnedIds: new Set(), expiredPins: [] };
+  for await (const { name } of store.list(NOTES)) {
+    if (DAMAGE_NAME.test(name)) notes.damage.push(name);
+    const [, id, timeMs] = PIN_NAME.exec(name) ?? [];
+    if (id === undefined) continue;
+    if (Math.abs(nowMs - Number(timeMs)) < PIN_MS) notes.pinnedIds.add(id);
+    else notes.expiredPins.push(name);
+  }
+  return notes;
+};

@@ -1,0 +1,45 @@
+// Decides which backups have expired. Any of their times may be wrong, and so may the clock of the command.
+import type { Retention } from './backup.js';
+
+const HOUR_MS = 3_600_000;
+/** A night, with room for a change to winter time. */
+const UNUSUAL_STEP_MAX_MS = 25 * HOUR_MS;
+/** This many similar intervals in a row are a schedule. */
+const SCHEDULE_INTERVALS = 3;
+const SCHEDULE_JITTER = 1.1;
+
+/**
+ * Keeps `keepMs` of history. A backup expires only if two measures agree:
+ *
+ * - Its time, or that of a later expired backup, is more than `keepMs` before `nowMs`.
+ * - The intervals between the later backups add up to more than `keepMs`.
+ *
+ * The second measure holds when all clocks jump together. A jump looks like a pause in the schedule, so an unusual
+ * interval counts only up to a limit. A step back counts against it, so that a flapping clock adds up to nothing.
+ */
+export const keepFor =
+  (keepMs: number, nowMs: number): Retention =>
+  (backups) => {
+    if (keepMs === 0 || backups.length === 0) return backups.length;
+    const limitMs = clamp(keepMs / 4, HOUR_MS, UNUSUAL_STEP_MAX_MS);
+    const intervals = backups.slice(1).map(({ timeMs }, at) => timeMs - backups[at]!.timeMs);
+    const counted = intervals.map((ms, at) => clamp(ms, -limitMs, Math.max(limitMs, usualIntervalAt(intervals, at))));
+    let ageMs = counted.reduce((sum, ms) => sum + ms, clamp(nowMs - backups.at(-1)!.timeMs, 0, HOUR_MS));
+    let expired = 0;
+    for (let at = 0; at < counted.length && ageMs > keepMs; ageMs -= counted[at++]!) {
+      if (backups[at]!.timeMs < nowMs - keepMs) expired = at + 1;
+    }
+    return expired;
+  };
+
+/** The longest interval of any schedule that the interval at `at` is part of. */
+const usualIntervalAt = (intervals: readonly number[], at: number): number => {
+  let usualMs = 0;
+  for (let from = Math.max(0, at + 1 - SCHEDULE_INTERVALS); from <= at; from++) {
+    const run = intervals.slice(from, from + SCHEDULE_INTERVALS);
+    if (run.length === SCHEDULE_INTERVALS) usualMs = Math.max(usualMs, Math.min(...run));
+  }
+  return SCHEDULE_JITTER * usualMs;
+};
+
+const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value));

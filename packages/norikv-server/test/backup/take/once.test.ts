@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest';
+import { deleteNotes, pinBackup } from '../../../src/backup/repository/notes.js';
+import { UnreadableError } from '../../../src/backup/stores/object-store.js';
+import { backUpOnce } from '../../../src/backup/take/once.js';
+import { collect } from '../repository/archive.js';
+import { setUp } from './set-up.js';
+
+const HOUR_MS = 3_600_000;
+const DATA_BYTES = 200_000;
+
+/** A repository with one backup. Each `run` is a command of its own. */
+const start = async () => {
+  const world = await setUp(2);
+  const { store, skew } = world;
+  await world.writer.close();
+  const run = async (afterHours, keepMs) => {
+    skew.clusterMs += afterHours * HOUR_MS;
+    skew.commandMs += afterHours * HOUR_MS;
+    const before = store.readBytes;
+    const writer = await world.open();
+    const taken = await world.finish(backUpOnce({ ...world.options, writer }, keepMs)).finally(() => writer.close());
+    return {
+      ...taken.backup,
+      pruned: taken.pruned?.value,
+      copies: Math.round((store.readBytes - before) / DATA_BYTES),
+    };
+  };
+  await run(1000);
+  const [{ name }] = await collect(store.list('objects/'));
+  return { ...world, run, object: name, ids: async () => (await world.list()).map(({ id }) => id) };
+};
+
+test('a backup reads the data that it builds on every 20 hours, and once even if it prunes', async () => {
+  const { run, cluster } = await start();
+  const copies = [];
+  for (const hours of [1, 18, 1, 19, 24, -5, 24, 24, 24]) copies.push((await run(hours)).copies);
+  expect(copies).toEqual([0, 0, 1, 0, 1, 1, 1, 1, 1]);
+  expect(await run(24, 50 * HOUR_MS)).toMatchObject({ pruned: { keptBackups: 3 }, copies: 1 });
+  cluster.write();
+  cluster.compact();
+  expect(await run(24)).toMatchObject({ kind: 'full', copies: 0 });
+});
+
+test.each(['clusterMs', 'commandMs'])('one clock is enough to make a verification due: %s', async (clock) => {
+  const { run, store, object, skew, notices, expectWhole } = await start();
+  await store.flip(object, 9);
+  skew[clock] += 20 * HOUR_MS;
+  expect(await run(0)).toMatchObject({ id: 'b2', kind: 'full' });
+  expect(notices).toEqual([expect.stringContaining(`b1 is damaged: ${object}`)]);
+  await expectWhole('b2');
+});
+
+test('a backup that its prune finds damaged is replaced by a full one', async () => {
+  const { run, store, object, ids, expectWhole } = await start();
+  await store.flip(object, 9);
+  expect(await run(1, 0)).toMatchObject({ id: 'b3', kind: 'full' });
+  expect(await ids()).toEqual(['b3']);
+  await expectWhole('b3');
+});
+
+test('an object on a bad sector is replaced, instead of failing every backup', async () => {
+  const { run, store, object, cluster, expectWhole } = await start();
+  store.beforeRead = (name) => {
+    if (name === object) throw new UnreadableError('DESTINATION_UNAVAILABLE', 'I/O error.', 'EIO');
+  };
+  cluster.write();
+  expect(await run(24)).toMatchObject({ kind: 'full' });
+  await expectWhole('b2');
+});
+
+test('a destination that drops every new object keeps its old backup', async () => {
+  const { run, store, cluster, expectWhole } = await start();
+  store.afterWrite = (name) => name.startsWith('objects/') && store.delete(name);
+  cluster.write();
+  await expect(run(1, 0)).rejects.toMatchObject({ code: 'BACKUP_CORRUPT' });
+  await expectWhole('b1');
+});
+
+test('a pin keeps a backup until its reader ends, or for half an hour', async () => {
+  const { run, store, options, ids } = await start();
+  const pin = await pinBackup(store, 'b1', options.clock.now(), 'aa');
+  expect((await run(0.25, 0)).pruned).toMatchObject({
+    removedBackups: 0,
+    warnings: [expect.stringContaining('pinned')],
+  });
+  await deleteNotes(store, [pin]);
+  await pinBackup(store, 'b2', options.clock.now(), 'bb');
+  await run(0.25, 0);
+  expect(await ids()).toEqual(['b2', 'b3']);
+  await run(0.25, 0);
+  expect([await ids(), await collect(store.list('notes/'))]).toEqual([['b4'], []]);
+});

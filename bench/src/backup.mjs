@@ -14,7 +14,7 @@ const QUICK = { records: 20_000, rounds: 1 };
 const USAGE = `npm run bench -- backup [options]
 
 Takes a data set of 1 KiB records, and one of a tenth of its size, through all backup commands. It takes about
-12 minutes, and needs about 15 GiB in the temporary directory.
+15 minutes, and needs about 15 GiB in the temporary directory.
 
   --quick        smoke test with ${QUICK.records} records
   --records N    records of the larger data set (default ${DEFAULTS.records})
@@ -53,9 +53,10 @@ const rowsOf = (small, large) => {
   const [during, without] = [latency.during, latency.without].map((windows) => mean(p99sOf(windows)));
   const [importRate, putRate] = [records / commands.import.seconds, records / large.loadSeconds];
   return [
-    row('put p99 at half load during a backup; without', milliseconds, during, without, 2, 1.1),
+    row('put p99 at half load during a backup; without', milliseconds, during, without, 3, 1.2),
+    row('backup at half load; on the idle cluster', seconds, mean(latency.backupSeconds), latency.idleSeconds, 3, 1),
     row('restored and serving; loaded by puts', seconds, large.servingSeconds, large.loadSeconds, 1, 0.2),
-    row('second backup after 1 % changed; first', size, large.incrementalBytes, large.fullBytes, 0.1, 0.02),
+    row('second backup after 1 % changed; first', size, large.incrementalBytes, large.fullBytes, 0.02, 0.01),
     row("import rate; the SDK's best put rate", perSecond, importRate, putRate, 0.7, 1),
     ...Object.entries(commands).map(([name, { peakMib }]) =>
       row(`memory of ${name}; at a tenth of the data`, mebibytes, peakMib, small.commands[name].peakMib, 1.5, 1),
@@ -67,7 +68,7 @@ const notesOf = ({ latency, commands, clusterLoadSeconds }, bestCallers) => [
   `half load is ${perSecond(latency.perSecond)}; p99 of each window: ` +
     `${p99sOf(latency.during).map(milliseconds).join(', ')} during, ` +
     `${p99sOf(latency.without).map(milliseconds).join(', ')} without; ` +
-    `the backups took ${latency.during.map(({ backupSeconds }) => seconds(backupSeconds)).join(', ')}`,
+    `the backups took ${latency.backupSeconds.map(seconds).join(', ')}`,
   `the SDK was fastest with ${bestCallers} callers; loading three nodes took ${seconds(clusterLoadSeconds)}`,
   Object.entries(commands)
     .map(([name, command]) => `${name} ${seconds(command.seconds)}`)

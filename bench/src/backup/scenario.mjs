@@ -44,8 +44,18 @@ const changeOnePercent = (cluster, records) =>
     return writeAll(job, (index) => client.put(keyAt(index * CHANGED_EVERY), values[index % values.length]));
   });
 
-/** Put latency at half the peak rate, in windows of the length of a throttled backup: none, backup, none, … */
+/**
+ * Put latency at half the peak rate, in windows of the length of a backup at the full default rate. A backup that
+ * yields spans several windows. The one in which it ends counts only if it is the first.
+ */
 const measureLatency = async (cluster, records, dir, rounds) => {
+  const backUp = async () => {
+    const repository = join(dir, 'under-load');
+    const { seconds } = await runCommand(['backup', repository, ...endpointsOf(cluster)]);
+    return { seconds, remove: () => rmSync(repository, { recursive: true }) };
+  };
+  const idle = await backUp();
+  idle.remove();
   const job = jobFor(cluster, records);
   const durationMs = Math.max(1000, (1000 * records * VALUE_BYTES) / THROTTLE_BYTES_PER_S);
   const closed = { ...job, task: 'closed', callers: CALLERS, warmupMs: WARMUP_MS, durationMs: durationMs / 2 };
@@ -56,16 +66,22 @@ const measureLatency = async (cluster, records, dir, rounds) => {
     assertClean(result);
     return result;
   };
-  const results = { perSecond, without: [await window()], during: [] };
+  const results = { perSecond, idleSeconds: idle.seconds, backupSeconds: [], without: [await window()], during: [] };
   for (let round = 0; round < rounds; round++) {
-    const repository = join(dir, 'under-load');
     let backup;
-    const result = await window(() => {
-      backup = runCommand(['backup', repository, ...endpointsOf(cluster)]);
+    let isRunning = true;
+    const start = () => {
+      backup = backUp().finally(() => (isRunning = false));
       backup.catch(() => {});
-    });
-    results.during.push({ ...result, backupSeconds: (await backup).seconds });
-    rmSync(repository, { recursive: true });
+    };
+    results.during.push(await window(start));
+    while (isRunning) {
+      const result = await window();
+      if (isRunning) results.during.push(result);
+    }
+    const { seconds, remove } = await backup;
+    results.backupSeconds.push(seconds);
+    remove();
     results.without.push(await window());
   }
   return results;

@@ -94,6 +94,7 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),
     verifyAgeMs: 3_600_000 * parseNumber('--verify-hours', flags.verifyHours, 0, 8760),
+    yieldsToClients: command.getOptionValueSource('maxMbPerS') !== 'cli',
     bytesPerSecond: 1024 * 1024 * parseNumber('--max-mb-per-s', flags.maxMbPerS, 0, 1_000_000),
   };
 };

@@ -14,6 +14,7 @@ import {
   SESSION_IDLE_MS,
   type SnapshotRead,
 } from '../../ports/backup.js';
+import { LatencyYield } from './latency-yield.js';
 
 const RENEW_INTERVAL_MS = SESSION_IDLE_MS / 6;
 /** A failed call is repeated at least once, and for this long, which covers a switch to another endpoint. */
@@ -43,6 +44,8 @@ export interface ReadSessionOptions {
   readonly randomBytes: (length: number) => Uint8Array;
   /** The limit for all reads together. 0, the default, is unlimited. */
   readonly bytesPerSecond?: number | undefined;
+  /** Reads snapshots more slowly while the nodes' clients suffer. Logs never yield, because they must keep up. */
+  readonly yieldsToClients?: boolean | undefined;
   /** Called with the size of each response. */
   readonly onBytes?: ((bytes: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -56,6 +59,7 @@ export class ReadSession {
   readonly #options: ReadSessionOptions;
   readonly #id: string;
   readonly #readBytes: number;
+  readonly #yield: LatencyYield | undefined;
   /** The nodes that may have holds. */
   readonly #nodes = new Set<string>();
   readonly #stop = new AbortController();
@@ -69,6 +73,7 @@ export class ReadSession {
     this.#id = toHex(options.randomBytes(16));
     const share = Math.floor((options.bytesPerSecond || Number.POSITIVE_INFINITY) / READS_PER_SECOND);
     this.#readBytes = Math.min(READ_BYTES_MAX, Math.max(READ_BYTES_MIN, share));
+    this.#yield = options.yieldsToClients ? new LatencyYield(options.source, options.clock) : undefined;
     this.#dueMs = options.clock.monotonic();
     setMaxListeners(0, this.#stop.signal);
     if (options.signal?.aborted) this.#onAbort();
@@ -94,7 +99,7 @@ export class ReadSession {
     const bytes = await this.#call(nodeId, (node) =>
       node.readSnapshot(this.#id, { ...read, bytesMax: this.#readBytes }),
     );
-    await this.#throttle(bytes?.length ?? 0);
+    await this.#throttle(bytes?.length ?? 0, this.#yield?.shareFor(this.#nodes));
     return bytes;
   }
 
@@ -160,12 +165,12 @@ export class ReadSession {
   }
 
   /** Concurrent readers share one schedule, which spaces their reads evenly. */
-  async #throttle(bytes: number): Promise<void> {
+  async #throttle(bytes: number, share = 1): Promise<void> {
     const { clock, bytesPerSecond, onBytes } = this.#options;
     onBytes?.(bytes);
     if (!bytesPerSecond) return;
     const nowMs = clock.monotonic();
-    this.#dueMs = Math.max(this.#dueMs, nowMs - CREDIT_MS) + (1000 * bytes) / bytesPerSecond;
+    this.#dueMs = Math.max(this.#dueMs, nowMs - CREDIT_MS) + (1000 * bytes) / (share * bytesPerSecond);
     if (this.#dueMs - nowMs >= 1) await sleep(clock, this.#dueMs - nowMs, this.#stop.signal);
   }
 }

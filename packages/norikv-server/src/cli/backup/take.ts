@@ -1,5 +1,6 @@
 // Runs `norikv backup DEST`, once or with --follow, and prints what happens.
 import { randomBytes } from 'node:crypto';
+import { constants, getPriority, setPriority } from 'node:os';
 import { systemClock as clock } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/repository/backup.js';
@@ -34,10 +35,13 @@ export interface BackupRequest {
   readonly keepMs: number | undefined;
   readonly verifyAgeMs: number;
   readonly bytesPerSecond: number;
+  /** True unless the operator has chosen a rate. */
+  readonly yieldsToClients: boolean;
 }
 
 export const runBackup = async (session: SessionOptions, dest: string, request: BackupRequest): Promise<void> => {
-  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond } = request;
+  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond, yieldsToClients } = request;
+  if (yieldsToClients) lowerPriority();
   const store = await openDestinationToWrite(dest);
   const stop = new AbortController();
   const { signal } = stop;
@@ -58,7 +62,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
         if (intervalMs === undefined) line.update(() => `Verified ${formatBytes(bytes)}`);
       },
     });
-    const options = { source, writer, clusterId, clock, randomBytes, isFull, bytesPerSecond, signal };
+    const options = { source, writer, clusterId, clock, randomBytes, isFull, bytesPerSecond, yieldsToClients, signal };
     try {
       if (lastBackupMs !== undefined && writer.latest === undefined && (await listBackups(store)).length === 0) {
         line.note(
@@ -78,6 +82,15 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
     if (intervalMs === undefined || error !== signal.reason) throw error;
   } finally {
     line.end();
+  }
+};
+
+/** Lets a node on the same machine run first. */
+const lowerPriority = (): void => {
+  try {
+    setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+  } catch {
+    // The command keeps its normal priority.
   }
 };
 

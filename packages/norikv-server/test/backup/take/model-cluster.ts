@@ -32,6 +32,7 @@ export class ModelNode {
   readonly compacted = new Map<GroupId, number>();
   readonly sessions = new Map<string, Session>();
   snapshotBytesRead = 0;
+  clientP99Ms = 0;
 
   constructor(readonly id: string) {}
 }
@@ -138,6 +139,7 @@ export class ModelCluster implements BackupSource {
           connected: [],
           users: this.users,
           isFenced: false,
+          clientP99Ms: node.clientP99Ms,
         })),
       setFence: () => Promise.reject(new Error('A backup must not set a fence.')),
       hold: (id, requests) => inSession('hold', id, (holds) => requests.map((each) => this.#hold(node, holds, each))),

@@ -251,3 +251,20 @@ describe('failures', () => {
     }
   });
 });
+
+test.each([
+  ['no clients', () => 0, 0.95, 1.05],
+  ['clients that it does not disturb', () => 4, 1.05, 1.3],
+  ['clients whose latency it raises', (bytesRead) => (bytesRead > 50_000 ? 40 : 4), 2.5, 3],
+])('a backup that yields takes its share of virtual time with %s', async (_, p99Of, ratioMin, ratioMax) => {
+  const { cluster, clock, options, finish } = await setUp(24);
+  const [node] = cluster.nodes;
+  cluster.beforeCall = () => {
+    node.clientP99Ms = p99Of(node.snapshotBytesRead);
+  };
+  const startMs = clock.monotonic();
+  await finish(takeBackup({ ...options, bytesPerSecond: 60_000, yieldsToClients: true }));
+  const ratio = (clock.monotonic() - startMs) / 40_000;
+  expect(ratio).toBeGreaterThan(ratioMin);
+  expect(ratio).toBeLessThan(ratioMax);
+});

@@ -76,6 +76,8 @@ export interface NodeConfig {
   readonly scrubBytesPerSecond?: number;
   /** From the start of one scrub pass to the start of the next. Default: a day. */
   readonly scrubIntervalMs?: number;
+  /** Age of the last backup beyond which it is a health problem; 0 disables the check. Default: 26 hours. */
+  readonly maxBackupAgeMs?: number;
   /** Largest tolerated clock difference from the majority, milliseconds; 0 disables the check. Default: 2,000. */
   readonly maxClockSkewMs?: number;
   /** The number of Raft groups, used only when the cluster is bootstrapped. Default: one per shard. */

@@ -356,6 +356,15 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Time from the start of one scrub pass to the start of the next',
   },
   {
+    key: 'max-backup-age-s',
+    field: 'maxBackupAgeMs',
+    kind: { type: 'integer', min: 0, max: 315_360_000, scale: 1000 },
+    default: 93_600,
+    unit: 's',
+    placeholder: 'N',
+    description: 'Time without a backup after which the node reports a health problem; 0 disables the check',
+  },
+  {
     key: 'max-clock-skew-ms',
     field: 'maxClockSkewMs',
     kind: { type: 'integer', min: 100, max: 86_400_000, zeroDisables: true },

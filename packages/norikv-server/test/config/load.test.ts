@@ -138,6 +138,7 @@ describe('values', () => {
       snapshotBytesPerSecond: 32 * 1024 * 1024,
       scrubBytesPerSecond: 4 * 1024 * 1024,
       scrubIntervalMs: 86_400_000,
+      maxBackupAgeMs: 93_600_000,
       ballastBytes: 64 * 1024 * 1024,
       drainTimeoutMs: 0,
       allowedHosts: ['kv.example', '::1'],

@@ -127,14 +127,29 @@ groups:
         annotations:
           summary: "Event loop lag on {{ $labels.instance }} is high"
           description: The node is CPU-bound, which delays all requests. Check for very large requests, or add a node.
-      # Silent before the first backup. A node that was down has missed reports, so the latest time of all nodes counts.
+      # The latest plausible time of all nodes counts. Nodes export a time in their own future as 0.
       - alert: NoriKVBackupOld
-        expr: time() - max by (job) (norikv_last_backup_timestamp_seconds) > 26 * 3600
+        expr: time() - max by (job) (norikv_last_backup_timestamp_seconds > 0 <= time() + 300) > 26 * 3600 or min by (job) (norikv_last_backup_age_seconds and norikv_last_backup_timestamp_seconds > 0) > 26 * 3600
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: Check the log of the job that runs `norikv backup`. This rule expects one backup a day.
+      # `up` exists while nodes are down too, so restarts do not reset the wait.
+      - alert: NoriKVBackupMissing
+        expr: count by (job) (up{job="norikv"}) unless count by (job) (norikv_last_backup_timestamp_seconds)
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: "No node of {{ $labels.job }} reports a backup"
+          description: Schedule `norikv backup`, or check the log of the job that runs it.
+      - alert: NoriKVBackupTimeAhead
+        expr: count by (job) (norikv_last_backup_timestamp_seconds == 0 or norikv_last_backup_timestamp_seconds > time() + 300)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup of {{ $labels.job }} is dated in the future"
+          description: Its age is unknown. Synchronize the clocks, then run `norikv backup`.
       # Only nodes with TLS export the metrics below.
       - alert: NoriKVCertificateExpires
         expr: norikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400

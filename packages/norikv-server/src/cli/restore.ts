@@ -39,7 +39,7 @@ export const restoreCommand = (): Command =>
     .argument('<DEST>', 'the backups: a directory, or s3://BUCKET/PREFIX')
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
     .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, but 24 for 1024)")
-    .option('--replace', 'let running Node.js clients of the former cluster accept the new one')
+    .option('--replace', 'let running clients of the former cluster accept the new one')
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
       // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
@@ -170,9 +170,10 @@ const describe = (restored: Restored, ownerNote: string | undefined, isDefaultId
     `Node ${nodeId} is the only member of the new cluster ${clusterId}.`,
     isDefaultId ? `${nodeId} is the default ID. For a node with another ID, restore again with --node-id.` : undefined,
     replacesClusterId === null
-      ? 'Node.js clients that are still running refuse a new cluster until they are restarted.'
+      ? 'Clients that are still running refuse a new cluster until they are restarted.'
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
     users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
+    'Point scheduled backups to a new destination: this one belongs to the former cluster.',
     ownerNote,
     'Start the node, and then any other nodes with empty data directories:',
     `  ${restored.startCommand}`,

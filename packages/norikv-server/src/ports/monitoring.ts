@@ -87,6 +87,16 @@ export interface ReportedModes {
   readonly auth: string;
 }
 
+/** What a node knows about the cluster's last backup. */
+export interface BackupStatus {
+  /** The time of its cut. Undefined before the first backup. */
+  readonly timeMs: number | undefined;
+  /** Before the first backup, the age of the node's data directory. Undefined if `timeMs` is in the future. */
+  readonly ageMs: number | undefined;
+  /** The setting `max-backup-age-s`. 0: a backup is never overdue. */
+  readonly maxAgeMs: number;
+}
+
 /** A node's report on itself. */
 export interface NodeReport {
   /** The current time on the node's clock. */
@@ -109,6 +119,8 @@ export interface NodeReport {
   readonly security?: ReportedModes;
   /** Older nodes do not send it. */
   readonly integrity?: IntegrityStatus;
+  /** Older nodes do not send it. */
+  readonly backup?: BackupStatus | undefined;
 }
 
 /** A member of the cluster. */

@@ -22,6 +22,8 @@ export interface BackupDependencies {
   readonly users: UserDirectory;
   readonly fs: FileSystem;
   readonly lastBackupPath: string;
+  /** When the data directory was created. */
+  readonly createdAtMs: number;
   readonly clock: Clock;
   readonly time: ClusterTime;
   /** The cluster's time, or the node's own while that is unknown. */
@@ -42,7 +44,8 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
   const { cluster, users, clock, time, nowMs, meter, logger } = deps;
   const { store, log, history } = deps.opened;
   const { meta, peers } = cluster;
-  const lastBackup = new LastBackup({ file: new AtomicFile(deps.fs, deps.lastBackupPath), nowMs, meter, logger });
+  const file = new AtomicFile(deps.fs, deps.lastBackupPath);
+  const lastBackup = new LastBackup({ file, createdAtMs: deps.createdAtMs, clock, nowMs, meter, logger });
   await lastBackup.load();
   const holds = new ReplicaHolds({ store, log, history, clock, meter, logger });
   const participant = new CutParticipant({ store, log, history, clock });

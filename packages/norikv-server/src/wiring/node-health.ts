@@ -7,6 +7,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
+import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { Router } from '../core/service/router.js';
@@ -15,13 +16,17 @@ import { asGroupId, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import type { ClusterSnapshot, NodeStatus } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
-import type { NodeReport } from '../ports/monitoring.js';
+import type { BackupStatus, NodeReport } from '../ports/monitoring.js';
 import type { ServedBackups } from './backup.js';
 import type { ClusterRuntime } from './cluster.js';
 import type { ServedIntegrity } from './integrity.js';
 import type { NodeSecurity } from './security.js';
 import type { OpenedStore } from './store.js';
 import type { ServedWatches } from './watch.js';
+
+/** The default of `maxBackupAgeMs`: a daily backup may take two hours. */
+const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
+const BACKUP_POLL_INTERVAL_MS = 60_000;
 
 /** The parts of a node that appear during its start. */
 export interface StartedParts {
@@ -57,6 +62,8 @@ export class NodeHealth {
   readonly #startedMs: number;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
+  /** Learns of backups that completed before this node joined, or while it was unreachable. */
+  readonly #backupPoller: PeerPoller;
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
 
   constructor(deps: NodeHealthDependencies) {
@@ -65,6 +72,9 @@ export class NodeHealth {
     this.#startedMs = clock.monotonic();
     this.#exportHealth = healthGauges(meter);
     this.#exportCache = cacheMetrics(meter);
+    this.#backupPoller = new PeerPoller(clock, BACKUP_POLL_INTERVAL_MS, (_nodeId, report) => {
+      if (report?.backup?.timeMs !== undefined) parts.backups?.lastBackup.merge(report.backup.timeMs);
+    });
     this.watcher = new ClusterWatcher({
       clock: { now: nowMs, monotonic: () => clock.monotonic() },
       nodeId: config.nodeId,
@@ -112,9 +122,11 @@ export class NodeHealth {
       measures,
       security: security?.sample(view, cluster?.calls),
       integrity: integrity?.status(),
+      backup: this.#backupStatus(),
     };
     this.#exportHealth(input);
     backups?.lastBackup.sample();
+    this.#backupPoller.poll(cluster?.calls);
     monitor.sample(input, readTotals(registry, measures, process, atMs));
   }
 
@@ -126,7 +138,15 @@ export class NodeHealth {
       ...report,
       ...(parts.security === undefined ? {} : { security: parts.security.modes }),
       ...(parts.integrity === undefined ? {} : { integrity: parts.integrity.status() }),
+      backup: this.#backupStatus(),
     };
+  }
+
+  #backupStatus(): BackupStatus | undefined {
+    const { config, parts } = this.#deps;
+    if (parts.backups === undefined) return undefined;
+    const { timeMs, ageMs } = parts.backups.lastBackup;
+    return { timeMs, ageMs, maxAgeMs: config.maxBackupAgeMs ?? MAX_BACKUP_AGE_MS };
   }
 
   status(): NodeStatus {

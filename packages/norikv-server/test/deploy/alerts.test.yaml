@@ -5,8 +5,8 @@ tests:
   - name: an old backup alerts once per cluster, and a node that missed a report does not
     interval: 5m
     input_series:
-      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: 0x620 }
-      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db2"}', values: 0x287 86400x332 }
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: 1x620 }
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db2"}', values: 1x287 86400x332 }
     alert_rule_test:
       - { eval_time: 49h, alertname: NoriKVBackupOld, exp_alerts: [] }
       - eval_time: 51h
@@ -16,9 +16,52 @@ tests:
             exp_annotations:
               summary: The last backup of norikv is 1d 3h 0m 0s old
               description: Check the log of the job that runs `norikv backup`. This rule expects one backup a day.
-  - name: a cluster that was never backed up does not alert
+  - name: a cluster that was never backed up alerts despite a restart, until its first backup
     interval: 5m
     input_series:
-      - { series: 'up{job="norikv", instance="db1"}', values: 1x620 }
-    alert_rule_test:
-      - { eval_time: 51h, alertname: NoriKVBackupOld, exp_alerts: [] }
+      - { series: 'up{job="norikv", instance="db1"}', values: 1x100 0 1x250 }
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: _x330 99000x20 }
+    promql_expr_test:
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples: []
+      - expr: *firing
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="NoriKVBackupMissing"}', value: 1 }
+      - expr: *firing
+        eval_time: 28h
+        exp_samples: []
+  - name: a time that the node knows to be in the future alerts until the next backup
+    interval: 5m
+    input_series:
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: 0x12 3600x12 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1h
+        exp_samples:
+          - { labels: '{alertname="NoriKVBackupTimeAhead"}', value: 1 }
+      - expr: *firing
+        eval_time: 2h
+        exp_samples: []
+  - name: a future time on an older node does not hide an old backup
+    interval: 5m
+    input_series:
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: 31536000x330 }
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db2"}', values: 1x330 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="NoriKVBackupOld"}', value: 1 }
+          - { labels: '{alertname="NoriKVBackupTimeAhead"}', value: 1 }
+  - name: a wrong time that has since passed does not hide an old backup
+    interval: 5m
+    input_series:
+      - { series: 'norikv_last_backup_timestamp_seconds{job="norikv", instance="db1"}', values: 86400x330 }
+      - { series: 'norikv_last_backup_age_seconds{job="norikv", instance="db1"}', values: 0+300x330 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="NoriKVBackupOld"}', value: 1 }

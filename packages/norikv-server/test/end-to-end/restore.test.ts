@@ -135,7 +135,7 @@ test('a restored node serves alone, is joined by blank nodes, and can then be lo
   const gossip = await Promise.all([1, 2, 3].map(() => freeGossipAddress()));
   const member = (number: number, dataDir = join(dir, `n${number}`)) => {
     const flags = { 'data-dir': dataDir, 'gossip-addr': gossip[number - 1]!, join: gossip.join(), expect: '3' };
-    return start(`n${number}`, flags, 2 * HOUR_MS);
+    return start(`n${number}`, { ...flags, 'max-backup-age-s': '3600' }, 2 * HOUR_MS);
   };
   const joining = Promise.all([member(1), member(2)]);
   await vi.waitFor(() => readdirSync(join(dir, 'n1')) && readdirSync(join(dir, 'n2')), { timeout: 60_000 });
@@ -148,6 +148,11 @@ test('a restored node serves alone, is joined by blank nodes, and can then be lo
     }
   };
   await asRoot(original, (cluster) => vi.waitFor(() => expectVoters(cluster), { timeout: 150_000, interval: 200 }));
+  const env = { ...admin.env, NORIKV_ENDPOINTS: [...others, original].map(({ rpcAddress }) => rpcAddress).join() };
+  const problems = expect.arrayContaining([expect.objectContaining({ code: 'BACKUP_OVERDUE', critical: false })]);
+  await expect
+    .poll(async () => JSON.parse((await norikv(['status', '-o', 'json'], { env })).text), { timeout: 60_000 })
+    .toMatchObject(new Array(3).fill({ ready: true, lastBackupMs: backup.timeMs, problems }));
   await original.stop('lost');
 
   await using after = await connect(others, token);

@@ -8,10 +8,13 @@ import { BackupArchive } from './backup-archive.js';
 import { checkCut, type ObservedCut } from './backup-oracles.js';
 import { backupSource } from './backup-source.js';
 import type { Caller } from './caller.js';
+import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 
 /** Each is replayed in the end, which costs more than taking it. */
 const BACKUPS_MAX = 4;
+/** Longer than the interval at which nodes ask their peers for the time of the last backup. */
+const LEARN_MS = 70_000;
 const CHAIN_KEYS = 32;
 /** Longer than any run. */
 const TTL_MS = 3_600_000;
@@ -117,6 +120,7 @@ export class Backups {
    */
   async check(): Promise<void> {
     await this.#backUp(this.#rng);
+    await this.#checkMissedReport();
     for (const node of this.#sim.nodes) node.kill(false);
     const { writes } = this.#sim.shared;
     const backups = this.#cuts.flatMap(({ cut, beganAt, backupId: id }) => {
@@ -126,6 +130,20 @@ export class Backups {
     const [restored, ...others] = this.#rng.shuffle(backups);
     for (const { id, expectation } of others) await this.archive.checkKeys(id, expectation);
     await this.archive.checkRestore(restored!.id, restored!.expectation);
+  }
+
+  /** A node that is down when a backup is reported learns of it from its peers. */
+  async #checkMissedReport(): Promise<void> {
+    const sim = this.#sim;
+    const [missing, informed] = this.#rng.shuffle(sim.nodes.filter((node) => node.parts !== undefined));
+    const timeOf = (node: SimulatedNode): number => node.parts?.backups.lastBackup.timeMs ?? 0;
+    missing!.kill(this.#rng.chance(0.5));
+    await backupSource(sim, this.#rng, { name: 'backup', endpoint: informed! }).recordBackup(sim.clock.now());
+    const reportedMs = timeOf(informed!);
+    await sim.restart(missing!);
+    await sim.eventually(LEARN_MS, () =>
+      timeOf(missing!) >= reportedMs ? undefined : `${missing!.nodeId} has not learned of the last backup`,
+    );
   }
 
   #observed({ timeMs, positions }: Cut, beganAt: number, backupId: string | undefined): ObservedCut {

@@ -378,7 +378,7 @@ export class SimulatedNode {
           clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
         // Health checks cost CPU time, and only these profiles check their results.
-        if (profile.hasWrongClocks || profile.scenario !== undefined) check();
+        if (profile.hasWrongClocks || profile.takesBackups || profile.scenario !== undefined) check();
         return () => {};
       },
     };

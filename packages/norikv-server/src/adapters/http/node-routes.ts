@@ -45,6 +45,7 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     activeGroups: status.activeGroups,
     storage: status.storage,
     log: status.log,
+    ...(status.lastBackupMs !== undefined && { lastBackupMs: status.lastBackupMs }),
   };
 };
 

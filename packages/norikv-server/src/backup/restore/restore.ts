@@ -2,6 +2,7 @@ import { version as VERSION } from '../../../package.json';
 import { AtomicFile } from '../../adapters/storage/atomic-file.js';
 import { identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
 import { registeredVersion, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
@@ -56,7 +57,7 @@ export interface RestoreReport {
  *  3. Store each group's applied state without its configuration, so that the node becomes its only replica, and with
  *     a higher term, so that no version of the source cluster is issued again.
  *  4. Write the meta state of a bootstrapped cluster with the backup's users. The node therefore starts all groups with
- *     its log, and never serves without the users.
+ *     its log, and never serves without the users. Record the backup as the new cluster's last one.
  *  5. Commit the directory.
  *
  * The node's first start creates the Raft log, which begins at these states as it does after a received snapshot.
@@ -76,6 +77,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
     const identity = { clusterId, createdAtMs: clock.now(), phase: 'formed', members: [nodeId], ...groups } as const;
     const dirs = await target.begin(identityOf(nodeId, identity));
     const { bytes, level } = await writeTables(withProgress(options, regrouping), dirs, regrouping);
+    await new AtomicFile(fs, dirs.lastBackup).save(encodeLastBackup(backup.timeMs));
     // This also syncs the store's directory, from which the temporary files have been removed.
     await new AtomicFile(fs, dirs.meta).save(metaFile(options, users, level));
     await options.beforeCommit?.();

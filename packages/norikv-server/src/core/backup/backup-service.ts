@@ -99,7 +99,7 @@ export class BackupService implements BackupSource {
     return nodeId === this.#nodeId ? this.local : lazyMember(() => this.#other(nodeId));
   }
 
-  /** A member that misses the report keeps an earlier time, so alert rules use the latest time of all members. */
+  /** A member that misses the report learns the time from its peers later. */
   async recordBackup(timeMs: number): Promise<void> {
     const { connected, relay } = this.#opened();
     await Promise.allSettled([this.local, ...connected().map(relay)].map((member) => member.recordBackup(timeMs)));

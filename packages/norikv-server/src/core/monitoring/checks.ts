@@ -4,6 +4,7 @@
 
 import { asSentence } from '../../domain/punctuation.js';
 import { describeSkew } from '../time/clock-reporter.js';
+import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 import { integrityConditions } from './integrity-checks.js';
@@ -301,12 +302,14 @@ const securityProblems: Check = ({ security }) => (security === undefined ? NONE
 const integrityProblems: Check = ({ integrity, atMs }) =>
   integrity === undefined ? NONE : integrityConditions(integrity, atMs);
 
+const backupProblems: Check = ({ backup }) => (backup === undefined ? NONE : backupConditions(backup));
+
 const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(nodes, replication.zonesAtRisk);
 
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
   ...[integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall],
-  ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems],
+  ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
 ];
 
 /** Runs every check. */

@@ -1,7 +1,7 @@
 // The input of the health checks.
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
-import type { ReportedModes } from '../../ports/monitoring.js';
+import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ReplicationHealth } from './replication.js';
@@ -66,4 +66,6 @@ export interface HealthInput {
   readonly security?: SecurityHealth | undefined;
   /** Undefined while the node starts. */
   readonly integrity?: IntegrityStatus | undefined;
+  /** Undefined while the node starts. */
+  readonly backup?: BackupStatus | undefined;
 }

@@ -37,7 +37,7 @@ describe.each([2, 3])('a restore of 2 groups as %i', (groupCount) => {
 
   const expectComplete = async (fs: MemoryFileSystem, context: string): Promise<void> => {
     expect(await stateOf(fs), context).toBe('complete');
-    expect(await fs.readdir(`${DATA_DIR}/store-0`), context).toEqual(['meta', 'raft', 'tables']);
+    expect(await fs.readdir(`${DATA_DIR}/store-0`), context).toEqual(['last-backup', 'meta', 'raft', 'tables']);
     expect(await new AtomicFile(fs, `${DATA_DIR}/store-0/meta`).load(), context).toBeDefined();
     await using restored = await openRestored(fs);
     expect([restored.machines.size, Object.keys(restored.rows()).length], context).toEqual([groupCount, 12]);

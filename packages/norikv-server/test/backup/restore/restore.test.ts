@@ -61,7 +61,7 @@ describe('the restored directory', () => {
     await restore(fs, source.reader(), { groupCount: to });
 
     expect(await fs.readdir(DATA_DIR)).toEqual(['NORIKV', 'store-0']);
-    expect(await fs.readdir(`${DATA_DIR}/store-0`)).toEqual(['meta', 'raft', 'tables']);
+    expect(await fs.readdir(`${DATA_DIR}/store-0`)).toEqual(['last-backup', 'meta', 'raft', 'tables']);
     expect((await openDir(fs)).identity).toMatchObject({ ...identity, clusterId: CLUSTER_ID, members: ['n1'] });
     await using restored = await openRestored(fs);
     const formats = new Set([...restored.storage.appliedStates().values()].map((state) => state[0]));

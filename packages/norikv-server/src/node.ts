@@ -494,6 +494,7 @@ class NodeLifecycle {
       fs: this.#fs,
       clientP99Ms: () => this.#monitor.clientP99Ms,
       lastBackupPath: (await dataDir.store()).lastBackup,
+      createdAtMs: dataDir.identity?.createdAtMs ?? this.#nowMs(),
       clock: this.#clock,
       time: this.#time,
       nowMs: () => this.#nowMs(),

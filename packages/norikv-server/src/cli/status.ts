@@ -2,6 +2,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
+import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin } from './admin.js';
@@ -157,8 +158,11 @@ const resultText = (result: NodeResult): string => {
   ]);
 };
 
-const backupText = (timeMs: number): string =>
-  `${new Date(timeMs).toISOString()} (${formatDuration(Math.max(0, Date.now() - timeMs))} ago)`;
+const backupText = (timeMs: number): string => {
+  const nowMs = Date.now();
+  const age = isInFuture(timeMs, nowMs) ? 'in the future' : `${formatDuration(Math.max(0, nowMs - timeMs))} ago`;
+  return `${new Date(timeMs).toISOString()} (${age})`;
+};
 
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const resultObject = (result: NodeResult): Record<string, unknown> => {

@@ -1,50 +1,16 @@
-// Decides whether every Raft group keeps a caught-up majority without one node.
+// norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
 import type { ClusterView, StatusResponse } from 'norikv-protocol';
-import { withNodeId } from '../core/monitoring/merge.js';
+import { type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
 import { asSentence } from '../domain/punctuation.js';
-import { callAdmin, readView, shardsOf } from './admin.js';
+import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
 
-/** The status of each member; undefined if it did not respond. */
-export type MemberStatuses = ReadonlyMap<string, Pick<StatusResponse, 'ready' | 'problems'> | undefined>;
-
-/** Why stopping the node would make data unavailable, as sentences. Empty: it is safe to stop. */
+/** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
-  const isReady = (id: string): boolean => statuses.get(id)?.ready === true;
-  const atRisk = shardsOf(view, nodeId).filter(
-    (replicas) => 2 * replicas.filter((id) => id !== nodeId && isReady(id)).length <= replicas.length,
-  );
-  const obstacles: string[] = [];
-  if (atRisk.length > 0) {
-    obstacles.push(`${atRisk.length} of ${view.shardCount} shards would have no majority of ready replicas.`);
-    for (const id of new Set(atRisk.flat().sort())) {
-      if (id === nodeId || isReady(id)) continue;
-      obstacles.push(`Node ${id} ${statuses.get(id) === undefined ? 'does not respond' : 'is not ready'}.`);
-    }
-    return obstacles;
-  }
-  // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
-  if (!isReady(nodeId)) return obstacles;
-  obstacles.push(...metaObstacles(view, nodeId, isReady));
-  for (const [id, status] of statuses) {
-    for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(withNodeId(message, id));
-    }
-  }
-  return obstacles;
-};
-
-const metaObstacles = ({ nodes }: ClusterView, nodeId: string, isReady: (id: string) => boolean): string[] => {
-  const voters = nodes.filter(({ metaVoter }) => metaVoter).map((node) => node.nodeId);
-  const down = (voters.length > 0 ? voters : nodes.map((node) => node.nodeId)).filter((id) => !isReady(id));
-  // An older node does not name the voters, of which there are at most five.
-  const isAtRisk =
-    voters.length === 0 ? down.length >= 2 : voters.includes(nodeId) && 2 * (down.length + 1) >= voters.length;
-  if (!isAtRisk) return [];
-  if (down.length === 0) return [`The meta group would lose its majority: its only voters are ${voters.join(', ')}.`];
-  return [`The meta group could lose its majority: ${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} not ready.`];
+  const groups = replicasByShard(view).map((replicas) => ({ shards: 1, replicas }));
+  return stopObstacles({ nodes: view.nodes, groups }, statuses, nodeId);
 };
 
 /** Asks every member, at the address that the cluster advertises for it. @throws CommandFailure */

@@ -22,6 +22,10 @@ test('any node of a healthy cluster is safe to stop', () => {
   expect(safeNodes({})).toEqual(IDS);
 });
 
+test('an overdue backup blocks no node', () => {
+  expect(safeNodes({ n1: { ready: true, problems: [{ code: 'BACKUP_OVERDUE', message: 'Old.' }] } })).toEqual(IDS);
+});
+
 test('a node that is down or not ready blocks only those that share a group with it', () => {
   expect(safeNodes({ n1: undefined })).toEqual(['n1', 'n4', 'n5']);
   expect(safeNodes({ n5: { ready: false, problems: [] } })).toEqual(['n1', 'n2', 'n5']);

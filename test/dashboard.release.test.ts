@@ -28,6 +28,9 @@ const faultsOf = async (page: Page): Promise<string[]> => {
   return excess === 0 ? faults : [...faults, `${excess} pixels too wide`];
 };
 
+const expectTile = (page: Page, name: string, text: RegExp): Promise<void> =>
+  expect.poll(() => page.locator(`.tile dt:text-is("${name}") + dd`).textContent(), { timeout: 30_000 }).toMatch(text);
+
 describe.skipIf(lacksChromium())('the dashboard', () => {
   let cluster: TestCluster;
   let browser: Browser;
@@ -88,12 +91,30 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.close();
   });
 
+  test('shows the operational state, and calls no node safe to stop once the feed is silent', async () => {
+    const page = await browser.newPage();
+    let isSilent = false;
+    await page.routeWebSocket(/events/, (socket) =>
+      socket.connectToServer().onMessage((message) => isSilent || socket.send(message)),
+    );
+    await page.goto(cluster.httpEndpoints[0]!);
+    await page.getByText('The cluster has no backup.').waitFor();
+    await expectTile(page, 'TLS', /^off/);
+    await expectTile(page, 'Feature level', /^3 Not held/);
+    await expectTile(page, 'Safe to stop', /^3 of 3/);
+    isSilent = true;
+    await page.getByRole('heading', { name: 'No current data' }).waitFor();
+    await expectTile(page, 'Safe to stop', /^unknown/);
+    await page.close();
+  });
+
   test('fails over when its node is killed, and shows that node going down and returning', async () => {
     const page = await open('light', 1440);
     await cluster.kill('n1');
     await page.getByText('Node n1 is unreachable.', { exact: true }).first().waitFor({ timeout: 30_000 });
     expect(new URL(page.url()).origin).not.toBe(cluster.httpEndpoints[0]);
     expect(await page.locator('.incidents').textContent()).toMatch(/Became leader of \d+ Raft group/);
+    await expectTile(page, 'Safe to stop', /^0 of 3/);
     await page.keyboard.press('3');
     await page.locator('section', { hasText: 'Elections and snapshots' }).getByText('Became leader').first().waitFor();
     await page.keyboard.press('2');
@@ -159,6 +180,8 @@ describe.skipIf(lacksChromium())('the dashboard of a secure cluster', () => {
     await submit(page, ` ${token} `);
     await page.getByText('Live via n1').waitFor();
     expect(await stored(page)).toEqual([[token], 0, '']);
+    await expectTile(page, 'Authentication', /^require/);
+    await expectTile(page, 'Certificate expiry', /^in \d+ days/);
     await page.reload();
     await page.getByRole('link', { name: 'Keys' }).click();
     await page.getByRole('button', { name: 'Search' }).click();

@@ -11,7 +11,9 @@ const PROBE_MS = 2000;
 
 export interface Listener {
   frame(frame: ClusterFrame): void;
-  /** The connection was closed or timed out. `access` tells whether the node still responds. */
+  /** The connection was closed or timed out. */
+  closed(): void;
+  /** Follows `closed`. `access` tells whether the node still responds. */
   lost(access: Exclude<AccessResult, 'refused'>): void;
   /** The node requires a token, or another one. The subscription has ended. */
   refused(): void;
@@ -52,6 +54,7 @@ export const follow = (listener: Listener, others: () => readonly string[]): voi
       isOver = true;
       clearTimeout(silence);
       socket.close();
+      listener.closed();
       // A browser hides why a WebSocket was refused, so ask again with a plain request.
       const access = isSilent ? 'unreachable' : await checkAccess();
       if (access === 'refused') return listener.refused();

@@ -1,6 +1,9 @@
 // The health banner: the overall status, then each problem with its start time and advice.
+import { groupProblems, type ProblemGroup } from '../src/core/monitoring/merge.js';
 import type { ClusterReport } from '../src/ports/monitoring.js';
 import { duration, time } from './format.js';
+import type { Model } from './model.js';
+import { lacksBackup } from './operations.js';
 
 interface Summary {
   readonly mood: 'good' | 'warn' | 'bad';
@@ -26,30 +29,54 @@ const serviceOf = ({ groups }: ClusterReport): string => {
     : `${lost} of ${groups.length} Raft groups have no leader. Their keys cannot be read or written.`;
 };
 
-export const HealthBanner = ({ report, isShort }: { readonly report: ClusterReport; readonly isShort: boolean }) => {
-  const { mood, text } = summaryOf(report);
-  const { problems, atMs } = report;
+const Entry = ({ problem, nowMs }: { readonly problem: ProblemGroup; readonly nowMs: number }) => {
+  const { isCritical, sinceMs, message, advice, nodeIds, otherMessages } = problem;
+  return (
+    <li class={isCritical ? 'critical' : ''}>
+      <strong>{message}</strong>
+      {otherMessages.length > 0 && (
+        <details>
+          <summary>
+            {nodeIds.length > 1
+              ? `The same problem on ${nodeIds.length} nodes: ${nodeIds.join(', ')}`
+              : `${otherMessages.length} more`}
+          </summary>
+          {otherMessages.map((other) => (
+            <p key={other}>{other}</p>
+          ))}
+        </details>
+      )}
+      <span>{advice}</span>
+      <time>
+        Since {time(sinceMs)}, {duration(nowMs - sinceMs)} ago
+      </time>
+    </li>
+  );
+};
+
+export const HealthBanner = ({ model, isShort }: { readonly model: Model; readonly isShort: boolean }) => {
+  const { report, isLive } = model;
+  const { mood, text } = isLive ? summaryOf(report) : { mood: 'warn', text: 'No current data' };
+  const problems = groupProblems(report.nodes.map(({ nodeId, report: own }) => [nodeId, own?.problems ?? []]));
   const starting = report.nodes.flatMap(({ nodeId, report: own }) =>
     own === undefined || own.ready ? [] : [`${nodeId}: ${own.reasons.join('; ')}`],
   );
   return (
     <section class={`verdict ${mood}`} aria-label="Cluster health">
       <h2 aria-live="polite">{text}</h2>
-      <p>{serviceOf(report)}</p>
+      <p>
+        {isLive ? serviceOf(report) : `The page shows the cluster as of ${time(report.atMs)}.`}
+        {lacksBackup(report) && <b class="warn"> The cluster has no backup.</b>}
+      </p>
       {isShort && problems.length > 0 ? (
         <p>
-          {problems[0]!.message} <a href="#overview">Details</a>
+          {problems[0]!.message}{' '}
+          <a href="#overview">{problems.length > 1 ? `All ${problems.length} problems` : 'Details'}</a>
         </p>
       ) : (
         <ol>
-          {problems.map(({ code, isCritical, sinceMs, message, advice }) => (
-            <li key={`${code}${message}`} class={isCritical ? 'critical' : ''}>
-              <strong>{message}</strong>
-              <span>{advice}</span>
-              <time>
-                Since {time(sinceMs)}, {duration(atMs - sinceMs)} ago
-              </time>
-            </li>
+          {problems.map((problem) => (
+            <Entry key={problem.key} problem={problem} nowMs={report.atMs} />
           ))}
         </ol>
       )}

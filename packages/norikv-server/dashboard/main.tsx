@@ -78,6 +78,7 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
         setModel(take(frame));
         setConnection('');
       },
+      closed: () => setModel((last) => last && { ...last, isLive: false }),
       lost: (access) => setConnection(LOST[access]),
       refused: onRefused,
       moving: (address) => setConnection(`is unreachable. Switching to ${address}`),
@@ -118,7 +119,7 @@ const Dashboard = ({ onRefused }: { readonly onRefused: () => void }) => {
       <main class={connection === '' ? '' : 'old'}>
         {model !== undefined && (
           <>
-            <HealthBanner report={model.report} isShort={chosen !== 'overview'} />
+            <HealthBanner model={model} isShort={chosen !== 'overview'} />
             <View model={model} />
           </>
         )}

@@ -5,6 +5,8 @@ import { SAMPLE_FIELDS } from '../src/ports/monitoring.js';
 
 export interface Model {
   readonly report: ClusterReport;
+  /** False once the connection is lost: the report is then out of date. */
+  readonly isLive: boolean;
   /** By node, oldest first. */
   readonly samples: ReadonlyMap<string, readonly Sample[]>;
   /** Newest first. */
@@ -45,5 +47,10 @@ export const take = ({ report, isWhole }: ClusterFrame): Model => {
     const fineMs = fine[0]?.atMs ?? Number.POSITIVE_INFINITY;
     return [nodeId, [...coarse.filter(({ atMs }) => atMs < fineMs), ...fine]];
   });
-  return { report, samples: new Map(samples), incidents: incidents.take(report, isWhole, report.atMs - KEPT_MS) };
+  return {
+    report,
+    isLive: true,
+    samples: new Map(samples),
+    incidents: incidents.take(report, isWhole, report.atMs - KEPT_MS),
+  };
 };

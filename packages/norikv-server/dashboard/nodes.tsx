@@ -1,9 +1,10 @@
-// The Nodes view: resource usage, gossip state and membership events.
-import type { ClusterNode } from '../src/ports/monitoring.js';
+// The Nodes view: resource usage, security, problems, gossip state and membership events.
+import type { ClusterNode, Problem } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { EventList, isMembershipEvent } from './events.js';
 import { bytes, count, duration, milliseconds, plural, share } from './format.js';
 import type { Model } from './model.js';
+import { certificateExpiry, type Indicator, nodeSafeToStop, securityMode } from './operations.js';
 
 const stateOf = ({ state, leaving, report }: ClusterNode): readonly [mood: string, text: string] => {
   if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'stopped' : 'unreachable'];
@@ -21,7 +22,29 @@ const Meter = ({ label, value, text }: { readonly label: string; readonly value:
   </div>
 );
 
-const Node = ({ node, position }: { readonly node: ClusterNode; readonly position: number }) => {
+const Row = ({ name, value, mood }: { readonly name: string } & Indicator) => (
+  <>
+    <dt>{name}</dt>
+    <dd class={mood}>{value}</dd>
+  </>
+);
+
+const Problems = ({ problems }: { readonly problems: readonly Problem[] }) => (
+  <details open>
+    <summary>{plural(problems.length, 'problem')}</summary>
+    <ul class="problems">
+      {problems.map(({ isCritical, message }) => (
+        <li key={message} class={isCritical ? 'bad' : 'warn'}>
+          {message}
+        </li>
+      ))}
+    </ul>
+  </details>
+);
+
+const Node = ({ model, position }: { readonly model: Model; readonly position: number }) => {
+  const node = model.report.nodes[position]!;
+  const stop = nodeSafeToStop(node, model.isLive);
   const { nodeId, zone, version, httpAddress, report } = node;
   const [mood, text] = stateOf(node);
   const latest = report?.latest;
@@ -61,6 +84,14 @@ const Node = ({ node, position }: { readonly node: ClusterNode; readonly positio
           </dl>
         </>
       )}
+      <dl>
+        <Row name="TLS" {...securityMode([node], 'tls')} />
+        <Row name="Authentication" {...securityMode([node], 'auth')} />
+        <Row name="Certificate expiry" {...certificateExpiry([node], model.report.atMs)} />
+        <Row name="Safe to stop" {...stop} />
+      </dl>
+      {stop.note !== undefined && <small>{stop.note}</small>}
+      {report !== undefined && report.problems.length > 0 && <Problems problems={report.problems} />}
     </article>
   );
 };
@@ -111,7 +142,7 @@ export const Nodes = ({ model }: { readonly model: Model }) => {
     <>
       <section class="cards" aria-label={plural(nodes.length, 'node')}>
         {nodes.map((node, position) => (
-          <Node key={node.nodeId} node={node} position={position} />
+          <Node key={node.nodeId} model={model} position={position} />
         ))}
       </section>
       {nodes.length > 1 && <Matrix nodes={nodes} />}

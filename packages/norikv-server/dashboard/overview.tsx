@@ -3,16 +3,19 @@ import { Chart } from './chart.js';
 import { EventList } from './events.js';
 import { count, milliseconds, share } from './format.js';
 import type { Model } from './model.js';
+import { backupAge, certificateExpiry, featureLevel, type Indicator, safeToStop, securityMode } from './operations.js';
 
-const Tile = ({ name, value }: { readonly name: string; readonly value: string }) => (
+const Tile = ({ name, value, note, mood }: { readonly name: string } & Indicator) => (
   <div class="tile">
     <dt>{name}</dt>
-    <dd>{value}</dd>
+    <dd class={mood}>
+      {value} {note !== undefined && <small>{note}</small>}
+    </dd>
   </div>
 );
 
 export const Overview = ({ model }: { readonly model: Model }) => {
-  const { nodes } = model.report;
+  const { nodes, atMs } = model.report;
   const latest = nodes.flatMap(({ report }) => report?.latest ?? []);
   const sum = (of: (sample: (typeof latest)[number]) => number): number =>
     latest.reduce((all, sample) => all + of(sample), 0);
@@ -28,6 +31,14 @@ export const Overview = ({ model }: { readonly model: Model }) => {
           name="Highest disk usage"
           value={share(most(({ diskBytes, diskFreeBytes }) => 1 - diskFreeBytes / Math.max(1, diskBytes)))}
         />
+      </dl>
+      <dl class="tiles">
+        <Tile name="Last backup" {...backupAge(nodes)} />
+        <Tile name="Certificate expiry" {...certificateExpiry(nodes, atMs)} />
+        <Tile name="TLS" {...securityMode(nodes, 'tls')} />
+        <Tile name="Authentication" {...securityMode(nodes, 'auth')} />
+        <Tile name="Feature level" {...featureLevel(model.report)} />
+        <Tile name="Safe to stop" {...safeToStop(nodes, model.isLive)} />
       </dl>
       <div class="charts">
         <Chart

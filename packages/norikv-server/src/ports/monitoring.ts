@@ -97,6 +97,22 @@ export interface BackupStatus {
   readonly maxAgeMs: number;
 }
 
+/** When a node's certificates expire, in milliseconds since the epoch. */
+export interface CertificateExpiry {
+  readonly nodeMs: number;
+  /** The first CA above the node's certificate to expire, if any is known. */
+  readonly caMs: number | undefined;
+}
+
+/** The cluster's feature level, as a node knows it. */
+export interface ReportedLevel {
+  readonly current: number;
+  /** The highest level that the builds of all members have. */
+  readonly supported: number;
+  /** The level above which the cluster may not rise. 0: it is not held. */
+  readonly heldAt: number;
+}
+
 /** A node's report on itself. */
 export interface NodeReport {
   /** The current time on the node's clock. */
@@ -121,6 +137,10 @@ export interface NodeReport {
   readonly integrity?: IntegrityStatus;
   /** Older nodes do not send it. */
   readonly backup?: BackupStatus | undefined;
+  /** Absent with `tls=off`. Older nodes do not send it. */
+  readonly certificateExpiry?: CertificateExpiry | undefined;
+  /** Older nodes do not send it. */
+  readonly featureLevel?: ReportedLevel | undefined;
 }
 
 /** A member of the cluster. */
@@ -141,6 +161,8 @@ export interface ClusterMember {
 export interface ClusterNode extends ClusterMember {
   /** Undefined if the node does not respond, or runs a version without reports. */
   readonly report: NodeReport | undefined;
+  /** Why the node is not safe to stop, as sentences. Empty: it is safe. Undefined: current reports are missing. */
+  readonly stopObstacles?: readonly string[] | undefined;
 }
 
 /** A Raft group. */

@@ -1,7 +1,13 @@
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
+import type { Verdict } from '../adapters/requests/readiness.js';
 import { cacheMetrics, watchBudget } from '../adapters/telemetry/memory-monitor.js';
-import { type ProcessSample, readHealthCounters, readTotals } from '../adapters/telemetry/monitoring-input.js';
+import {
+  type ProcessSample,
+  readFeatureLevel,
+  readHealthCounters,
+  readTotals,
+} from '../adapters/telemetry/monitoring-input.js';
 import { machineMemory } from '../config/machine-memory.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
@@ -52,6 +58,8 @@ export interface NodeHealthDependencies {
   readonly logger: Logger;
   readonly monitor: NodeMonitor;
   readonly service: KvService;
+  /** Readiness as clients see it, which also covers a drain and access control. Undefined before the node listens. */
+  readonly readiness: () => Verdict | undefined;
   readonly parts: Readonly<StartedParts>;
 }
 
@@ -132,13 +140,17 @@ export class NodeHealth {
 
   /** @param sinceMs older samples and events are omitted */
   report(sinceMs: number): NodeReport {
-    const { monitor, nowMs, parts } = this.#deps;
+    const { monitor, nowMs, parts, readiness, registry } = this.#deps;
+    const certificate = parts.security?.credentials.certificate;
     const report = monitor.report(this.status(), this.view(), nowMs(), sinceMs);
     return {
       ...report,
+      ...readiness(),
       ...(parts.security === undefined ? {} : { security: parts.security.modes }),
       ...(parts.integrity === undefined ? {} : { integrity: parts.integrity.status() }),
       backup: this.#backupStatus(),
+      certificateExpiry: certificate && { nodeMs: certificate.expiresMs, caMs: certificate.caExpiresMs },
+      featureLevel: readFeatureLevel(registry),
     };
   }
 

@@ -2,6 +2,7 @@
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
 import { type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
+import type { ReportedLevel } from '../../ports/monitoring.js';
 
 /** @param writes cumulative writes per shard @param lateMs the current event loop lag */
 export const readHealthCounters = (
@@ -28,6 +29,17 @@ export const readHealthCounters = (
     responses,
     writes: writes.slice(),
     lateMs,
+  };
+};
+
+/** Undefined until the node knows its cluster. */
+export const readFeatureLevel = (registry: MetricRegistry): ReportedLevel | undefined => {
+  const current = sumOf(registry, 'cluster_feature_level');
+  if (current === 0) return undefined;
+  return {
+    current,
+    supported: sumOf(registry, 'cluster_feature_level_supported'),
+    heldAt: sumOf(registry, 'cluster_feature_level_hold'),
   };
 };
 

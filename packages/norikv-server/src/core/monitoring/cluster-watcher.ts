@@ -12,11 +12,14 @@ import type {
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import { mergeProblems } from './merge.js';
 import { groupsOf } from './replication.js';
+import { stopObstacles } from './stop-safety.js';
 
 const POLL_INTERVAL_MS = 900;
 const CALL_TIMEOUT_MS = 2000;
 /** A node's last report is hidden once it has not responded for this long. */
 const SILENT_MS = 5000;
+/** An older report does not count towards whether a node is safe to stop. */
+const CURRENT_MS = 2500;
 const KEPT_MS = 3_600_000;
 
 /** What the watcher needs from the local node. */
@@ -107,8 +110,13 @@ export class ClusterWatcher implements ClusterWatch {
       this.#polledMs = nowMs;
       this.#poll(cluster);
     }
+    const obstacles = this.#stopObstacles(cluster, nowMs);
     const nodes = cluster.nodes.map(
-      (node): ClusterNode => ({ ...node, report: this.#reportOf(node.nodeId, from, nowMs) }),
+      (node): ClusterNode => ({
+        ...node,
+        report: this.#reportOf(node.nodeId, from, nowMs),
+        stopObstacles: obstacles.get(node.nodeId),
+      }),
     );
     const report = {
       atMs: clock.now(),
@@ -129,6 +137,26 @@ export class ClusterWatcher implements ClusterWatch {
       this.#groups = { revision: cluster.revision, groups: groupsOf(cluster, this.#node.groupOfShard()) };
     }
     return this.#groups.groups;
+  }
+
+  /** By node ID. It omits a node without a current report, and all nodes while a connected one has none. */
+  #stopObstacles(cluster: ClusterSnapshot, nowMs: number): ReadonlyMap<string, string[]> {
+    const { nodes } = cluster;
+    const connected = new Set([this.#node.nodeId, ...(this.#node.calls()?.reachable() ?? [])]);
+    const reports = new Map<string, NodeReport>();
+    for (const { nodeId, state } of nodes) {
+      if (state !== 'alive' || !connected.has(nodeId)) continue;
+      const known = this.#known.get(nodeId);
+      if (known === undefined || nowMs - known.respondedMs > CURRENT_MS) return new Map();
+      reports.set(nodeId, known.report);
+    }
+    const groups = this.groupsOf(cluster).map(({ shards, replicas }) => ({
+      shards,
+      replicas: replicas.map((position) => nodes[position]?.nodeId ?? ''),
+    }));
+    // The node is starting, and does not know the placement yet.
+    if (groups.length === 0) return new Map();
+    return new Map(Array.from(reports.keys(), (id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
   }
 
   #newestMs(nodeId: string): number {

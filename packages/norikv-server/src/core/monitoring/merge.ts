@@ -5,6 +5,9 @@ import type { ClusterReport, HistoryEntry, Problem } from '../../ports/monitorin
 export const withNodeId = (message: string, nodeId: string): string =>
   message.replaceAll('This node', `Node ${nodeId}`).replaceAll('this node', `node ${nodeId}`);
 
+const bySeverity = (a: Problem, b: Problem): number =>
+  Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs || (a.message <= b.message ? -1 : 1);
+
 /** Removes duplicates, and sorts critical problems first, then oldest first. @param found problems by node ID */
 export const mergeProblems = (found: Iterable<readonly [string, readonly Problem[]]>): Problem[] => {
   const merged = new Map<string, Problem>();
@@ -12,13 +15,45 @@ export const mergeProblems = (found: Iterable<readonly [string, readonly Problem
     for (const problem of problems) {
       const message = withNodeId(problem.message, nodeId);
       const known = merged.get(message);
-      if (known !== undefined && known.sinceMs <= problem.sinceMs) continue;
+      if (known !== undefined && bySeverity(known, { ...problem, message }) <= 0) continue;
       merged.set(message, { ...problem, message, advice: withNodeId(problem.advice, nodeId) });
     }
   }
-  return [...merged.values()].sort(
-    (a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs || (a.message < b.message ? -1 : 1),
-  );
+  return [...merged.values()].sort(bySeverity);
+};
+
+/** One problem that one or more nodes report. */
+export interface ProblemGroup extends Problem {
+  /** Identifies the group while the figures in its nodes' messages change. */
+  readonly key: string;
+  readonly nodeIds: readonly string[];
+  /** What the other nodes say about themselves, whose figures may differ from those in `message`. */
+  readonly otherMessages: readonly string[];
+}
+
+/**
+ * Like {@link mergeProblems}, but also joins what several nodes report about themselves with the same code and advice.
+ * A group has the message of its most severe problem, and the start of its oldest.
+ */
+export const groupProblems = (found: Iterable<readonly [string, readonly Problem[]]>): ProblemGroup[] => {
+  const groups = new Map<string, [string, Problem[]][]>();
+  for (const [nodeId, problems] of found) {
+    for (const problem of problems) {
+      const { code, message, advice } = problem;
+      const key = `${code} ${withNodeId(message, nodeId) === message ? message : advice}`;
+      groups.set(key, [...(groups.get(key) ?? []), [nodeId, [problem]]]);
+    }
+  }
+  return Array.from(groups, ([key, members]): ProblemGroup => {
+    const merged = mergeProblems(members);
+    return {
+      ...merged[0]!,
+      key,
+      sinceMs: Math.min(...merged.map(({ sinceMs }) => sinceMs)),
+      nodeIds: [...new Set(members.map(([nodeId]) => nodeId))],
+      otherMessages: merged.slice(1).map(({ message }) => message),
+    };
+  }).sort(bySeverity);
 };
 
 /** A history entry and the nodes that reported it. */

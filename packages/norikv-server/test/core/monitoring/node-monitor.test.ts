@@ -5,12 +5,12 @@ import { expect, test } from 'vitest';
 import { ClusterWatcher, encodeReport } from '../../../src/core/monitoring/cluster-watcher.js';
 import { EventHistory } from '../../../src/core/monitoring/event-history.js';
 import type { HealthInput } from '../../../src/core/monitoring/health-input.js';
-import { MergedEvents, mergeProblems } from '../../../src/core/monitoring/merge.js';
+import { groupProblems, MergedEvents, mergeProblems } from '../../../src/core/monitoring/merge.js';
 import { NodeMonitor } from '../../../src/core/monitoring/node-monitor.js';
 import { groupsOf } from '../../../src/core/monitoring/replication.js';
 import { quantileMs, SampleHistory, sampleOf, type Totals } from '../../../src/core/monitoring/sample-history.js';
 import type { ClusterSnapshot, NodeStatus } from '../../../src/ports/kv.js';
-import { type ClusterReport, SAMPLE_FIELDS } from '../../../src/ports/monitoring.js';
+import { type ClusterReport, type NodeReport, SAMPLE_FIELDS } from '../../../src/ports/monitoring.js';
 
 const NO_DURATIONS = { bounds: [0.001, 0.01, 0.1], counts: [0, 0, 0, 0] };
 const LEVELS = {
@@ -119,6 +119,23 @@ test('merges identical problems and replaces "this node" with the node ID', () =
   expect(merged.map(({ sinceMs, message }) => [sinceMs, message])).toEqual([
     [9, 'The disk of node n1 is full.'],
     [3, 'Node n3 is unreachable.'],
+  ]);
+});
+
+test('groups a problem that several nodes have, whatever their figures, but not those about different nodes', () => {
+  const slow = (ms: number) => {
+    return { code: 'SLOW', isCritical: ms > 50, sinceMs: ms, message: `This node takes ${ms} ms.`, advice: 'Fix it.' };
+  };
+  const away = (id: string) => ({ ...slow(1), code: 'AWAY', message: `Node ${id} is unreachable.` });
+  const dead = { ...away('n5'), isCritical: true, sinceMs: 2 };
+  const found = { n1: [slow(20), away('n4'), away('n5')], n2: [slow(90), away('n4')], n3: [slow(30), dead] };
+  expect(groupProblems(Object.entries(found))).toMatchObject([
+    { message: 'Node n5 is unreachable.', isCritical: true, otherMessages: [] },
+    {
+      ...{ message: 'Node n2 takes 90 ms.', isCritical: true, sinceMs: 20, nodeIds: ['n1', 'n2', 'n3'] },
+      otherMessages: ['Node n1 takes 20 ms.', 'Node n3 takes 30 ms.'],
+    },
+    { message: 'Node n4 is unreachable.', isCritical: false, otherMessages: [] },
   ]);
 });
 
@@ -260,4 +277,40 @@ test('incidents of a restarted node do not reuse the ids of its previous process
     return events.since(0)[0]!.id;
   });
   expect(ids[1]).toBeGreaterThan(ids[0]!);
+});
+
+test.each([
+  { fault: 'disconnected', seconds: 1, safe: [false, false, undefined] },
+  { fault: 'suspect', seconds: 1, safe: [false, false, undefined] },
+  { fault: 'not ready', seconds: 2, safe: [false, false, true] },
+  { fault: 'silent', seconds: 3, safe: [undefined, undefined, undefined] },
+])('the other two nodes cease to be safe to stop when one is $fault', async ({ fault, seconds, safe }) => {
+  const clock = new VirtualClock();
+  let third = 'well';
+  const report = (ready: boolean) => ({ ready, problems: [], history: [], incidents: [] }) as unknown as NodeReport;
+  const watcher = new ClusterWatcher({
+    ...{ clock, nodeId: 'n1', report: () => report(true), groupOfShard: () => new Uint16Array(1) },
+    view: () => ({
+      ...viewOf('alive', 'alive', third === 'suspect' ? 'suspect' : 'alive'),
+      ...{ shardLeaders: [1], replicaCounts: [3], replicas: [1, 2, 3] },
+    }),
+    calls: () => ({
+      reachable: () => (third === 'disconnected' ? ['n2'] : ['n2', 'n3']),
+      call: async (nodeId) => {
+        if (nodeId === 'n3' && third === 'silent') throw new Error('timed out');
+        return encodeReport(report(nodeId === 'n2' || third !== 'not ready'));
+      },
+    }),
+  });
+  const second = async () => {
+    const { nodes } = watcher.since(0).report;
+    await new Promise(setImmediate);
+    await clock.advanceAsync(1000);
+    return nodes.map(({ stopObstacles }) => stopObstacles && stopObstacles.length === 0);
+  };
+  expect(await second()).toEqual([undefined, undefined, undefined]);
+  expect(await second()).toEqual([true, true, true]);
+  third = fault;
+  for (let i = 1; i < seconds; i++) await second();
+  expect(await second()).toEqual(safe);
 });

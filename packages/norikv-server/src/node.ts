@@ -231,6 +231,7 @@ class NodeLifecycle {
       logger: this.#logger,
       monitor: this.#monitor,
       service: this.#service,
+      readiness: () => this.#listeners?.readiness.verdict(),
       parts: this.#parts,
     });
   }

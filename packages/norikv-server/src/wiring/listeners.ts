@@ -68,7 +68,7 @@ export const createAccess = (deps: ListenerDependencies): Access => {
 /** The node's two client-facing listeners: the RPC port and the HTTP port. */
 export class Listeners {
   readonly #access: Access;
-  readonly #readiness: Readiness;
+  readonly readiness: Readiness;
   readonly #clientPort: ClientPort;
   readonly #httpPort: HttpPort;
   /** host:port; empty before {@link Listeners.listen}. */
@@ -93,7 +93,7 @@ export class Listeners {
       allowedHosts: [...config.allowedHosts, ...advertised],
       allowedOrigins: config.allowedOrigins ?? [],
     };
-    this.#readiness = common.readiness;
+    this.readiness = common.readiness;
     const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
     this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax } });
     this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr, heldBytesMax });
@@ -107,7 +107,7 @@ export class Listeners {
 
   /** Waits for the requests in flight, then closes both listeners. */
   async drain(timeoutMs: number): Promise<void> {
-    this.#readiness.drain();
+    this.readiness.drain();
     await Promise.all([this.#clientPort.drain(timeoutMs), this.#httpPort.drain(timeoutMs)]);
     await this.close();
   }

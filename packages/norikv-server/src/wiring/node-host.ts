@@ -14,7 +14,9 @@ export interface NodeHost {
   /** Lets a simulated node register as an older release. Default: the level of this build. */
   readonly featureLevel?: number;
   /** Creates the client-facing listeners. */
-  ports(deps: ListenerDependencies): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'listen' | 'drain' | 'close'>;
+  ports(
+    deps: ListenerDependencies,
+  ): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'drain' | 'close'>;
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;

@@ -347,6 +347,7 @@ export class SimulatedNode {
         return {
           rpcAddress: formatAddress(address),
           httpAddress: formatAddress(httpAddr),
+          readiness,
           listen: async () => void (await port.listen()),
           drain: async (timeoutMs) => {
             readiness.drain();

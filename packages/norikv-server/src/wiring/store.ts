@@ -1,4 +1,5 @@
 // Assembles a node's store from the WAL, the Raft log and the LSM tree.
+
 import type { Clock, FileSystem } from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
@@ -6,6 +7,7 @@ import type { PeerTransport } from 'nori-raft';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { BallastedStorage } from '../adapters/raft/ballasted-storage.js';
 import { RaftLog } from '../adapters/raft/raft-log.js';
+import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
 import { LOG_BYTES_MAX, Store } from '../core/store/store.js';
@@ -35,6 +37,7 @@ export interface StoreSettings {
   readonly historyBytes?: number | undefined;
   /** Rate limit for all Raft snapshots that this node sends. Default: 32 MiB. */
   readonly snapshotBytesPerSecond?: number | undefined;
+  readonly anchorsPath: string;
   readonly ballastPath: string;
   /** 0: none. */
   readonly ballastBytes: number;
@@ -125,6 +128,7 @@ export const openStore = async (
     const { store, report } = await Store.open({
       log,
       logHistory: () => log.history(),
+      anchorFile: new AtomicFile(fs, settings.anchorsPath),
       clock,
       time: environment.time,
       meter,

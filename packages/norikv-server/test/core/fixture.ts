@@ -46,6 +46,7 @@ const SETTINGS: StoreSettings = {
   memtableBytes: 64 * 1024,
   blockCacheBytes: 1024 * 1024,
   logSegmentBytes: 64 * 1024,
+  anchorsPath: '/data/time-anchors',
   ballastPath: '/data/ballast',
   ballastBytes: 0,
   fsync: 'batch',

@@ -70,6 +70,7 @@ export class StoreCluster {
       memtableBytes: 256 * MIB,
       blockCacheBytes: MIB,
       logSegmentBytes: 8 * MIB,
+      anchorsPath: '/tables/time-anchors',
       ballastPath: '/ballast',
       ballastBytes: 0,
       fsync: 'batch',

@@ -80,6 +80,8 @@ export interface StoreDirs {
   readonly lastBackup: string;
   /** The file with the verdicts of `norikv check`. */
   readonly lastCheck: string;
+  /** The file with the groups' times at some log positions. */
+  readonly timeAnchors: string;
 }
 
 export interface DataDirOptions {
@@ -165,6 +167,17 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
       await lock.release();
       throw error;
     }
+  } catch (error) {
+    throw asStartupError(dir, error);
+  }
+};
+
+/** The identity in a directory of any node. Undefined if it has none. @throws StartupError */
+export const readIdentity = async (fs: FileSystem, dir: string): Promise<DataIdentity | undefined> => {
+  const path = `${dir}/${IDENTITY_FILE}`;
+  try {
+    if ((await fs.stat(dir))?.kind !== 'directory' || (await fs.stat(path)) === undefined) return undefined;
+    return parse(dir, await readSmall(fs, path));
   } catch (error) {
     throw asStartupError(dir, error);
   }
@@ -294,6 +307,7 @@ export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs>
     fence: `${store}/fence`,
     lastBackup: `${store}/last-backup`,
     lastCheck: `${store}/last-check`,
+    timeAnchors: `${store}/time-anchors`,
   };
   const oldLog = `${store}/log`;
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {

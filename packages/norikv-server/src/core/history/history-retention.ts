@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { timestampOf } from '../../domain/kv/timed-position.js';
 import type { EffectStorage } from '../../ports/effect-storage.js';
 import type { LogHistory } from '../../ports/log-history.js';
 
@@ -98,7 +98,7 @@ export class HistoryRetention {
       const timed = entries.find(({ data }) => data.length > 0);
       next += entries.length;
       if (timed === undefined) continue;
-      this.#oldest = { group, after, timeMs: new ByteReader(timed.data).varint() };
+      this.#oldest = { group, after, timeMs: timestampOf(timed.data) };
       return this.#oldest.timeMs;
     }
     return undefined;

@@ -12,6 +12,7 @@ import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
+import type { MetaFile } from '../../ports/meta-file.js';
 import type {
   CommittedEntry,
   EntryPosition,
@@ -23,6 +24,7 @@ import type {
   StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
+import { GroupTimelines } from '../history/group-timelines.js';
 import { HistoryRetention } from '../history/history-retention.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
 import { sleepUnref, within } from '../time/waiting.js';
@@ -68,6 +70,8 @@ export interface StoreDependencies {
   readonly log: ReplicatedLog;
   /** Available once the log has started. */
   readonly logHistory: () => LogHistory;
+  /** See {@link GroupTimelines}. */
+  readonly anchorFile: MetaFile;
   /** Opens the storage with the store's hooks. */
   readonly openStorage: (hooks: StorageHooks) => Promise<Storage>;
   readonly clock: Clock;
@@ -107,6 +111,7 @@ export interface StoreDependencies {
  */
 export class Store implements StoreStateMachine {
   readonly damage: ReplicaDamage;
+  readonly timelines: GroupTimelines;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #meter: Meter;
@@ -136,6 +141,7 @@ export class Store implements StoreStateMachine {
 
   private constructor(deps: StoreDependencies) {
     this.damage = new ReplicaDamage(deps.log, deps.clock);
+    this.timelines = new GroupTimelines({ ...deps, groups: this });
     this.#log = deps.log;
     this.#clock = deps.clock;
     this.#meter = deps.meter;
@@ -177,6 +183,7 @@ export class Store implements StoreStateMachine {
     });
     try {
       store.#restore();
+      await store.timelines.load();
       const report = await deps.log.start(store);
       store.#scheduleMaintenance();
       return { store, report };
@@ -322,6 +329,7 @@ export class Store implements StoreStateMachine {
         try {
           await received.install(appliedState);
           this.#restoreGroup(machine);
+          this.timelines.onStateReplaced(machine);
         } finally {
           this.#installing.delete(group);
           this.#changes.onStateReplaced(group);
@@ -424,8 +432,10 @@ export class Store implements StoreStateMachine {
   #apply(entry: DecodedEntry, storage: ApplyStorage): readonly ApplyResult[] {
     const { position, timeMs, format, commands } = entry;
     const machine = this.#machineOf(position.group);
+    const beforeMs = machine.timeMs;
     const results = machine.apply(position, timeMs, format, commands, storage, this.#changes);
     this.#clocks.advanceTo(position.group, machine.timeMs);
+    this.timelines.onEntryApplied(machine, beforeMs);
     this.#changes.onEntryApplied(machine, entry);
     this.observer?.onEntryApplied(machine);
     if (this.damage.of(position.group) === undefined) return results;
@@ -492,6 +502,7 @@ export class Store implements StoreStateMachine {
     if (this.#storage.isFull) this.#log.releaseBallast();
     if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
     this.#retention.run();
+    this.timelines.run();
     const done = () => this.#scheduleMaintenance();
     // A running flush will shorten the log, and a second one behind it would stall writes.
     const isLogTooLong = this.#log.stats().neededBytes > LOG_BYTES_MAX && this.#storage.stats().memtables === 1;
@@ -535,6 +546,7 @@ export class Store implements StoreStateMachine {
       await this.#log.close();
     } finally {
       this.#reads.close();
+      await this.timelines.close();
       await this.#storage.close();
     }
     return unflushed;

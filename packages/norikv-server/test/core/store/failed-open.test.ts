@@ -42,6 +42,7 @@ test('the storage is closed when an applied state cannot be decoded', async () =
         memtableBytes: 65536,
         blockCacheBytes: 65536,
         logSegmentBytes: 65536,
+        anchorsPath: '/data/time-anchors',
         ballastPath: '/data/ballast',
         ballastBytes: 0,
         fsync: 'batch',

@@ -434,6 +434,7 @@ class NodeLifecycle {
       logSegmentBytes,
       historyBytes: this.#config.historyBytes,
       snapshotBytesPerSecond: this.#config.snapshotBytesPerSecond,
+      anchorsPath: dirs.timeAnchors,
       ballastPath: dirs.ballast,
       ballastBytes,
       fsync,

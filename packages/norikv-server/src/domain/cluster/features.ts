@@ -10,6 +10,8 @@
 // - Level 5: zones and reused node IDs (the meta commands `set-zone` and `replace-node`, meta state format 5).
 // - Level 6: transactions and watch (the meta command `raise-level`, meta state format 6, entry format 3, applied state
 //   format 5, and effect records in the storage).
+// - Level 7: watch cursors with times. Only applications store them, so the cluster never rises to this level: nodes
+//   issue such cursors while all members have it.
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -18,7 +20,7 @@
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 6;
+export const FEATURE_LEVEL = 7;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -31,6 +33,8 @@ export const USERS_LEVEL = 4;
 export const TOPOLOGY_LEVEL = 5;
 /** The level that allows transactions and watch. */
 export const TRANSACTIONS_LEVEL = 6;
+/** The level of nodes that can resume a watch cursor with times. */
+export const TIMED_CURSORS_LEVEL = 7;
 
 /** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {

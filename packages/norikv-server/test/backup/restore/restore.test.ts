@@ -76,7 +76,7 @@ describe('the restored directory', () => {
       return (await MetaGroup.open(new AtomicFile(fs, `${DATA_DIR}/store-0/meta`), systemClock)).state;
     };
     const plain = await metaAfterRestore();
-    expect([plain.level, (await metaAfterRestore(FEATURE_LEVEL)).level]).toEqual([3, FEATURE_LEVEL]);
+    expect([plain.level, (await metaAfterRestore(TRANSACTIONS_LEVEL)).level]).toEqual([3, TRANSACTIONS_LEVEL]);
     expect(plain.groups.map(({ replicas }) => replicas)).toEqual(new Array(3).fill([{ replicaId: 1, nodeId: 'n1' }]));
 
     const change = { kind: 'add', name: 'app', isAdmin: true, grants: [], tokens: [] } as const;

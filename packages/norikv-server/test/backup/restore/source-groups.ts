@@ -10,7 +10,7 @@ import { openScratchStorage } from '../../../src/backup/restore/scratch-storage.
 import { Router } from '../../../src/core/service/router.js';
 import { type ApplyResult, GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { takeSnapshot } from '../../../src/core/store/snapshot-format.js';
-import { FEATURE_LEVEL } from '../../../src/domain/cluster/features.js';
+import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
@@ -120,7 +120,7 @@ export class SourceGroups {
         addedBytes: 0,
         clusterId: 'a'.repeat(32),
         timeMs: this.timeMs,
-        featureLevel: FEATURE_LEVEL,
+        featureLevel: TRANSACTIONS_LEVEL,
         groupOfShard: evenRanges(SHARD_COUNT, router.groupCount),
         groupCount: router.groupCount,
         users: this.users.encode(),

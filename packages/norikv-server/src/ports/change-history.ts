@@ -1,11 +1,11 @@
 // The changes that the local replicas have applied, as far as their logs reach back.
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { TimedPosition } from '../domain/kv/timed-position.js';
 import type { Change } from '../domain/watch/change.js';
-import type { LogPosition } from './backup.js';
 import type { LogPin } from './log-history.js';
 
 /** An applied entry. Raft's own entries, and those without effect, have no changes. */
-export interface EntryChanges extends LogPosition {
+export interface EntryChanges extends TimedPosition {
   readonly changes: readonly Change[];
   /** The size of the entry, as a measure of the work to read it. */
   readonly bytes: number;
@@ -19,27 +19,27 @@ export interface ChangeListener {
   /** The replica has applied this entry. Entries arrive in order, but Raft's own may be left out. */
   onEntry(group: GroupId, entry: EntryChanges): void;
   /** The applied position has passed Raft's own entries. */
-  onMoved(group: GroupId, position: LogPosition): void;
+  onMoved(group: GroupId, position: TimedPosition): void;
   /** A snapshot has replaced the replica's state, or the replica was removed. */
   onReplaced(group: GroupId): void;
 }
 
 export interface ChangeHistory {
   /** The replica's applied position. Undefined: there is none, or its state is being replaced. */
-  applied(group: GroupId): LogPosition | undefined;
+  applied(group: GroupId): TimedPosition | undefined;
   /**
    * On the leader: resolves with an applied position that covers every write acknowledged before the call, and after
    * which all replicas record their effects. The cluster must have the feature level.
    * @throws NodeError such as `NOT_LEADER`
    */
-  barrier(group: GroupId, deadlineMs: number): Promise<LogPosition>;
+  barrier(group: GroupId, deadlineMs: number): Promise<TimedPosition>;
   /**
    * The consecutive applied entries after a position that is not beyond the applied one: about `bytesMax` of them, but
    * at least one unless `after` is the applied position.
    * @returns undefined if this replica lacks that history, or has another term at `after`
    * @throws NodeError
    */
-  read(group: GroupId, after: LogPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined>;
+  read(group: GroupId, after: TimedPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined>;
   /** Retains the history after `index`, and after the index given to `advance`. Undefined: no replica is running. */
   pin(group: GroupId, index: number): LogPin | undefined;
   /** Sets or clears the group's one listener. Without a listener, an apply computes no changes. */

@@ -1,10 +1,12 @@
 // Assembles both sides of watches: the watches that a node serves, and its replicas' part in those of all nodes.
+
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { Router } from '../core/service/router.js';
 import { ChangeServer } from '../core/watch/change-server.js';
 import { ReplicaClient } from '../core/watch/replica-client.js';
 import { WatchService } from '../core/watch/watch-service.js';
+import { levelOf, TIMED_CURSORS_LEVEL } from '../domain/cluster/features.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import type { KvOperations } from '../ports/kv.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
@@ -27,6 +29,18 @@ export interface ServedWatches {
   readonly server: ChangeServer;
 }
 
+/** Each batch of each watch asks, so the result is kept until the meta state changes. */
+const allMembersHave = ({ meta }: ClusterRuntime, level: number): (() => boolean) => {
+  let known = { epoch: -1, haveIt: false };
+  return () => {
+    const { epoch, nodes } = meta.state;
+    if (epoch !== known.epoch) {
+      known = { epoch, haveIt: [...nodes.values()].every(({ version }) => levelOf(version) >= level) };
+    }
+    return known.haveIt;
+  };
+};
+
 /** The node must know the meta state. */
 export const serveWatches = ({
   opened,
@@ -46,6 +60,7 @@ export const serveWatches = ({
     client: new ReplicaClient({ server, peers, calls: cluster.calls }),
     operations: forwarder,
     features,
+    allowsTimedCursors: allMembersHave(cluster, TIMED_CURSORS_LEVEL),
     refusal: () => cluster.refusal,
     clock,
     meter,

@@ -133,6 +133,8 @@ export class Watcher {
     this.close();
     if (code === 'COMPACTED') {
       this.#sim.log(`${this.#caller.name} starts over: ${message}`);
+      // Only the message tells this from a history that is too short.
+      if (message.includes('rollback')) throw new Error(`The watch of ${this.#caller.name} reports a rollback`);
       oracle.checkCompacted(isHealed);
       this.#sim.count('watch compacted');
       this.#cursor = undefined;

@@ -1,9 +1,10 @@
 import { TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { countGroups, type GroupId } from '../../domain/cluster/groups.js';
+import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { changesOf } from '../../domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../domain/watch/effect-record.js';
-import type { LogEntry, LogPosition } from '../../ports/backup.js';
+import type { LogEntry } from '../../ports/backup.js';
 import type { ChangeHistory, ChangeListener, EntryChanges } from '../../ports/change-history.js';
 import type { EffectStorage } from '../../ports/effect-storage.js';
 import type { LogHistory, LogPin } from '../../ports/log-history.js';
@@ -65,12 +66,12 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     });
   }
 
-  applied(group: GroupId): LogPosition | undefined {
+  applied(group: GroupId): TimedPosition | undefined {
     const machine = this.#deps.groups.settledMachine(group);
-    return machine && { term: machine.term, index: machine.index };
+    return machine && positionOf(machine);
   }
 
-  async barrier(group: GroupId, deadlineMs: number): Promise<LogPosition> {
+  async barrier(group: GroupId, deadlineMs: number): Promise<TimedPosition> {
     const { groups, level } = this.#deps;
     await groups.reads.barrier(group);
     if (!groups.settledMachine(group)?.recordsEffects && level() >= TRANSACTIONS_LEVEL) {
@@ -78,12 +79,12 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       if (error !== undefined) throw error;
     }
     const machine = groups.settledMachine(group);
-    if (machine?.recordsEffects) return { term: machine.term, index: machine.index };
+    if (machine?.recordsEffects) return positionOf(machine);
     const message = `The leader of Raft group ${group} does not record changes yet. Retry shortly.`;
     throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
   }
 
-  async read(group: GroupId, after: LogPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined> {
+  async read(group: GroupId, after: TimedPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined> {
     const machine = this.#deps.groups.settledMachine(group);
     if (machine === undefined || !machine.recordsEffects || after.index > machine.index) return undefined;
     if (after.index === machine.index) return after.term === machine.term ? [] : undefined;
@@ -97,7 +98,10 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       const entries = await log.read(group, from, Math.min(machine.index, after.index + READ_ENTRIES_MAX), bytesMax);
       if (entries === undefined) return undefined;
       const records = await this.#effects.read(group, from, after.index + entries.length);
-      return isRecorded() ? entries.map((entry) => storedChanges(group, entry, records.get(entry.index))) : undefined;
+      if (!isRecorded()) return undefined;
+      const all: EntryChanges[] = [];
+      for (const entry of entries) all.push(storedChanges(group, entry, records.get(entry.index), all.at(-1) ?? after));
+      return all;
     } catch (thrown) {
       const error = asNodeError(thrown);
       if (error.code !== 'CORRUPTION' && !(thrown instanceof RangeError)) throw error;
@@ -141,12 +145,13 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     const listener = this.#listeners.get(group);
     if (listener === undefined) return;
     const { timeMs, commands, bytes } = entry;
-    listener.onEntry(group, { term, index, changes: changesOf({ term, index, timeMs, commands }, record), bytes });
+    const changes = changesOf({ term, index, timeMs, commands }, record);
+    listener.onEntry(group, { term, index, timeMs: machine.timeMs, changes, bytes });
   }
 
   /** The applied position has passed Raft's own entries. */
-  onMoved({ group, term, index, recordsEffects }: GroupStateMachine): void {
-    if (recordsEffects) this.#listeners.get(group)?.onMoved(group, { term, index });
+  onMoved({ group, term, index, timeMs, recordsEffects }: GroupStateMachine): void {
+    if (recordsEffects) this.#listeners.get(group)?.onMoved(group, { term, index, timeMs });
   }
 
   /** The group's state was loaded, replaced or deleted, or an attempt to do so has failed. */
@@ -158,10 +163,16 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
 }
 
 /** @throws RangeError if the entry or its record is malformed */
-const storedChanges = (group: GroupId, entry: LogEntry, record: Uint8Array | undefined): EntryChanges => {
+const storedChanges = (
+  group: GroupId,
+  entry: LogEntry,
+  record: Uint8Array | undefined,
+  previous: TimedPosition,
+): EntryChanges => {
   const { term, index, data } = entry;
-  if (data.length === 0) return { term, index, changes: [], bytes: 0 };
+  if (data.length === 0) return { term, index, timeMs: previous.timeMs, changes: [], bytes: 0 };
   const { timeMs, commands, bytes } = decodeEntry({ group, term, index }, data);
   const changes = changesOf({ term, index, timeMs, commands }, record && decodeEffectRecord(record));
-  return { term, index, changes, bytes };
+  const groupTimeMs = previous.timeMs === undefined ? undefined : Math.max(previous.timeMs, timeMs);
+  return { term, index, timeMs: groupTimeMs, changes, bytes };
 };

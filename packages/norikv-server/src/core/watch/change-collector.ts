@@ -1,4 +1,4 @@
-import type { Version } from '../../domain/kv/version.js';
+import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { type ChangedEntry, sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import type { KeyRanges } from '../../domain/watch/key-ranges.js';
 import { offsetAfter } from './recent-entries.js';
@@ -23,7 +23,12 @@ export class ChangeCollector {
    * @param entries all entries with matching changes between `after` and `end`, and any others up to `end`
    * @returns the position up to which `selected` is complete
    */
-  collect(entries: readonly ChangedEntry[], after: Version, end: Version, selected: ChangedEntry[]): Version {
+  collect(
+    entries: readonly ChangedEntry[],
+    after: TimedPosition,
+    end: TimedPosition,
+    selected: ChangedEntry[],
+  ): TimedPosition {
     if (end.index < after.index) return after;
     const first = offsetAfter(entries, after.index);
     for (let at = first; at < entries.length; at++) {
@@ -33,7 +38,7 @@ export class ChangeCollector {
       const bytes = sizeOfChanges(changes);
       if (this.bytes > 0 && this.bytes + bytes > this.#bytesMax) {
         this.isFull = true;
-        return at === first ? after : { term: entries[at - 1]!.term, index: entries[at - 1]!.index };
+        return at === first ? after : positionOf(entries[at - 1]!);
       }
       this.bytes += bytes;
       selected.push(changes.length === entry.changes.length ? entry : { ...entry, changes });

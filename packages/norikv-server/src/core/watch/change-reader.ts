@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import { areDisjoint, exactly, exactTimeOf, positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { ChangedEntry, GroupChanges, GroupRead, ReadRequest } from '../../domain/peer-calls/read-changes.js';
 import type { ChangeHistory, ChangeListener } from '../../ports/change-history.js';
@@ -23,12 +23,12 @@ const SLICES_MAX = 32;
 const READ_TIMEOUT_MS = 1_000;
 /** How long a group's entries are cached after its last poll. */
 const LISTEN_MS = 2_000;
-const NO_POSITION: Version = { term: 0, index: 0 };
+const NO_POSITION: TimedPosition = { term: 0, index: 0 };
 
 export interface ChangeReaderDependencies {
   readonly history: ChangeHistory;
   readonly log: Pick<LogHistory, 'lastPosition' | 'termAt'>;
-  readonly store: Pick<Store, 'reads'>;
+  readonly store: Pick<Store, 'reads' | 'timelines'>;
   readonly features: FeatureGate;
   readonly clock: Clock;
 }
@@ -36,7 +36,7 @@ export interface ChangeReaderDependencies {
 /** The result for one group, while it is collected. */
 interface Progress extends GroupChanges {
   status: GroupChanges['status'];
-  position: Version;
+  position: TimedPosition;
   appliedIndex: number;
   readonly entries: ChangedEntry[];
 }
@@ -48,7 +48,8 @@ const isBehind = ({ status, position, appliedIndex }: Progress): boolean =>
  * Serves `read` requests from this node's replicas. Applied entries are committed, so any replica may serve them. Only
  * a confirmation needs the leader.
  *
- * 1. Confirm the groups that ask for it: pass a read barrier, and check the position against the log.
+ * 1. Confirm the groups that ask for it: pass a read barrier, and check the position against the log. Except in
+ *    a long poll, also compare each position's time with this replica's, which differs after a rollback.
  * 2. Collect the matching changes from the cache of recent entries.
  * 3. Read the groups that the cache does not cover from the log, in slices and behind admission control.
  * 4. If this is a long poll and nothing has matched, wait for more entries and continue at step 2.
@@ -68,7 +69,7 @@ export class ChangeReader {
 
   readonly #listener: ChangeListener = {
     onEntry: (group, entry) => this.#append(group, entry),
-    onMoved: (group, { term, index }) => this.#append(group, { term, index, changes: [], bytes: 0 }),
+    onMoved: (group, position) => this.#append(group, { ...position, changes: [], bytes: 0 }),
     onReplaced: (group) => {
       this.#stopCaching(group);
       this.#scheduleWake();
@@ -86,15 +87,18 @@ export class ChangeReader {
     if (request.groups.some(({ confirm }) => confirm)) await this.#confirmAll(request.groups, results);
     const collector = new ChangeCollector(request.ranges, Math.min(request.bytesMax, BYTES_MAX));
     if (request.waitMs > 0) await this.#poll(request, results, collector);
-    else await this.#collect(results, collector);
+    else {
+      for (const result of results) await this.#checkTime(result);
+      await this.#collect(results, collector);
+    }
     return results;
   }
 
   #start({ group, after }: GroupRead): Progress {
     const applied = this.#deps.history.applied(group);
     const status = applied === undefined ? 'unavailable' : 'ok';
-    const { term, index } = after ?? applied ?? NO_POSITION;
-    return { group, status, position: { term, index }, appliedIndex: applied?.index ?? 0, entries: [] };
+    const position = positionOf(after ?? applied ?? NO_POSITION);
+    return { group, status, position, appliedIndex: applied?.index ?? 0, entries: [] };
   }
 
   async #confirmAll(groups: readonly GroupRead[], results: Progress[]): Promise<void> {
@@ -123,12 +127,26 @@ export class ChangeReader {
   }
 
   /** Whether the position cannot be from this group's log. The leader has every committed entry. */
-  #contradicts(group: GroupId, { term, index }: Version): boolean {
+  #contradicts(group: GroupId, { term, index }: TimedPosition): boolean {
     const { log } = this.#deps;
     if (index > (log.lastPosition(group)?.index ?? index)) return true;
     const entries = this.#cache.windows.get(group)?.entries ?? [];
     const cached = entries[offsetAfter(entries, index - 1)];
     return term !== (log.termAt(group, index) ?? (cached?.index === index ? cached.term : term));
+  }
+
+  /** Followers check too, because the leader may lack that part of the history. Adds the time if it is missing. */
+  async #checkTime(result: Progress): Promise<void> {
+    const { group, status, position, appliedIndex } = result;
+    if (status !== 'ok') return;
+    if (position.index > appliedIndex) {
+      // A follower has applied the entry first, or another history is about to reach its index.
+      if (position.timeMs !== undefined) result.status = 'unavailable';
+      return;
+    }
+    const time = await this.#deps.store.timelines.timeAt(group, position.index);
+    if (position.timeMs === undefined) result.position = { ...position, timeMs: exactTimeOf(time) };
+    else if (areDisjoint(time, exactly(position.timeMs))) result.status = 'diverged';
   }
 
   async #poll(request: ReadRequest, results: readonly Progress[], collector: ChangeCollector): Promise<void> {
@@ -206,8 +224,7 @@ export class ChangeReader {
       result.status = isMissing ? 'missing' : 'unavailable';
       return 0;
     }
-    const end = { term: last.term, index: last.index };
-    result.position = collector.collect(entries, result.position, end, result.entries);
+    result.position = collector.collect(entries, result.position, positionOf(last), result.entries);
     return entries.reduce((sum, { bytes }) => sum + bytes + 64, 0);
   }
 
@@ -216,7 +233,7 @@ export class ChangeReader {
     if (!this.#polledMs.has(group)) {
       const applied = history.applied(group);
       if (applied === undefined) return;
-      this.#cache.open(group, { term: applied.term, index: applied.index });
+      this.#cache.open(group, applied);
       history.listen(group, this.#listener);
     }
     this.#polledMs.set(group, nowMs);

@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangedEntry, GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
 import type { Change } from '../../domain/watch/change.js';
@@ -58,7 +58,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
   readonly groups: readonly GroupId[];
   /** One for each group. Undefined until its first confirmation. */
-  readonly positions: (Version | undefined)[];
+  readonly positions: (TimedPosition | undefined)[];
   /** Why the stream cannot continue. */
   error: NodeError | undefined;
   readonly #context: StreamContext;
@@ -73,7 +73,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     owner: { onWake(): void },
     ranges: KeyRanges,
     groups: readonly GroupId[],
-    positions: readonly Version[] | undefined,
+    positions: readonly TimedPosition[] | undefined,
   ) {
     this.#context = context;
     this.#owner = owner;
@@ -245,7 +245,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const group = this.groups[at]!;
     const isLeader = nodeId === tail.leaders.leaderOf(group);
     if (result?.status === 'diverged') {
-      this.error = compacted(`The cursor does not match the log of Raft group ${group}.`);
+      this.error = compacted(`The cursor does not match the log of Raft group ${group}, as after a rollback.`);
       return true;
     }
     if (result !== undefined && result.status !== 'unavailable') {

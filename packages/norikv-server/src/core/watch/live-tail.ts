@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import type { GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
 import { KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import { LeaderTracker } from './leader-tracker.js';
@@ -107,7 +107,7 @@ export class LiveTail {
   }
 
   /** Opens a window at a position that the group's leader has just reached, unless the group has one. */
-  follow(group: GroupId, position: Version): void {
+  follow(group: GroupId, position: TimedPosition): void {
     if (this.windows.has(group) || !this.leaders.isRetained(group)) return;
     this.#recent.open(group, position);
     this.#schedulePolls();
@@ -199,6 +199,9 @@ export class LiveTail {
         // The subscribers ask the other replicas, and open the window again when they have caught up.
         this.#wakeAll();
         this.#recent.close(group);
+      } else if (window.end.timeMs === undefined && position.timeMs !== undefined) {
+        // An idle group's position came from an older release.
+        this.#recent.append(group, [], position);
       }
     }
   }

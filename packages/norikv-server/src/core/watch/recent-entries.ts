@@ -1,5 +1,5 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import type { ChangedEntry } from '../../domain/peer-calls/read-changes.js';
 
 const BYTES_MAX = 8 * 1024 * 1024;
@@ -10,8 +10,8 @@ const memoryOf = (entry: ChangedEntry): number => entry.bytes + OBJECT_BYTES * (
 
 /** The entries of one group after `start`, up to and including `end`. */
 export interface EntryWindow {
-  start: Version;
-  end: Version;
+  start: TimedPosition;
+  end: TimedPosition;
   readonly entries: ChangedEntry[];
   bytes: number;
   /** The index of `end` at the last {@link RecentEntries.age}. */
@@ -39,18 +39,18 @@ export class RecentEntries {
     return this.#windows;
   }
 
-  open(group: GroupId, position: Version): void {
+  open(group: GroupId, position: TimedPosition): void {
     this.#windows.set(group, { start: position, end: position, entries: [], bytes: 0, agedIndex: position.index });
   }
 
   /** Extends an open window to `end`. */
-  append(group: GroupId, entries: readonly ChangedEntry[], { term, index }: Version): void {
+  append(group: GroupId, entries: readonly ChangedEntry[], end: TimedPosition): void {
     const window = this.#windows.get(group)!;
     for (const entry of entries) {
       window.entries.push(entry);
       this.#count(window, memoryOf(entry));
     }
-    window.end = { term, index };
+    window.end = positionOf(end);
     while (this.#bytes > BYTES_MAX) {
       const largest = [...this.#windows.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a));
       this.#drop(largest, Math.ceil(largest.entries.length / 2));
@@ -79,8 +79,7 @@ export class RecentEntries {
 
   #drop(window: EntryWindow, count: number): void {
     if (count === 0) return;
-    const { term, index } = window.entries[count - 1]!;
-    window.start = { term, index };
+    window.start = positionOf(window.entries[count - 1]!);
     for (const entry of window.entries.splice(0, count)) this.#count(window, -memoryOf(entry));
   }
 

@@ -2,7 +2,7 @@
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
-import type { Version } from '../../domain/kv/version.js';
+import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
@@ -56,7 +56,7 @@ export class WatchPlanner {
    * @returns the plan, and the positions of the query's cursor
    * @throws NodeError `INVALID_ARGUMENT`, `COMPACTED`
    */
-  plan(query: WatchQuery): { readonly plan: WatchPlan; readonly positions: readonly Version[] | undefined } {
+  plan(query: WatchQuery): { readonly plan: WatchPlan; readonly positions: readonly TimedPosition[] | undefined } {
     validate(query);
     const ranges = new KeyRanges(query.keys.map(keyText), query.prefixes.map(keyText));
     const cursor = query.cursor === '' ? undefined : decodeCursor(query.cursor);

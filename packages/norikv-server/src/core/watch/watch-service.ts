@@ -1,7 +1,7 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
@@ -32,6 +32,7 @@ export interface WatchServiceDependencies {
   /** Reads the initial state, from whichever nodes lead. */
   readonly operations: Pick<KvOperations, 'get' | 'scan'>;
   readonly features: FeatureGate;
+  readonly allowsTimedCursors: WatchContext['allowsTimedCursors'];
   /** Why this node is cut off from its cluster. Undefined if it is not. */
   readonly refusal: () => string | undefined;
   readonly clock: Clock;
@@ -83,6 +84,7 @@ export class WatchService {
     this.#context = {
       router,
       clusterId,
+      allowsTimedCursors: deps.allowsTimedCursors,
       client,
       operations,
       clock,
@@ -117,7 +119,7 @@ export class WatchService {
     }
   }
 
-  #add(plan: WatchPlan, positions: readonly Version[] | undefined): Watch {
+  #add(plan: WatchPlan, positions: readonly TimedPosition[] | undefined): Watch {
     const { features, watchesMax = WATCHES_MAX } = this.#deps;
     if (this.#closedError !== undefined) throw this.#closedError;
     const bytes = bytesOf(plan);
@@ -180,7 +182,7 @@ export class WatchService {
   #renewPins(): void {
     const { client, clock } = this.#deps;
     const lowest = new Map<GroupId, number>();
-    const pin = (group: GroupId, { index }: Version): void => {
+    const pin = (group: GroupId, { index }: TimedPosition): void => {
       lowest.set(group, Math.min(index, lowest.get(group) ?? index));
     };
     const nowMs = clock.monotonic();

@@ -1,6 +1,6 @@
 import type { Counter } from 'nori-observe';
 import { describeGroups, type GroupId } from '../../domain/cluster/groups.js';
-import type { Version } from '../../domain/kv/version.js';
+import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import type { Change } from '../../domain/watch/change.js';
@@ -28,6 +28,8 @@ const NO_CHANGES: readonly Change[] = [];
 export interface WatchContext extends StreamContext, InitialStateContext {
   readonly router: Router;
   readonly clusterId: Uint8Array;
+  /** Whether every member can resume a cursor with times. */
+  readonly allowsTimedCursors: () => boolean;
   readonly changesSent: Counter;
   readonly progress: ProgressTimers;
   /** {@link Watch.reportPins} has more to report. */
@@ -74,7 +76,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   #unstartedSinceMs = 0;
 
   /** @param positions those of its cursor */
-  constructor(context: WatchContext, plan: WatchPlan, positions: readonly Version[] | undefined) {
+  constructor(context: WatchContext, plan: WatchPlan, positions: readonly TimedPosition[] | undefined) {
     this.#context = context;
     this.#plan = plan;
     this.#stream = new ChangeStream(context, this, plan.ranges, plan.groups, positions);
@@ -171,7 +173,7 @@ export class Watch implements ChangeFeed, ProgressListener {
     const { router, onNewPins } = this.#context;
     onNewPins();
     const starts = new Map(this.#plan.groups.map((group, at) => [group, this.#stream.positions[at]!]));
-    const startOf = (key: Uint8Array): Version => starts.get(router.groupOf(key))!;
+    const startOf = (key: Uint8Array): TimedPosition => starts.get(router.groupOf(key))!;
     return new InitialState(this.#context, this.#plan.ranges, startOf, () => this.onWake());
   }
 
@@ -186,14 +188,13 @@ export class Watch implements ChangeFeed, ProgressListener {
 
   /** Sends a batch, unless it would tell the consumer nothing. */
   #offer(changes: readonly Change[]): void {
-    const { clock, budget, clusterId, changesSent } = this.#context;
+    const { clock, budget, changesSent } = this.#context;
     const isStreaming = this.#phase === 'streaming';
-    const { unreachableGroups, isCaughtUp, positions } = this.#stream;
+    const { unreachableGroups, isCaughtUp } = this.#stream;
     const synced = isStreaming && isCaughtUp && unreachableGroups === 0;
     const isNews = changes.length > 0 || synced !== this.#wasSynced || unreachableGroups !== this.#wasUnreachable;
     if (!isNews && !this.#isProgressDue) return;
-    const { rangesHash } = this.#plan;
-    const cursor = isStreaming ? encodeCursor({ clusterId, rangesHash, positions: positions as Version[] }) : '';
+    const cursor = isStreaming ? this.#cursor() : '';
     this.#resolve!({ changes, cursor, synced, reset: this.#mustReset, unreachableGroups });
     this.#endCall();
     this.#mustReset = false;
@@ -203,6 +204,12 @@ export class Watch implements ChangeFeed, ProgressListener {
     this.#sentBytes = sizeOfChanges(changes);
     budget.hold(this.#sentBytes);
     changesSent.inc(changes.length);
+  }
+
+  #cursor(): string {
+    const { clusterId, allowsTimedCursors } = this.#context;
+    const positions = this.#stream.positions as TimedPosition[];
+    return encodeCursor({ clusterId, rangesHash: this.#plan.rangesHash, positions }, allowsTimedCursors());
   }
 
   #endCall(): void {
@@ -233,7 +240,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   }
 
   /** Reports the positions whose history the initial state still needs. */
-  reportPins(nowMs: number, pin: (group: GroupId, position: Version) => void): void {
+  reportPins(nowMs: number, pin: (group: GroupId, position: TimedPosition) => void): void {
     if (!this.#plan.initial || this.#phase === 'streaming') return;
     if (this.#resolve === undefined && nowMs - this.#sentMs > UNPIN_MS) return;
     for (const [at, position] of this.#stream.positions.entries()) if (position) pin(this.#plan.groups[at]!, position);

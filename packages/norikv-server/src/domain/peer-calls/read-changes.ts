@@ -1,8 +1,10 @@
 // The requests with which the node that serves a watch reads from replicas (docs/formats/peer-call.md).
+
 import type { GroupId } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { keyText, readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
+import type { TimedPosition } from '../kv/timed-position.js';
 import type { Version } from '../kv/version.js';
 import type { Change } from '../watch/change.js';
 import { KeyRanges, keyBytes } from '../watch/key-ranges.js';
@@ -30,7 +32,7 @@ export interface PinRequest {
 export interface GroupRead {
   readonly group: GroupId;
   /** Undefined: start at the applied position. */
-  readonly after: Version | undefined;
+  readonly after: TimedPosition | undefined;
   /** Whether the callee must first pass a read barrier as the leader, and check `after` against its log. */
   readonly confirm: boolean;
 }
@@ -49,7 +51,7 @@ export interface ReadRequest {
 export type ChangesRequest = LocateRequest | PinRequest | ReadRequest;
 
 /** A log entry with those of its changes that were requested. */
-export interface ChangedEntry extends Version {
+export interface ChangedEntry extends TimedPosition {
   readonly changes: readonly Change[];
   /** The memory that the keys and values keep alive. */
   readonly bytes: number;
@@ -60,11 +62,11 @@ export interface GroupChanges {
   /**
    * - `unavailable`: the callee cannot read or confirm the group at the moment.
    * - `missing`: its history does not reach back to `after`.
-   * - `diverged`: `after` is not in the confirmed leader's log.
+   * - `diverged`: `after` is not in the confirmed leader's log, or the group had another time there.
    */
   readonly status: (typeof STATUSES)[number];
   /** `entries` has all requested changes up to here. */
-  readonly position: Version;
+  readonly position: TimedPosition;
   readonly appliedIndex: number;
   readonly entries: readonly ChangedEntry[];
 }
@@ -101,6 +103,22 @@ export const writePosition = ({ term, index }: Version, to: ByteWriter): void =>
 
 export const readPosition = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
 
+/** The times of a message's positions follow it, where older releases do not look. 0 stands for an unknown time. */
+const writeTimes = (positions: readonly TimedPosition[], to: ByteWriter): void => {
+  if (positions.every(({ timeMs }) => timeMs === undefined)) return;
+  for (const { timeMs = 0 } of positions) to.varint(timeMs);
+};
+
+/** Completes positions that have just been decoded. */
+const readTimes = (from: ByteReader, positions: readonly { timeMs?: number | undefined }[]): void => {
+  if (from.remaining > 0) for (const position of positions) position.timeMs = from.varint() || undefined;
+};
+
+const requestedPositions = ({ groups }: ReadRequest): TimedPosition[] => groups.flatMap(({ after }) => after ?? []);
+
+const returnedPositions = (results: readonly GroupChanges[]): TimedPosition[] =>
+  results.flatMap(({ position, entries }) => [position, ...entries]);
+
 export const writeRanges = ({ keys, prefixes }: KeyRanges, to: ByteWriter): void => {
   for (const texts of [keys, prefixes]) writeList(texts, to, (text) => to.blob(keyBytes(text)));
 };
@@ -128,6 +146,7 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
     to.u8((confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
     if (after !== undefined) writePosition(after, to);
   });
+  writeTimes(requestedPositions(request), to);
   return to.view();
 };
 
@@ -141,7 +160,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     return { step, caller, indexes: new Map(readList(from, () => [readDataGroup(from), from.varint()] as const)) };
   }
   const readTexts = (): string[] => readList(from, () => keyText(from.blob()));
-  return {
+  const request: ReadRequest = {
     step,
     caller,
     waitMs: from.varint(),
@@ -154,6 +173,8 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
     }),
   };
+  readTimes(from, requestedPositions(request));
+  return request;
 };
 
 /** The response to `locate`. */
@@ -191,6 +212,7 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
       writeList(entry.changes, to, writeChange);
     });
   });
+  writeTimes(returnedPositions(results), to);
   return to.view();
 };
 
@@ -210,11 +232,13 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
     const { term, index } = readPosition(from);
     return { term, index, changes: readList(from, readChange), bytes: remaining - from.remaining };
   };
-  return readList(from, () => ({
+  const results = readList(from, () => ({
     group: readDataGroup(from),
     status: readChoice(from, STATUSES),
     position: readPosition(from),
     appliedIndex: from.varint(),
     entries: readList(from, readEntry),
   }));
+  readTimes(from, returnedPositions(results));
+  return results;
 };

@@ -25,6 +25,36 @@ test('reads the cursors of format 1 that applications have stored', () => {
   expect([encodeCursor(stored), decodeCursor(golden)]).toEqual([golden, stored]);
 });
 
+test('reads the cursors with times that applications have stored', () => {
+  const golden = 'AW5vcmlrdi1jdXJzb3ItdjIFh46cOIeOnDiHjpw4h46cOBICgMDiheNoC5ADzw8ABa-w4oXjaABR2ewL';
+  const positions = [
+    { term: 9, index: 2, timeMs: 1_800_000_000_000 },
+    { term: 3, index: 400, timeMs: 1_799_999_999_000 },
+    { term: 3, index: 5, timeMs: undefined },
+  ];
+  const stored = { clusterId: new Uint8Array(16).fill(7), rangesHash: 5, positions };
+  expect([encodeCursor(stored, true), decodeCursor(golden)]).toEqual([golden, stored]);
+});
+
+test('round-trips with times', () => {
+  const timeMs = fc.option(fc.integer({ min: 1, max: 2 ** 50 }), { nil: undefined });
+  const timed = fc.array(fc.record({ term: fc.nat(), index: fc.maxSafeNat(), timeMs }));
+  fc.assert(
+    fc.property(cursor, timed, (each, positions) => {
+      expect(decodeCursor(encodeCursor({ ...each, positions }, true))).toEqual({ ...each, positions });
+    }),
+  );
+});
+
+test('a cursor of 1,024 long logs, last written months apart, leaves room in an HTTP header of 16 KiB', () => {
+  const positions = Array.from({ length: 1024 }, (_, i) => ({
+    term: 1.8e9 + (i % 50),
+    index: 2e8,
+    timeMs: 1.8e12 + (i % 2) * 1e10,
+  }));
+  expect(encodeCursor({ clusterId: new Uint8Array(16), rangesHash: 0, positions }, true).length).toBeLessThan(14_000);
+});
+
 test('round-trips, also with surrounding white space', () => {
   fc.assert(fc.property(cursor, (each) => void expect(decodeCursor(`\ufeff ${encodeCursor(each)}\r\n`)).toEqual(each)));
 });

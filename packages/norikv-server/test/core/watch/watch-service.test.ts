@@ -16,6 +16,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
   const meter = new RecordingMeter();
   const server = { locate: unused, pin: unused, read: unused };
   const service = new WatchService({
+    allowsTimedCursors: () => true,
     router: new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 4)),
     clusterId: new Uint8Array(16),
     client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, calls: undefined }),

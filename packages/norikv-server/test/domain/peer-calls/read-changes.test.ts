@@ -17,6 +17,8 @@ const list = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 3 });
 const number = fc.maxSafeNat();
 const group = fc.integer({ min: 1, max: SHARD_COUNT }).map((id) => asGroupId(id));
 const position = record({ term: number, index: number });
+const timeMs = fc.option(fc.integer({ min: 1, max: 2 ** 50 }), { nil: undefined });
+const timedPosition = record({ term: number, index: number, timeMs });
 const bytes = fc.uint8Array({ maxLength: 5 });
 const texts = list(bytes.map((each) => String.fromCharCode(...each)));
 const caller = fc.string();
@@ -32,7 +34,7 @@ const request: fc.Arbitrary<ChangesRequest> = fc.oneof(
     step: fc.constant('read' as const),
     ...{ caller, waitMs: number, bytesMax: number },
     ranges: fc.tuple(texts, texts).map(([keys, prefixes]) => new KeyRanges(keys, prefixes)),
-    groups: list(record({ group, after: fc.option(position, { nil: undefined }), confirm: fc.boolean() })),
+    groups: list(record({ group, after: fc.option(timedPosition, { nil: undefined }), confirm: fc.boolean() })),
   }),
 );
 
@@ -40,9 +42,9 @@ const kind = fc.constantFrom('put', 'delete', 'touch');
 const change = record({ kind, key: bytes, value: bytes, version: position, expiresAtMs: number });
 const results: fc.Arbitrary<GroupChanges[]> = list(
   record({
-    ...{ group, position, appliedIndex: number },
+    ...{ group, position: timedPosition, appliedIndex: number },
     status: fc.constantFrom('ok', 'unavailable', 'missing', 'diverged'),
-    entries: list(record({ term: number, index: number, changes: list(change), bytes: fc.constant(0) })),
+    entries: list(record({ term: number, index: number, timeMs, changes: list(change), bytes: fc.constant(0) })),
   }),
 );
 
@@ -71,6 +73,13 @@ test('requests and results have the documented bytes', () => {
   const entries = [{ ...position, changes: [touch], bytes: 0 }];
   const encoded = encodeGroupChanges([{ group, status: 'missing', position, appliedIndex: 8, entries }]);
   expect([...encoded]).toEqual([1, 3, 2, 4, 5, 8, 1, 4, 5, 1, 2, 1, 98, 0, 4, 5, 9]);
+
+  // Times only follow the bytes that older releases read.
+  const timed = { ...position, timeMs: 11 };
+  const timedRead = encodeChangesRequest({ ...read, groups: [{ group, after: timed, confirm: true }] });
+  expect([...timedRead]).toEqual([...encodeChangesRequest(read), 11]);
+  const timedResult = encodeGroupChanges([{ group, status: 'missing', position: timed, appliedIndex: 8, entries }]);
+  expect([...timedResult]).toEqual([...encoded, 11, 0]);
 });
 
 test('requests and results round-trip, and truncated ones are rejected', () => {

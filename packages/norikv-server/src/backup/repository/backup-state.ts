@@ -13,10 +13,11 @@ export interface BackupState extends Backup, ListedBackup {
   readonly baseSequence: number;
 }
 
-export const extendGroup = (group: GroupState, { position, checksum, log }: LogExtension): GroupState => ({
+export const extendGroup = (group: GroupState, { position, checksum, timeMs, log }: LogExtension): GroupState => ({
   ...group,
   position,
   checksum,
+  timeMs,
   logBytes: group.logBytes + bytesOfPieces(log),
   logPieces: group.logPieces + log.length,
   log: group.log.concat(log),

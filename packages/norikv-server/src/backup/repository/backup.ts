@@ -26,12 +26,17 @@ export interface ArchivedGroup {
   readonly position: LogPosition;
   /** The CRC-32C of the data of the entry at `position`. It may be unknown if no entries follow the snapshot. */
   readonly checksum: number | undefined;
+  /** The group's time at `position` (domain/kv/timed-position.ts). Older releases have not recorded it. */
+  readonly timeMs?: number | undefined;
   readonly snapshotPosition: LogPosition;
   readonly snapshotBytes: number;
   readonly logBytes: number;
   /** The number of separately stored runs of entries. A restore needs up to one read for each. */
   readonly logPieces: number;
 }
+
+/** Identifies the history that an archived log ends with. */
+export type LogEnd = Pick<ArchivedGroup, 'position' | 'checksum' | 'timeMs'>;
 
 /** What a backup records besides its groups. */
 export interface BackupHeader {
@@ -78,6 +83,9 @@ export interface BackupReader {
 export interface BackupDraft {
   /** Where the group's log ends so far. Undefined: the draft does not have the group. */
   position(group: GroupId): LogPosition | undefined;
+  end(group: GroupId): LogEnd | undefined;
+  /** Records the group's time at `position(group)`, unless it is known. Entries that are added later advance it. */
+  setTime(group: GroupId, timeMs: number | undefined): void;
   /**
    * Forgets what the draft has of a group, and starts it at a snapshot whose bytes `addSnapshot` must then supply.
    * @param checksum that of the entry at `snapshotPosition`, if it is known

@@ -1,8 +1,9 @@
 import { crc32c } from 'nori-io';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { timestampOf } from '../../domain/kv/timed-position.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
-import type { Backup, BackupDraft, BackupHeader } from './backup.js';
+import type { Backup, BackupDraft, BackupHeader, LogEnd } from './backup.js';
 import { type BackupState, extendGroup } from './backup-state.js';
 import { blockOf, type ListedBackup } from './layout.js';
 import { encodeEntries, follows } from './log-stream.js';
@@ -31,6 +32,7 @@ export interface DraftTarget {
 interface ChangedGroup {
   position: LogPosition;
   checksum: number | undefined;
+  timeMs?: number | undefined;
   readonly log: Piece[];
   /** Undefined if the group continues the parent's. */
   readonly snapshot: { readonly position: LogPosition; pieces: readonly Piece[] | undefined } | undefined;
@@ -68,7 +70,23 @@ export class Draft implements BackupDraft {
   }
 
   position(group: GroupId): LogPosition | undefined {
-    return (this.#changed.get(group) ?? this.#inherited.get(group))?.position;
+    return this.end(group)?.position;
+  }
+
+  end(group: GroupId): LogEnd | undefined {
+    return this.#changed.get(group) ?? this.#inherited.get(group);
+  }
+
+  setTime(group: GroupId, timeMs: number | undefined): void {
+    const end = this.end(group);
+    if (end === undefined || end.timeMs !== undefined || timeMs === undefined) return;
+    this.#moveEnd(group, { position: end.position, checksum: end.checksum, timeMs });
+  }
+
+  #moveEnd(group: GroupId, end: LogEnd): ChangedGroup {
+    const changed = Object.assign(this.#changed.get(group) ?? { log: [], snapshot: undefined }, end);
+    this.#changed.set(group, changed);
+    return changed;
   }
 
   restart(group: GroupId, { term, index }: LogPosition, checksum?: number): void {
@@ -98,10 +116,10 @@ export class Draft implements BackupDraft {
     if (start === undefined) throw incomplete(`group ${group} has entries but no snapshot`);
     const gap = entries.findIndex((entry, at) => !follows(entry, entries[at - 1] ?? start));
     if (gap >= 0) throw incomplete(`the log of group ${group} is not continuous at entry ${entries[gap]!.index}`);
-    const end = { position: { term: last.term, index: last.index }, checksum: crc32c(last.data) };
-    const changed = Object.assign(this.#changed.get(group) ?? { log: [], snapshot: undefined }, end);
-    this.#changed.set(group, changed);
-    await this.#append(changed.log, encodeEntries(entries));
+    let { timeMs } = this.end(group)!;
+    if (timeMs !== undefined) for (const { data } of entries) timeMs = Math.max(timeMs, timestampOf(data));
+    const end = { position: { term: last.term, index: last.index }, checksum: crc32c(last.data), timeMs };
+    await this.#append(this.#moveEnd(group, end).log, encodeEntries(entries));
   }
 
   async commit(header: BackupHeader, options?: { readonly isRecovery: boolean }): Promise<Backup> {
@@ -184,13 +202,19 @@ export class Draft implements BackupDraft {
   }
 }
 
-const extensionOf = ({ position, checksum, log }: ChangedGroup): LogExtension => ({ position, checksum, log });
+const extensionOf = ({ position, checksum, timeMs, log }: ChangedGroup): LogExtension => ({
+  position,
+  checksum,
+  timeMs,
+  log,
+});
 
 /** Undefined if the group was only extended. */
-const restartedGroup = ({ position, checksum, log, snapshot }: ChangedGroup): GroupState | undefined =>
+const restartedGroup = ({ position, checksum, timeMs, log, snapshot }: ChangedGroup): GroupState | undefined =>
   snapshot?.pieces && {
     position,
     checksum,
+    timeMs,
     snapshotPosition: snapshot.position,
     snapshotBytes: bytesOfPieces(snapshot.pieces),
     logBytes: bytesOfPieces(log),

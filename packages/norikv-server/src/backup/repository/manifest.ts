@@ -16,7 +16,7 @@ const MANIFEST_BYTES_MAX = 128 * 2 ** 20;
 export interface GroupState extends ArchivedGroup, PieceChain {}
 
 /** Entries that follow those of the parent's group. */
-export interface LogExtension extends Pick<ArchivedGroup, 'position' | 'checksum'> {
+export interface LogExtension extends Pick<ArchivedGroup, 'position' | 'checksum' | 'timeMs'> {
   readonly log: readonly Piece[];
 }
 
@@ -44,6 +44,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     group: id,
     position: encodePosition(group.position),
     checksum: group.checksum,
+    timeMs: group.timeMs,
     ...(isWholeGroup(group) && {
       snapshotPosition: encodePosition(group.snapshotPosition),
       snapshotBytes: group.snapshotBytes,
@@ -130,7 +131,11 @@ const decodeLayout = (count: unknown, groups: unknown): ShardLayout => {
 
 const decodeGroup = (fields: Fields, pieces: PieceDecoder): [GroupId, GroupState | LogExtension] => {
   const id = decodeGroupId(fields.group);
-  const end = { position: decodePosition(fields.position), checksum: optional(fields.checksum, asCount) };
+  const end = {
+    position: decodePosition(fields.position),
+    checksum: optional(fields.checksum, asCount),
+    timeMs: optional(fields.timeMs, asCount),
+  };
   const chain = pieces.chain(fields);
   if (fields.snapshotPosition === undefined) return [id, { ...end, log: chain.log }];
   const totals = {

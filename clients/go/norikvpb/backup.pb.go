@@ -1681,7 +1681,10 @@ type HoldReplicasRequest_Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
 	// Retain the log after this committed position. Absent: open a snapshot, and retain the log after that.
-	After         *LogPosition `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	After *LogPosition `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// What the caller knows of the group's time at `after`: the latest timestamp of an entry up to there. A replica
+	// that had another time there, as after a rollback to copied data directories, refuses with `DIVERGED`.
+	Time          *HoldReplicasRequest_TimeRange `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1730,17 +1733,79 @@ func (x *HoldReplicasRequest_Hold) GetAfter() *LogPosition {
 	return nil
 }
 
+func (x *HoldReplicasRequest_Hold) GetTime() *HoldReplicasRequest_TimeRange {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+// Milliseconds since 1970. Both ends are included.
+type HoldReplicasRequest_TimeRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MinMs         uint64                 `protobuf:"varint,1,opt,name=min_ms,json=minMs,proto3" json:"min_ms,omitempty"`
+	MaxMs         uint64                 `protobuf:"varint,2,opt,name=max_ms,json=maxMs,proto3" json:"max_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldReplicasRequest_TimeRange) Reset() {
+	*x = HoldReplicasRequest_TimeRange{}
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldReplicasRequest_TimeRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldReplicasRequest_TimeRange) ProtoMessage() {}
+
+func (x *HoldReplicasRequest_TimeRange) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldReplicasRequest_TimeRange.ProtoReflect.Descriptor instead.
+func (*HoldReplicasRequest_TimeRange) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_backup_proto_rawDescGZIP(), []int{14, 1}
+}
+
+func (x *HoldReplicasRequest_TimeRange) GetMinMs() uint64 {
+	if x != nil {
+		return x.MinMs
+	}
+	return 0
+}
+
+func (x *HoldReplicasRequest_TimeRange) GetMaxMs() uint64 {
+	if x != nil {
+		return x.MaxMs
+	}
+	return 0
+}
+
 type HoldReplicasResponse_Log struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The CRC-32C of the data of the entry at `after`, if the log still has that entry.
-	Checksum      *uint32 `protobuf:"varint,1,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`
+	Checksum *uint32 `protobuf:"varint,1,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`
+	// The group's time at `after`, if the hold has a `time` and the replica knows it exactly.
+	TimeMs        *uint64 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3,oneof" json:"time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HoldReplicasResponse_Log) Reset() {
 	*x = HoldReplicasResponse_Log{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1817,7 @@ func (x *HoldReplicasResponse_Log) String() string {
 func (*HoldReplicasResponse_Log) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[31]
+	mi := &file_norikv_v1_backup_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,19 +1840,28 @@ func (x *HoldReplicasResponse_Log) GetChecksum() uint32 {
 	return 0
 }
 
+func (x *HoldReplicasResponse_Log) GetTimeMs() uint64 {
+	if x != nil && x.TimeMs != nil {
+		return *x.TimeMs
+	}
+	return 0
+}
+
 type HoldReplicasResponse_Snapshot struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Position         *LogPosition           `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	ApproximateBytes uint64                 `protobuf:"varint,2,opt,name=approximate_bytes,json=approximateBytes,proto3" json:"approximate_bytes,omitempty"`
 	// The CRC-32C of the data of the entry at `position`, if the log still has that entry.
-	Checksum      *uint32 `protobuf:"varint,3,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`
+	Checksum *uint32 `protobuf:"varint,3,opt,name=checksum,proto3,oneof" json:"checksum,omitempty"`
+	// The group's time at `position`.
+	TimeMs        *uint64 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3,oneof" json:"time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HoldReplicasResponse_Snapshot) Reset() {
 	*x = HoldReplicasResponse_Snapshot{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1873,7 @@ func (x *HoldReplicasResponse_Snapshot) String() string {
 func (*HoldReplicasResponse_Snapshot) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[32]
+	mi := &file_norikv_v1_backup_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,6 +1910,13 @@ func (x *HoldReplicasResponse_Snapshot) GetChecksum() uint32 {
 	return 0
 }
 
+func (x *HoldReplicasResponse_Snapshot) GetTimeMs() uint64 {
+	if x != nil && x.TimeMs != nil {
+		return *x.TimeMs
+	}
+	return 0
+}
+
 type HoldReplicasResponse_Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -1850,7 +1931,7 @@ type HoldReplicasResponse_Result struct {
 
 func (x *HoldReplicasResponse_Result) Reset() {
 	*x = HoldReplicasResponse_Result{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1943,7 @@ func (x *HoldReplicasResponse_Result) String() string {
 func (*HoldReplicasResponse_Result) ProtoMessage() {}
 
 func (x *HoldReplicasResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[33]
+	mi := &file_norikv_v1_backup_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2028,7 @@ type ReadLogsRequest_Range struct {
 
 func (x *ReadLogsRequest_Range) Reset() {
 	*x = ReadLogsRequest_Range{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2040,7 @@ func (x *ReadLogsRequest_Range) String() string {
 func (*ReadLogsRequest_Range) ProtoMessage() {}
 
 func (x *ReadLogsRequest_Range) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[34]
+	mi := &file_norikv_v1_backup_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2089,7 @@ type ReadLogsResponse_Entry struct {
 
 func (x *ReadLogsResponse_Entry) Reset() {
 	*x = ReadLogsResponse_Entry{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2101,7 @@ func (x *ReadLogsResponse_Entry) String() string {
 func (*ReadLogsResponse_Entry) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[35]
+	mi := &file_norikv_v1_backup_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2149,7 @@ type ReadLogsResponse_Slice struct {
 
 func (x *ReadLogsResponse_Slice) Reset() {
 	*x = ReadLogsResponse_Slice{}
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2161,7 @@ func (x *ReadLogsResponse_Slice) String() string {
 func (*ReadLogsResponse_Slice) ProtoMessage() {}
 
 func (x *ReadLogsResponse_Slice) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_backup_proto_msgTypes[36]
+	mi := &file_norikv_v1_backup_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,24 +2261,34 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x05fence\x18\x02 \x01(\v2 .norikv.v1.SetFenceRequest.FenceR\x05fence\x1a\x1b\n" +
 	"\x05Fence\x12\x12\n" +
 	"\x04lost\x18\x01 \x03(\tR\x04lost\"\x12\n" +
-	"\x10SetFenceResponse\"\xe7\x01\n" +
+	"\x10SetFenceResponse\"\xe1\x02\n" +
 	"\x13HoldReplicasRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x129\n" +
-	"\x05holds\x18\x03 \x03(\v2#.norikv.v1.HoldReplicasRequest.HoldR\x05holds\x1aJ\n" +
+	"\x05holds\x18\x03 \x03(\v2#.norikv.v1.HoldReplicasRequest.HoldR\x05holds\x1a\x88\x01\n" +
 	"\x04Hold\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12,\n" +
-	"\x05after\x18\x02 \x01(\v2\x16.norikv.v1.LogPositionR\x05after\"\xf6\x03\n" +
+	"\x05after\x18\x02 \x01(\v2\x16.norikv.v1.LogPositionR\x05after\x12<\n" +
+	"\x04time\x18\x03 \x01(\v2(.norikv.v1.HoldReplicasRequest.TimeRangeR\x04time\x1a9\n" +
+	"\tTimeRange\x12\x15\n" +
+	"\x06min_ms\x18\x01 \x01(\x04R\x05minMs\x12\x15\n" +
+	"\x06max_ms\x18\x02 \x01(\x04R\x05maxMs\"\xca\x04\n" +
 	"\x14HoldReplicasResponse\x12@\n" +
-	"\aresults\x18\x01 \x03(\v2&.norikv.v1.HoldReplicasResponse.ResultR\aresults\x1a3\n" +
+	"\aresults\x18\x01 \x03(\v2&.norikv.v1.HoldReplicasResponse.ResultR\aresults\x1a]\n" +
 	"\x03Log\x12\x1f\n" +
-	"\bchecksum\x18\x01 \x01(\rH\x00R\bchecksum\x88\x01\x01B\v\n" +
-	"\t_checksum\x1a\x99\x01\n" +
+	"\bchecksum\x18\x01 \x01(\rH\x00R\bchecksum\x88\x01\x01\x12\x1c\n" +
+	"\atime_ms\x18\x02 \x01(\x04H\x01R\x06timeMs\x88\x01\x01B\v\n" +
+	"\t_checksumB\n" +
+	"\n" +
+	"\b_time_ms\x1a\xc3\x01\n" +
 	"\bSnapshot\x122\n" +
 	"\bposition\x18\x01 \x01(\v2\x16.norikv.v1.LogPositionR\bposition\x12+\n" +
 	"\x11approximate_bytes\x18\x02 \x01(\x04R\x10approximateBytes\x12\x1f\n" +
-	"\bchecksum\x18\x03 \x01(\rH\x00R\bchecksum\x88\x01\x01B\v\n" +
-	"\t_checksum\x1a\xca\x01\n" +
+	"\bchecksum\x18\x03 \x01(\rH\x00R\bchecksum\x88\x01\x01\x12\x1c\n" +
+	"\atime_ms\x18\x04 \x01(\x04H\x01R\x06timeMs\x88\x01\x01B\v\n" +
+	"\t_checksumB\n" +
+	"\n" +
+	"\b_time_ms\x1a\xca\x01\n" +
 	"\x06Result\x127\n" +
 	"\x03log\x18\x01 \x01(\v2#.norikv.v1.HoldReplicasResponse.LogH\x00R\x03log\x12F\n" +
 	"\bsnapshot\x18\x02 \x01(\v2(.norikv.v1.HoldReplicasResponse.SnapshotH\x00R\bsnapshot\x125\n" +
@@ -2282,7 +2373,7 @@ func file_norikv_v1_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_norikv_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_norikv_v1_backup_proto_goTypes = []any{
 	(ReplicaRefusal)(0),                   // 0: norikv.v1.ReplicaRefusal
 	(*BackupTarget)(nil),                  // 1: norikv.v1.BackupTarget
@@ -2316,12 +2407,13 @@ var file_norikv_v1_backup_proto_goTypes = []any{
 	(*SurveyNodeResponse_Placement)(nil),  // 29: norikv.v1.SurveyNodeResponse.Placement
 	(*SetFenceRequest_Fence)(nil),         // 30: norikv.v1.SetFenceRequest.Fence
 	(*HoldReplicasRequest_Hold)(nil),      // 31: norikv.v1.HoldReplicasRequest.Hold
-	(*HoldReplicasResponse_Log)(nil),      // 32: norikv.v1.HoldReplicasResponse.Log
-	(*HoldReplicasResponse_Snapshot)(nil), // 33: norikv.v1.HoldReplicasResponse.Snapshot
-	(*HoldReplicasResponse_Result)(nil),   // 34: norikv.v1.HoldReplicasResponse.Result
-	(*ReadLogsRequest_Range)(nil),         // 35: norikv.v1.ReadLogsRequest.Range
-	(*ReadLogsResponse_Entry)(nil),        // 36: norikv.v1.ReadLogsResponse.Entry
-	(*ReadLogsResponse_Slice)(nil),        // 37: norikv.v1.ReadLogsResponse.Slice
+	(*HoldReplicasRequest_TimeRange)(nil), // 32: norikv.v1.HoldReplicasRequest.TimeRange
+	(*HoldReplicasResponse_Log)(nil),      // 33: norikv.v1.HoldReplicasResponse.Log
+	(*HoldReplicasResponse_Snapshot)(nil), // 34: norikv.v1.HoldReplicasResponse.Snapshot
+	(*HoldReplicasResponse_Result)(nil),   // 35: norikv.v1.HoldReplicasResponse.Result
+	(*ReadLogsRequest_Range)(nil),         // 36: norikv.v1.ReadLogsRequest.Range
+	(*ReadLogsResponse_Entry)(nil),        // 37: norikv.v1.ReadLogsResponse.Entry
+	(*ReadLogsResponse_Slice)(nil),        // 38: norikv.v1.ReadLogsResponse.Slice
 }
 var file_norikv_v1_backup_proto_depIdxs = []int32{
 	1,  // 0: norikv.v1.GetLayoutRequest.target:type_name -> norikv.v1.BackupTarget
@@ -2336,10 +2428,10 @@ var file_norikv_v1_backup_proto_depIdxs = []int32{
 	30, // 9: norikv.v1.SetFenceRequest.fence:type_name -> norikv.v1.SetFenceRequest.Fence
 	1,  // 10: norikv.v1.HoldReplicasRequest.target:type_name -> norikv.v1.BackupTarget
 	31, // 11: norikv.v1.HoldReplicasRequest.holds:type_name -> norikv.v1.HoldReplicasRequest.Hold
-	34, // 12: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
+	35, // 12: norikv.v1.HoldReplicasResponse.results:type_name -> norikv.v1.HoldReplicasResponse.Result
 	1,  // 13: norikv.v1.ReadLogsRequest.target:type_name -> norikv.v1.BackupTarget
-	35, // 14: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
-	37, // 15: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
+	36, // 14: norikv.v1.ReadLogsRequest.ranges:type_name -> norikv.v1.ReadLogsRequest.Range
+	38, // 15: norikv.v1.ReadLogsResponse.slices:type_name -> norikv.v1.ReadLogsResponse.Slice
 	1,  // 16: norikv.v1.ReadSnapshotRequest.target:type_name -> norikv.v1.BackupTarget
 	2,  // 17: norikv.v1.ReadSnapshotRequest.position:type_name -> norikv.v1.LogPosition
 	1,  // 18: norikv.v1.CloseSnapshotsRequest.target:type_name -> norikv.v1.BackupTarget
@@ -2348,42 +2440,43 @@ var file_norikv_v1_backup_proto_depIdxs = []int32{
 	2,  // 21: norikv.v1.TakeCutResponse.PositionsEntry.value:type_name -> norikv.v1.LogPosition
 	2,  // 22: norikv.v1.SurveyNodeResponse.Replica.last:type_name -> norikv.v1.LogPosition
 	2,  // 23: norikv.v1.HoldReplicasRequest.Hold.after:type_name -> norikv.v1.LogPosition
-	2,  // 24: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
-	32, // 25: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
-	33, // 26: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
-	0,  // 27: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
-	2,  // 28: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
-	36, // 29: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
-	0,  // 30: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
-	3,  // 31: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
-	5,  // 32: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
-	7,  // 33: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
-	9,  // 34: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
-	11, // 35: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
-	13, // 36: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
-	15, // 37: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
-	17, // 38: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
-	19, // 39: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
-	21, // 40: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
-	23, // 41: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
-	25, // 42: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
-	4,  // 43: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
-	6,  // 44: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
-	8,  // 45: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
-	10, // 46: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
-	12, // 47: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
-	14, // 48: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
-	16, // 49: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
-	18, // 50: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
-	20, // 51: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
-	22, // 52: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
-	24, // 53: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
-	26, // 54: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
-	43, // [43:55] is the sub-list for method output_type
-	31, // [31:43] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	32, // 24: norikv.v1.HoldReplicasRequest.Hold.time:type_name -> norikv.v1.HoldReplicasRequest.TimeRange
+	2,  // 25: norikv.v1.HoldReplicasResponse.Snapshot.position:type_name -> norikv.v1.LogPosition
+	33, // 26: norikv.v1.HoldReplicasResponse.Result.log:type_name -> norikv.v1.HoldReplicasResponse.Log
+	34, // 27: norikv.v1.HoldReplicasResponse.Result.snapshot:type_name -> norikv.v1.HoldReplicasResponse.Snapshot
+	0,  // 28: norikv.v1.HoldReplicasResponse.Result.refused:type_name -> norikv.v1.ReplicaRefusal
+	2,  // 29: norikv.v1.ReadLogsRequest.Range.through:type_name -> norikv.v1.LogPosition
+	37, // 30: norikv.v1.ReadLogsResponse.Slice.entries:type_name -> norikv.v1.ReadLogsResponse.Entry
+	0,  // 31: norikv.v1.ReadLogsResponse.Slice.refused:type_name -> norikv.v1.ReplicaRefusal
+	3,  // 32: norikv.v1.Backup.GetLayout:input_type -> norikv.v1.GetLayoutRequest
+	5,  // 33: norikv.v1.Backup.StartGroups:input_type -> norikv.v1.StartGroupsRequest
+	7,  // 34: norikv.v1.Backup.TakeCut:input_type -> norikv.v1.TakeCutRequest
+	9,  // 35: norikv.v1.Backup.RecordBackup:input_type -> norikv.v1.RecordBackupRequest
+	11, // 36: norikv.v1.Backup.SurveyNode:input_type -> norikv.v1.SurveyNodeRequest
+	13, // 37: norikv.v1.Backup.SetFence:input_type -> norikv.v1.SetFenceRequest
+	15, // 38: norikv.v1.Backup.HoldReplicas:input_type -> norikv.v1.HoldReplicasRequest
+	17, // 39: norikv.v1.Backup.ReadLogs:input_type -> norikv.v1.ReadLogsRequest
+	19, // 40: norikv.v1.Backup.ReadSnapshot:input_type -> norikv.v1.ReadSnapshotRequest
+	21, // 41: norikv.v1.Backup.CloseSnapshots:input_type -> norikv.v1.CloseSnapshotsRequest
+	23, // 42: norikv.v1.Backup.RenewSession:input_type -> norikv.v1.RenewSessionRequest
+	25, // 43: norikv.v1.Backup.ReleaseSession:input_type -> norikv.v1.ReleaseSessionRequest
+	4,  // 44: norikv.v1.Backup.GetLayout:output_type -> norikv.v1.GetLayoutResponse
+	6,  // 45: norikv.v1.Backup.StartGroups:output_type -> norikv.v1.StartGroupsResponse
+	8,  // 46: norikv.v1.Backup.TakeCut:output_type -> norikv.v1.TakeCutResponse
+	10, // 47: norikv.v1.Backup.RecordBackup:output_type -> norikv.v1.RecordBackupResponse
+	12, // 48: norikv.v1.Backup.SurveyNode:output_type -> norikv.v1.SurveyNodeResponse
+	14, // 49: norikv.v1.Backup.SetFence:output_type -> norikv.v1.SetFenceResponse
+	16, // 50: norikv.v1.Backup.HoldReplicas:output_type -> norikv.v1.HoldReplicasResponse
+	18, // 51: norikv.v1.Backup.ReadLogs:output_type -> norikv.v1.ReadLogsResponse
+	20, // 52: norikv.v1.Backup.ReadSnapshot:output_type -> norikv.v1.ReadSnapshotResponse
+	22, // 53: norikv.v1.Backup.CloseSnapshots:output_type -> norikv.v1.CloseSnapshotsResponse
+	24, // 54: norikv.v1.Backup.RenewSession:output_type -> norikv.v1.RenewSessionResponse
+	26, // 55: norikv.v1.Backup.ReleaseSession:output_type -> norikv.v1.ReleaseSessionResponse
+	44, // [44:56] is the sub-list for method output_type
+	32, // [32:44] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_backup_proto_init() }
@@ -2393,21 +2486,21 @@ func file_norikv_v1_backup_proto_init() {
 	}
 	file_norikv_v1_backup_proto_msgTypes[3].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[19].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[31].OneofWrappers = []any{}
 	file_norikv_v1_backup_proto_msgTypes[32].OneofWrappers = []any{}
-	file_norikv_v1_backup_proto_msgTypes[33].OneofWrappers = []any{
+	file_norikv_v1_backup_proto_msgTypes[33].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[34].OneofWrappers = []any{
 		(*HoldReplicasResponse_Result_Log)(nil),
 		(*HoldReplicasResponse_Result_Snapshot)(nil),
 		(*HoldReplicasResponse_Result_Refused)(nil),
 	}
-	file_norikv_v1_backup_proto_msgTypes[36].OneofWrappers = []any{}
+	file_norikv_v1_backup_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_backup_proto_rawDesc), len(file_norikv_v1_backup_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,6 +1,8 @@
 // What a cluster offers to `norikv backup` and `norikv recover`. A backup catches up like a Raft follower: for each
 // group it reads log entries if they are still retained, and otherwise a snapshot. Nodes never see the destination.
+
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { TimeRange } from '../domain/kv/timed-position.js';
 
 /** A position in one group's log. By log matching, it also identifies all earlier entries. */
 export interface LogPosition {
@@ -81,22 +83,31 @@ export interface HoldRequest {
   readonly group: GroupId;
   /** Retain the log after this committed position. Undefined: open a snapshot, and retain the log after that. */
   readonly after: LogPosition | undefined;
+  /** What the caller knows of the group's time at `after`. Older releases ignore it, and return no `timeMs`. */
+  readonly time?: TimeRange | undefined;
 }
 
 export type HoldResult =
   /** `checksum` is the CRC-32C of the data of the entry at `after`, if the log still has that entry. */
-  | { readonly kind: 'log'; readonly checksum: number | undefined }
+  | {
+      readonly kind: 'log';
+      readonly checksum: number | undefined;
+      /** The group's time at `after`, if the request has a `time` and the replica knows it exactly. */
+      readonly timeMs?: number | undefined;
+    }
   /** `checksum` is that of the entry at `position`. A later backup compares it, to detect a rollback. */
   | {
       readonly kind: 'snapshot';
       readonly position: LogPosition;
       readonly checksum: number | undefined;
+      /** The group's time at `position`. */
+      readonly timeMs?: number | undefined;
       readonly approximateBytes: number;
     }
   /**
    * - `compacted`: the log no longer reaches back to `after`.
    * - `behind`: the log does not reach `after` yet.
-   * - `diverged`: the replica has committed another entry at that index.
+   * - `diverged`: the replica has committed entries that cannot be from the history of `after`.
    * - `no-replica`: the node has no running replica with state.
    */
   | { readonly kind: 'refused'; readonly reason: 'compacted' | 'behind' | 'diverged' | 'no-replica' };

@@ -50,6 +50,7 @@ export const loseQuorumAndRecover = async (
     ),
   );
   sim.log(`the survivors are recovered as ${backup.id}`);
+  if (plan.abandoned !== undefined) throw new Error(`Recovery ${backup.id} reports a rolled-back log`);
   // The callers go on, and the fence must keep their writes from being acknowledged.
   await restart;
   await sim.pause(2000);

@@ -80,14 +80,25 @@ const positionOf = (message: Pick<PositionMessage, 'term' | 'index'> | undefined
 
 const readBytes = (bytesMax: number): number => Math.max(1, Math.min(Math.floor(bytesMax), READ_BYTES_MAX));
 
+type Identity = Pick<Exclude<HoldResult, Refused>, 'checksum' | 'timeMs'>;
+
+const toIdentity = ({ checksum, timeMs }: Identity): { checksum?: number; timeMs?: bigint } => ({
+  ...(checksum !== undefined && { checksum }),
+  ...(timeMs !== undefined && { timeMs: toUint64(timeMs) }),
+});
+
+const identityOf = (message: { checksum?: number | undefined; timeMs?: bigint | undefined }): Identity => ({
+  checksum: message.checksum,
+  ...(message.timeMs !== undefined && { timeMs: numberOf(message.timeMs) }),
+});
+
 const toHoldResult = (result: HoldResult) => {
   switch (result.kind) {
     case 'log':
-      return { case: 'log', value: result.checksum === undefined ? {} : { checksum: result.checksum } } as const;
+      return { case: 'log', value: toIdentity(result) } as const;
     case 'snapshot': {
       const value = { position: toPosition(result.position), approximateBytes: toUint64(result.approximateBytes) };
-      const { checksum } = result;
-      return { case: 'snapshot', value: checksum === undefined ? value : { ...value, checksum } } as const;
+      return { case: 'snapshot', value: { ...value, ...toIdentity(result) } } as const;
     }
     case 'refused':
       return { case: 'refused', value: REFUSALS[result.reason] } as const;
@@ -97,10 +108,15 @@ const toHoldResult = (result: HoldResult) => {
 const holdResultOf = ({ result }: Response<'holdReplicas'>['results'][number]): HoldResult => {
   switch (result.case) {
     case 'log':
-      return { kind: 'log', checksum: result.value.checksum };
+      return { kind: 'log', ...identityOf(result.value) };
     case 'snapshot': {
-      const { position, checksum, approximateBytes } = result.value;
-      return { kind: 'snapshot', position: positionOf(position), checksum, approximateBytes: Number(approximateBytes) };
+      const { position, approximateBytes } = result.value;
+      return {
+        kind: 'snapshot',
+        position: positionOf(position),
+        ...identityOf(result.value),
+        approximateBytes: Number(approximateBytes),
+      };
     }
     default:
       return refusalOf(result.value);
@@ -187,9 +203,10 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       return {};
     },
     async holdReplicas(request) {
-      const holds = request.holds.map(({ group, after }) => ({
+      const holds = request.holds.map(({ group, after, time }) => ({
         group: asGroupId(group),
         after: after && positionOf(after),
+        ...(time && { time: { minMs: numberOf(time.minMs), maxMs: numberOf(time.maxMs) } }),
       }));
       const results = await (await member(request.target)).hold(request.session, holds);
       return { results: results.map((result) => ({ result: toHoldResult(result) })) };
@@ -285,7 +302,11 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
     await call('setFence', fence === undefined ? {} : { fence: { lost: [...fence.lost] } }, nodeId);
   },
   async hold(session, requests) {
-    const holds = requests.map(({ group, after }) => ({ group, ...(after && { after: toPosition(after) }) }));
+    const holds = requests.map(({ group, after, time }) => ({
+      group,
+      ...(after && { after: toPosition(after) }),
+      ...(time && { time: { minMs: toUint64(time.minMs), maxMs: toUint64(time.maxMs) } }),
+    }));
     return (await call('holdReplicas', { session, holds }, nodeId)).results.map(holdResultOf);
   },
   async readLogs(session, logRanges, bytesMax) {

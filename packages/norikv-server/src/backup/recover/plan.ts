@@ -36,6 +36,8 @@ export interface RecoveryPlan {
   readonly users: { readonly table: UserTable; readonly nodeId: string | undefined };
   /** The repository's latest backup. */
   readonly latest: BackupSummary | undefined;
+  /** Set in place of `latest` if that backup is from a history that the cluster has rolled back. */
+  readonly abandoned?: BackupSummary | undefined;
 }
 
 /** Raft's rule for which log is more up to date. Positive if `a` is. */
@@ -138,6 +140,12 @@ export const groupsFrom = ({ groups }: RecoveryPlan, kind: Origin['kind']): Grou
 export const checkNothingMissing = (plan: RecoveryPlan): void => {
   const missing = groupsFrom(plan, 'missing').length;
   if (missing === 0) return;
+  if (plan.abandoned !== undefined) {
+    throw refuse(
+      `No survivor has a copy of ${missing} of ${plan.groups.length} Raft groups, and the cluster was rolled back ` +
+        `after backup ${plan.abandoned.id}. Restore a backup instead, or add --allow-empty to give up their keys.`,
+    );
+  }
   throw refuse(
     `Neither the survivors nor the repository have a copy of ${missing} of ${plan.groups.length} Raft groups. ` +
       "Give the repository with this cluster's backups as DEST, or add --allow-empty to give up their keys.",

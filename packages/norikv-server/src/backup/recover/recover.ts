@@ -9,6 +9,7 @@
 //
 // The survivors stay fenced however this ends, and the backup is invisible until its commit. So a recovery that failed
 // or was killed can be repeated.
+
 import type { Clock } from 'nori-io';
 import { abortable, sleep } from '../../core/time/waiting.js';
 import { USERS_LEVEL } from '../../domain/cluster/features.js';
@@ -18,8 +19,10 @@ import { asSentence } from '../../domain/punctuation.js';
 import type { BackupSource, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
+import { hasDiverged, holdAfter } from '../take/continuation.js';
 import { copyLogs, copySnapshot } from '../take/copy.js';
 import { ReadSession } from '../take/read-session.js';
+import { isAbandoned } from './abandoned-backup.js';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from './plan.js';
 import { type ClusterSurvey, fencedOf, refuse, surveyCluster } from './survey.js';
 
@@ -52,15 +55,22 @@ export interface Recovery {
 /** What to read from one survivor: the last position of each of its groups. */
 type Assignment = ReadonlyMap<GroupId, LogPosition>;
 
+type PlanOptions = Omit<RecoverOptions, 'writer'> & { readonly latest: Backup | undefined };
+
+const makePlan = async (survey: ClusterSurvey, options: PlanOptions): Promise<RecoveryPlan> => {
+  const { lost, latest, allowEmpty } = options;
+  const plan = (await isAbandoned(latest, survey, options))
+    ? { ...planRecovery(survey, lost, undefined), abandoned: latest }
+    : planRecovery(survey, lost, latest);
+  if (!allowEmpty) checkNothingMissing(plan);
+  return plan;
+};
+
 /** Step 1. @throws BackupError `RECOVERY_REFUSED`, and the errors of `source` */
-export const previewRecovery = async (
-  options: Pick<RecoverOptions, 'source' | 'lost' | 'allowEmpty'> & { readonly latest: Backup | undefined },
-): Promise<RecoveryPlan> => {
+export const previewRecovery = async (options: PlanOptions): Promise<RecoveryPlan> => {
   const survey = await surveyCluster(options.source);
   try {
-    const plan = planRecovery(survey, options.lost, options.latest);
-    if (!options.allowEmpty) checkNothingMissing(plan);
-    return plan;
+    return await makePlan(survey, options);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     const fenced = fencedOf(survey).join(', ');
@@ -71,15 +81,14 @@ export const previewRecovery = async (
 
 /** Fences the survivors and stores their data. @throws BackupError, and the reason of `signal` */
 export const recover = async (options: RecoverOptions): Promise<Recovery> => {
-  const { source, writer, lost, allowEmpty, clock, signal } = options;
+  const { source, writer, lost, clock, signal } = options;
   const { survivors } = await abortable(previewRecovery({ ...options, latest: writer.latest }), signal);
   try {
     await abortable(Promise.all(survivors.map((nodeId) => source.node(nodeId).setFence({ lost }))), signal);
     for (let attempt = 1; ; attempt++) {
       const survey = await abortable(surveyCluster(source), signal);
       checkFenced(survey, lost);
-      const plan = planRecovery(survey, lost, writer.latest);
-      if (!allowEmpty) checkNothingMissing(plan);
+      const plan = await makePlan(survey, { ...options, latest: writer.latest });
       const result = await copy(plan, options);
       if (typeof result !== 'string') return { plan, backup: result };
       if (attempt === ATTEMPTS_MAX) throw new BackupError('BACKUP_FAILED', result);
@@ -101,6 +110,7 @@ const checkFenced = ({ survivors }: ClusterSurvey, lost: readonly string[]): voi
 const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup | string> => {
   const { source, writer, clock, randomBytes, onProgress, signal } = options;
   const draft = writer.begin();
+  const latest = plan.abandoned === undefined ? writer.latest : undefined;
   const assignments = new Map<string, Map<GroupId, LogPosition>>();
   for (const { group, origin } of plan.groups) {
     if (origin.kind !== 'replica') continue;
@@ -116,7 +126,7 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   try {
     const snapshots: HeldSnapshot[] = [];
     for (const [nodeId, assignment] of assignments) {
-      const held = await holdAndCopyLogs(session, nodeId, assignment, draft, writer.latest, plan.survivors);
+      const held = await holdAndCopyLogs(session, nodeId, assignment, draft, latest, plan.survivors);
       if (typeof held === 'string') return held;
       snapshots.push(...held);
     }
@@ -138,7 +148,7 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   }
   // A cancellation during the copy has let the survivors acknowledge writes that this backup lacks.
   checkFenced(await abortable(surveyCluster(source), signal), plan.lost);
-  return draft.commit(headerOf(plan, writer.latest, clock.now()), { isRecovery: true });
+  return draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
 };
 
 interface HeldSnapshot {
@@ -189,14 +199,12 @@ const holdLogs = async (
   if (latest === undefined || latest.kind === 'recovery') return new Set();
   const results = await session.hold(
     nodeId,
-    groups.map((group) => ({ group, after: latest.groups.get(group)!.position })),
+    groups.map((group) => holdAfter(group, latest.groups.get(group)!, latest.timeMs)),
   );
   return new Set(
     groups.filter((group, at) => {
       const result = results[at]!;
-      const { checksum } = latest.groups.get(group)!;
-      if (result.kind !== 'log') return false;
-      return result.checksum === undefined || checksum === undefined || result.checksum === checksum;
+      return result.kind === 'log' && !hasDiverged(latest.groups.get(group)!, result);
     }),
   );
 };

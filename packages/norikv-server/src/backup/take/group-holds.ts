@@ -1,7 +1,8 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Cut, HoldResult, LogPosition } from '../../ports/backup.js';
+import type { Cut, HoldRequest, HoldResult, LogPosition } from '../../ports/backup.js';
 import type { Backup, BackupDraft } from '../repository/backup.js';
+import { hasDiverged, holdAfter } from './continuation.js';
 import { isTransient, type ReadSession } from './read-session.js';
 import { type Replica, ReplicaChooser } from './replicas.js';
 import type { SnapshotReason } from './snapshot-policy.js';
@@ -82,7 +83,9 @@ export class GroupHolds {
     this.#holdError = undefined;
     await this.#holdLogs(new ReplicaChooser(replicas, this.#failures));
     await this.#hold(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
-      if (result.kind === 'snapshot') this.#draft.restart(group, result.position, result.checksum);
+      if (result.kind !== 'snapshot') return;
+      this.#draft.restart(group, result.position, result.checksum);
+      this.#draft.setTime(group, result.timeMs);
     });
   }
 
@@ -124,13 +127,13 @@ export class GroupHolds {
     const groups = this.#groups.filter((group) => !this.#missing.has(group));
     for (const group of groups) this.#holds.delete(group);
     const compacted = new Set<GroupId>();
-    let hasDiverged = false;
+    let isOtherHistory = false;
     await this.#hold(chooser, groups, (group, result) => {
-      if (result.kind === 'log') hasDiverged ||= this.#isOtherEntry(group, result.checksum);
-      else if (result.kind === 'refused' && result.reason === 'diverged') hasDiverged = true;
+      if (hasDiverged(this.#draft.end(group)!, result)) isOtherHistory = true;
+      else if (result.kind === 'log') this.#draft.setTime(group, result.timeMs);
       else if (result.kind === 'refused' && result.reason === 'compacted') compacted.add(group);
     });
-    if (hasDiverged) return this.#startOver();
+    if (isOtherHistory) return this.#startOver();
     for (const group of compacted) {
       if (this.#holds.has(group)) continue;
       this.#missing.add(group);
@@ -138,11 +141,11 @@ export class GroupHolds {
     }
   }
 
-  /** A cluster that was rolled back can reach the same term and index again, with other data. */
-  #isOtherEntry(group: GroupId, checksum: number | undefined): boolean {
-    const archived = this.#previous?.groups.get(group);
-    if (archived?.checksum === undefined || checksum === undefined) return false;
-    return archived.position.index === this.#draft.position(group)?.index && archived.checksum !== checksum;
+  #requestFor(group: GroupId): HoldRequest {
+    if (this.#missing.has(group)) return { group, after: undefined };
+    const end = this.#draft.end(group)!;
+    const isArchived = this.#previous?.groups.get(group)?.position.index === end.position.index;
+    return holdAfter(group, end, isArchived ? this.#previous?.timeMs : undefined);
   }
 
   /** Tries one replica after another for each group that has no hold, with one call per node and attempt. */
@@ -154,10 +157,7 @@ export class GroupHolds {
     const failed = new Set<string>();
     const holdOn = async (nodeId: string, assigned: readonly GroupId[]): Promise<void> => {
       if (failed.has(nodeId)) return;
-      const requests = assigned.map((group) => ({
-        group,
-        after: this.#missing.has(group) ? undefined : this.#draft.position(group),
-      }));
+      const requests = assigned.map((group) => this.#requestFor(group));
       const results = await this.#session.hold(nodeId, requests).catch((error: unknown) => {
         if (!isTransient(error)) throw error;
         failed.add(nodeId);

@@ -41,6 +41,9 @@ const groupTable = ({ groups, latest }: RecoveryPlan): string => {
 const warningsOf = (plan: RecoveryPlan): string[] => {
   const { groups, latest, hasMetaQuorum } = plan;
   const warnings: string[] = [];
+  if (plan.abandoned !== undefined) {
+    warnings.push(`Backup ${plan.abandoned.id} is not used: the survivors have another history, as after a rollback.`);
+  }
   if (groups.some(({ hasQuorum }) => !hasQuorum)) {
     warnings.push(
       'In each group that lost its quorum, acknowledged writes may be missing, and writes that failed may appear.',

@@ -41,7 +41,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
     const latest = await readLatest(store, clusterId);
     // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.
     const allowEmpty = request.allowEmpty || !request.isConfirmed;
-    const preview = await previewRecovery({ source, lost: request.lost, allowEmpty, latest });
+    const preview = await previewRecovery({ source, lost: request.lost, allowEmpty, latest, clock, randomBytes });
     if (!request.isConfirmed) {
       const nextCommand = confirmingCommandOf(preview, store, request);
       if (isJson) return writeJson({ ...planJson(preview), backup: null, nextCommand });

@@ -1,6 +1,7 @@
 import { type Clock, crc32c } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import { type GroupId, META_GROUP, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { areDisjoint, exactTimeOf, type TimeRange } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   HoldRequest,
@@ -124,7 +125,8 @@ export class ReplicaHolds implements ReplicaAccess {
       return after === undefined ? this.#holdSnapshot(session, group, sizeOf) : this.#holdLog(session, group, after);
     });
     for (let from = 0; from < requests.length; from += CHECKSUMS_PER_STEP) {
-      const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after }, i) => {
+      const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after, time }, i) => {
+        if (after && time) results[from + i] = await this.#checkHistory(group, after, time, results[from + i]!);
         const result = results[from + i]!;
         if (result.kind === 'log') results[from + i] = { ...result, checksum: await this.#checksumAt(group, after!) };
         if (result.kind !== 'snapshot') return;
@@ -147,7 +149,9 @@ export class ReplicaHolds implements ReplicaAccess {
     if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
     const snapshot = new HeldSnapshot(store.snapshot(group, applied, true));
     this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
-    return { kind: 'snapshot', position: snapshot.position, checksum: undefined, approximateBytes: sizeOf(group) };
+    const { position } = snapshot;
+    const timeMs = store.groupTimeMs(group);
+    return { kind: 'snapshot', position, checksum: undefined, timeMs, approximateBytes: sizeOf(group) };
   }
 
   #holdLog(id: string, group: GroupId, after: LogPosition): HoldResult {
@@ -156,6 +160,20 @@ export class ReplicaHolds implements ReplicaAccess {
     // Pinning the entry at `after` too would make an idle group retain the WAL from there on.
     this.#sessions.set(id, group, { pin: this.#deps.history.pin(group, after.index + 1)!, snapshot: undefined });
     return { kind: 'log', checksum: undefined };
+  }
+
+  /** Refuses a hold whose position is from another history, also if the log does not contain that position. */
+  async #checkHistory(group: GroupId, after: LogPosition, time: TimeRange, result: HoldResult): Promise<HoldResult> {
+    const { store } = this.#deps;
+    const applied = store.settledMachine(group);
+    if (applied === undefined) return result;
+    if (result.kind === 'refused' && applied.index < after.index) {
+      // A replica that merely lags has applied nothing later than the position.
+      return applied.term > after.term || applied.timeMs > time.maxMs ? refused('diverged') : result;
+    }
+    const own = await store.timelines.timeAt(group, after.index);
+    if (areDisjoint(own, time)) return refused('diverged');
+    return result.kind === 'log' ? { ...result, timeMs: exactTimeOf(own) } : result;
   }
 
   async #checksumAt(group: GroupId, { term, index }: LogPosition): Promise<number | undefined> {

@@ -1,0 +1,33 @@
+// A recovery prefers the latest backup to a survivor whose log is shorter. After a rollback to copied data directories,
+// that would bring back abandoned writes and drop current ones.
+import type { Backup } from '../repository/backup.js';
+import { hasDiverged, holdAfter } from '../take/continuation.js';
+import { ReadSession, type ReadSessionOptions } from '../take/read-session.js';
+import type { ClusterSurvey } from './survey.js';
+
+/**
+ * Whether any surviving replica contradicts the backup. One is enough, because a rolled-back group without new entries
+ * looks like one that lags.
+ * @throws NodeError
+ */
+export const isAbandoned = async (
+  backup: Backup | undefined,
+  { survivors }: ClusterSurvey,
+  options: Omit<ReadSessionOptions, 'onBytes'>,
+): Promise<boolean> => {
+  // The positions of an earlier recovery may never have been committed.
+  if (backup === undefined || backup.kind === 'recovery') return false;
+  const groups = [...backup.groups];
+  // Without the backup's time as a limit: a false alarm would discard the only copy of some groups.
+  const requests = groups.map(([group, end]) => holdAfter(group, end, undefined));
+  const session = new ReadSession({ ...options, onBytes: () => {} });
+  try {
+    for (const nodeId of survivors.keys()) {
+      const results = await session.hold(nodeId, requests);
+      if (results.some((result, at) => hasDiverged(groups[at]![1], result))) return true;
+    }
+    return false;
+  } finally {
+    await session.close();
+  }
+};

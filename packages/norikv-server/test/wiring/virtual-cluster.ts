@@ -1,4 +1,5 @@
 // Real nodes in virtual time, for scripted scenarios. It uses the simulation's network and gossip, and no client port.
+
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { TcpTransport } from 'nori-raft/tcp-transport';
@@ -6,6 +7,7 @@ import { Rng, VirtualClock } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import { type InspectingHost, startNodeOn } from '../../src/node.js';
+import type { BackupSource } from '../../src/ports/backup.js';
 import type { KvNode, KvOperations, ReadConsistency } from '../../src/ports/kv.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
@@ -32,6 +34,7 @@ export interface VirtualNode {
   readonly logs: string[];
   service?: KvNode;
   forwarder?: KvOperations;
+  backup?: BackupSource;
   parts?: Readonly<StartedParts>;
   /** Why the process has exited by itself. */
   failure?: Error & { readonly code?: string };
@@ -101,8 +104,8 @@ export class VirtualCluster {
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder }) => {
-        Object.assign(node, { service, forwarder });
+      ports: ({ node: service, forwarder, backup }) => {
+        Object.assign(node, { service, forwarder, backup });
         const done = async (): Promise<void> => {};
         return { rpcAddress: `${host}:7447`, httpAddress: `${host}:8080`, listen: done, drain: done, close: done };
       },

@@ -1,4 +1,5 @@
 // The commands of norikv. Each loads its heavy dependencies (the SDK, the node) only when it runs.
+
 import { Command } from 'commander';
 import { version } from '../../package.json';
 import { verifyCommand } from './backup/verify.js';
@@ -15,6 +16,7 @@ import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
+import { prepareCopyCommand } from './prepare-copy.js';
 import { putCommand } from './put.js';
 import { recoverCommand } from './recover.js';
 import { restoreCommand } from './restore.js';
@@ -62,6 +64,7 @@ export const buildProgram = (): Command => {
     verifyCommand(),
     restoreCommand(),
     recoverCommand(),
+    prepareCopyCommand(),
     statusCommand(),
     topCommand(),
     checkCommand(),

@@ -52,6 +52,13 @@ class WatchesTest(unittest.TestCase):
             served.put("one")
             self.assertEqual(next(watch).cursor, "one")
 
+    def test_a_watch_works_on_a_call_that_no_channel_thread_serves(self) -> None:
+        single_threaded = mock.patch("grpc._channel._DEFAULT_SINGLE_THREADED_UNARY_STREAM", True)
+        with single_threaded, mock.patch("norikv._transport._plain_channel", lambda create, *given: create(*given)):
+            watch, served = self.open()
+            served.put("one")
+            self.assertEqual(next(watch).cursor, "one")
+
     def test_a_stalled_consumer_holds_back_only_its_own_stream(self) -> None:
         (stalled, flooded), (other, served) = self.open(), self.open()
         self.assertEqual(flooded.peer, served.peer)

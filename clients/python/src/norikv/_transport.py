@@ -1,7 +1,8 @@
 """How a client opens channels, and what the end of a stream means."""
 
+import inspect
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, Optional, Union
 
 import grpc
@@ -29,6 +30,19 @@ _CHANNEL_OPTIONS = (
     ("grpc.http2.bdp_probe", 0),
     ("grpc.max_receive_message_length", -1),
 )
+
+
+def _plain_channel(create: Callable[..., Any], *arguments: Any) -> Any:
+    """Creates a channel that process-wide changes to grpcio do not affect.
+
+    Tracing agents wrap ``create``, and OpenTelemetry's turns calls into generators, which have no status and cannot be
+    cancelled. No trace is lost: a stream serves many callers, and each operation carries its own span context.
+    """
+    channel = inspect.unwrap(create)(*arguments)
+    # GRPC_SINGLE_THREADED_UNARY_STREAM would cost a thread for each watch, and no channel option overrides it.
+    if getattr(channel, "_single_threaded_unary_stream", False):
+        channel._single_threaded_unary_stream = False
+    return channel
 
 
 class Ending(NamedTuple):
@@ -68,10 +82,11 @@ class Transport:
         """Creates a channel, which keeps its CA for life."""
         options: list[tuple[str, Any]] = [*_CHANNEL_OPTIONS, ("grpc.http2.lookahead_bytes", window_bytes)]
         if self.trust is None:
-            return grpc.insecure_channel(address, options=options)
+            return _plain_channel(grpc.insecure_channel, address, options)
         if self.trust.server_name is not None:
             options.append(("grpc.ssl_target_name_override", self.trust.server_name))
-        return grpc.secure_channel(address, grpc.ssl_channel_credentials(self.trust.roots().encode() or None), options)
+        credentials = grpc.ssl_channel_credentials(self.trust.roots().encode() or None)
+        return _plain_channel(grpc.secure_channel, address, credentials, options)
 
     def ending(self, details: Optional[str], code: Any) -> Ending:
         """Interprets the status of an ended stream."""

@@ -231,9 +231,11 @@ def _receive(call: Any, deliver: Callable[[bytes], None]) -> None:
 
 
 def _receive_in_channel_thread(call: Any, deliver: Callable[[bytes], None]) -> None:
-    from grpc._channel import _event_handler
+    from grpc._channel import _event_handler, _MultiThreadedRendezvous
     from grpc._cython import cygrpc
 
+    if not isinstance(call, _MultiThreadedRendezvous):
+        raise TypeError("no channel thread serves this call")
     state, kind = call._state, cygrpc.OperationType.receive_message
     update_state = _event_handler(state, None)
     # Once the operation has started, it is too late for the fallback, and an error would end the channel's thread.

@@ -12,8 +12,10 @@ import type { ListenAddress, Transport } from '../../ports/transport.js';
 import { BufferBudget, defaultBufferBudget } from '../net/buffer-budget.js';
 import { type ClientError, sendClientError } from '../net/client-error.js';
 import { handleCors } from '../net/cors.js';
+import { isTls } from '../net/is-tls.js';
 import { destroyAfterLinger } from '../net/linger.js';
 import { http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
+import { peekWithin } from '../net/peek.js';
 import { splitTarget } from '../net/request-target.js';
 import { bearerToken, webSocketToken } from '../requests/bearer-token.js';
 import { Gate, type GateOptions } from '../requests/gate.js';
@@ -179,15 +181,25 @@ export class HttpPort implements Transport {
     const server = net.createServer({ allowHalfOpen: true, noDelay: true });
     server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
     server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
-    server.on('connection', (tcp) =>
-      this.#listener.accept(tcp, (socket) => {
-        this.#server.emit('connection', socket);
-        socket.resume();
-      }),
-    );
+    server.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
     // The HTTP server never listens by itself; this starts the check of its timeouts.
     server.on('listening', () => this.#server.emit('listening'));
     return server;
+  }
+
+  #accept(socket: Socket): void {
+    const start = (): void => {
+      this.#server.emit('connection', socket);
+      socket.resume();
+    };
+    if (isTls(socket)) {
+      start();
+      return;
+    }
+    // Without a listener, a reset before the admission would end the process.
+    socket.on('error', () => {});
+    const admit = (): void => this.#listener.admit(socket, start);
+    peekWithin(socket, this.#options.clock, this.#server.requestTimeout, () => true, admit);
   }
 
   #createServer(): http.Server {

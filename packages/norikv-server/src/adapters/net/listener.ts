@@ -7,8 +7,9 @@ import type { Gauge } from 'nori-observe';
 import { formatAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
+import { AdmissionQueue } from './admission-queue.js';
 import { HostPolicy } from './host-policy.js';
-import type { Connection } from './is-tls.js';
+import { type Connection, isTls } from './is-tls.js';
 import { RequestTracker } from './request-tracker.js';
 import type { TlsFrontEnd } from './tls-front-end.js';
 import type { PortName } from './tls-reporter.js';
@@ -48,12 +49,15 @@ export class Listener {
   readonly #name: PortName;
   readonly #options: ListenerOptions;
   readonly #connections: Gauge;
+  /** The port's own, so that a probe waits neither for TLS handshakes nor for a storm on the other port. */
+  readonly #plaintextQueue: AdmissionQueue;
   #onEmpty: (() => void) | undefined;
 
   constructor(name: PortName, options: ListenerOptions, connections: Gauge) {
     this.#name = name;
     this.#options = options;
     this.#connections = connections;
+    this.#plaintextQueue = new AdmissionQueue(options.clock);
     this.hosts = new HostPolicy(options.address.host, options.allowedHosts ?? [], options.allowedOrigins);
   }
 
@@ -85,6 +89,21 @@ export class Listener {
       }
       serve(socket);
     });
+  }
+
+  /**
+   * Calls `start` in the connection's turn, unless it has closed by then. A TLS connection has had its turn.
+   *
+   * Call this when the first bytes have arrived, with the socket paused. Pacing the accepts would not be enough:
+   * clients that have connected one by one can still send at once.
+   */
+  admit(socket: Socket, start: () => void): void {
+    if (isTls(socket)) start();
+    else {
+      this.#plaintextQueue.pass(() => {
+        if (!socket.destroyed) start();
+      });
+    }
   }
 
   /** Call for each request other than a probe. A node with TLS counts the connections that do not use it. */

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import type { Clock } from 'nori-io';
 
 /**
  * Reads a new connection until `classify` returns a result for all bytes so far. Then calls `decided`, with the socket
@@ -24,4 +25,22 @@ export const peek = <T>(
   socket.on('data', read);
   socket.on('end', cut);
   socket.resume();
+};
+
+/** Like `peek`, but also destroys a socket that is still unclassified after `timeoutMs`. */
+export const peekWithin = <T>(
+  socket: Socket,
+  clock: Clock,
+  timeoutMs: number,
+  classify: (received: Uint8Array) => T | undefined,
+  decided: (result: T) => void,
+): void => {
+  const timer = clock.setTimer(timeoutMs, () => socket.destroy(), { unref: true });
+  const stop = () => timer.cancel();
+  socket.once('close', stop);
+  peek(socket, classify, (result) => {
+    stop();
+    socket.off('close', stop);
+    decided(result);
+  });
 };

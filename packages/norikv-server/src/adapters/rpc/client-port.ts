@@ -275,18 +275,22 @@ export class ClientPort implements Transport {
       return;
     }
     socket.on('error', (error) => this.#logger.debug({ err: error }, 'A client connection failed'));
-    sniffProtocol(socket, this.#clock, this.#limits.sniffTimeoutMs, (version) => {
-      this.#versions.set(socket, version);
-      if (version === 'http2') {
-        // The server emits the session synchronously.
-        const open = (session: http2.ServerHttp2Session) => this.#openSession(session, socket);
-        this.#http2.on('session', open).emit('connection', socket);
-        this.#http2.off('session', open);
-      } else {
-        this.#http1.emit('connection', socket);
-        socket.resume();
-      }
-    });
+    sniffProtocol(socket, this.#clock, this.#limits.sniffTimeoutMs, (version) =>
+      this.#listener.admit(socket, () => this.#startHttp(socket, version)),
+    );
+  }
+
+  #startHttp(socket: net.Socket, version: HttpVersion): void {
+    this.#versions.set(socket, version);
+    if (version === 'http2') {
+      // The server emits the session synchronously.
+      const open = (session: http2.ServerHttp2Session) => this.#openSession(session, socket);
+      this.#http2.on('session', open).emit('connection', socket);
+      this.#http2.off('session', open);
+    } else {
+      this.#http1.emit('connection', socket);
+      socket.resume();
+    }
   }
 
   #openSession(http2Session: http2.ServerHttp2Session, socket: net.Socket): void {

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from 'nori-io';
 import { isTls } from '../net/is-tls.js';
-import { peek } from '../net/peek.js';
+import { peekWithin } from '../net/peek.js';
 
 const PREFACE = new TextEncoder().encode('PRI * HTTP/2.0\r\n');
 
@@ -31,12 +31,5 @@ export const sniffProtocol = (
     decided((socket as TLSSocket).alpnProtocol === 'h2' ? 'http2' : 'http1');
     return;
   }
-  const timer = clock.setTimer(timeoutMs, () => socket.destroy(), { unref: true });
-  const stop = () => timer.cancel();
-  socket.once('close', stop);
-  peek(socket, versionOf, (version) => {
-    stop();
-    socket.off('close', stop);
-    decided(version);
-  });
+  peekWithin(socket, clock, timeoutMs, versionOf, decided);
 };

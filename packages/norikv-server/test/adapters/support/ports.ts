@@ -12,7 +12,8 @@ import { MemoryNode } from './memory-node.js';
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 };
 
-const environment = (security: TestAccessOptions) => {
+/** What both ports depend on. */
+export const environment = (security: TestAccessOptions) => {
   const clock = systemClock;
   const node = new MemoryNode(clock);
   const meter = new RecordingMeter();

@@ -1,13 +1,13 @@
 import { systemClock } from 'nori-io';
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { HandshakeQueue } from '../../../src/adapters/net/handshake-queue.js';
+import { AdmissionQueue } from '../../../src/adapters/net/admission-queue.js';
 
 /** Queues `count` handshakes that never end by themselves. */
 const queued = (count: number) => {
   const timers = new VirtualClock();
   const turns: (() => void)[] = [];
-  const queue = new HandshakeQueue({
+  const queue = new AdmissionQueue({
     ...systemClock,
     setTimer: (delayMs, fn) => timers.setTimer(delayMs, fn),
     nextTurn: (fn) => turns.push(fn),
@@ -18,7 +18,7 @@ const queued = (count: number) => {
   const settle = () => {
     while (turns.length > 0) turn();
   };
-  return { timers, started, ends, turn, settle };
+  return { queue, timers, started, ends, turn, settle };
 };
 
 test('starts a few handshakes per event loop iteration, in order, skipping those that ended while waiting', () => {
@@ -50,4 +50,18 @@ test('lets stalled handshakes hold up the others for a second, and frees their p
   for (const end of ends.slice(0, 128)) end();
   settle();
   expect(started).toHaveLength(256);
+});
+
+test('passes plaintext connections at once, except in a storm, which it admits in order', () => {
+  const { queue, started, turn, settle } = queued(0);
+  const pass = (at: number) => queue.pass(() => started.push(at));
+  for (let at = 0; at < 999; at++) pass(at);
+  expect(started).toHaveLength(4);
+  turn();
+  pass(999);
+  turn();
+  expect(started).toHaveLength(8);
+  settle();
+  pass(1000);
+  expect(started).toEqual([...new Array(1001).keys()]);
 });

@@ -15,6 +15,7 @@ import type { NodeDependencies, RunningNode } from '../node.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { surviveBrokenPipe } from './output.js';
 import { StopSignal } from './stop-signal.js';
+import { threadPoolProblem } from './thread-pool.js';
 
 export const startCommand = (): Command =>
   addSettingOptions(new Command('start'))
@@ -34,6 +35,8 @@ export const startCommand = (): Command =>
       };
       const { logger, logExport, close } = openLog(settings, version, logs);
       for (const problem of problems) logger.warn({}, problem);
+      const poolProblem = threadPoolProblem(process.env);
+      if (poolProblem !== undefined) logger.warn({}, poolProblem);
       try {
         await runNode(config, { logger, telemetry: { ...telemetry, logExport } }, file);
       } finally {

@@ -8,6 +8,8 @@ import { access, readdirSync, readFileSync } from 'node:fs';
 const THREADS = 72;
 /** libuv's default. */
 const THREADS_MIN = 4;
+/** libuv's limit. */
+const THREADS_MAX = 1024;
 /** The share of a limit on threads that the pools may take. libuv aborts the process if it cannot start a thread. */
 const THREAD_LIMIT_SHARE = 1 / 4;
 
@@ -33,6 +35,20 @@ export const threadLimit = (read: (path: string) => string = readOrEmpty): numbe
 
 /** The user's pool size. A blank value counts as unset; libuv would start a single thread for it. */
 const givenSize = (env: Environment): string | undefined => env.UV_THREADPOOL_SIZE?.trim() || undefined;
+
+/** A warning if libuv does not read the user's pool size as it is written. */
+export const threadPoolProblem = (env: Environment): string | undefined => {
+  const given = givenSize(env);
+  if (given === undefined) return undefined;
+  // libuv converts the result of `atoi` to an unsigned number, and clamps it.
+  const parsed = Number.parseInt(given, 10) || 1;
+  const threads = parsed < 0 ? THREADS_MAX : Math.min(parsed, THREADS_MAX);
+  if (threads === Number(given)) return undefined;
+  return (
+    `UV_THREADPOOL_SIZE is ${JSON.stringify(given)}, but must be a whole number from 1 to ${THREADS_MAX}. ` +
+    `The thread pool for disk reads and fsyncs has size ${threads}. Correct or unset the variable, and restart the node.`
+  );
+};
 
 /** The value of UV_THREADPOOL_SIZE for each of `nodes` nodes that run under the same `limit` on threads. */
 export const threadPoolSize = (env: Environment, nodes = 1, limit = threadLimit()): string =>

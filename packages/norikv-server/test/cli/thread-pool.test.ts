@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { threadLimit, threadPoolSize } from '../../src/cli/thread-pool.js';
-import { ENTRY } from '../node-process.js';
+import { threadLimit, threadPoolProblem, threadPoolSize } from '../../src/cli/thread-pool.js';
+import { ENTRY, NodeProcess } from '../node-process.js';
 import { withDirectory } from './norikv.js';
 
 const ROOT_ENTRY = fileURLToPath(new URL('../../../../bin/norikv.js', import.meta.url));
@@ -67,3 +67,17 @@ test('the limit on threads is the lowest of the cgroup and the user', () => {
   expect(limitOf({ ...user, '/sys/fs/cgroup/pids/pids.max': '100\n' })).toBe(100);
   expect(limitOf({ '/proc/self/cgroup': '0::/a.service\n', '/sys/fs/cgroup/a.service/pids.max': '512\n' })).toBe(512);
 });
+
+test('an invalid size is reported with the size that libuv makes of it', () => {
+  const problemOf = (size: string | undefined) => threadPoolProblem({ UV_THREADPOOL_SIZE: size });
+  for (const size of [undefined, '', '1', ' 72\r', '1024']) expect(problemOf(size)).toBeUndefined();
+  const sizes = { abc: 1, '0': 1, '"64"': 1, '1e2': 1, '0x40': 1, '8.5': 8, '-1': 1024, '1025': 1024 };
+  for (const [size, threads] of Object.entries(sizes)) expect(problemOf(size)).toContain(`has size ${threads}.`);
+});
+
+test('a node starts with an invalid size, and logs a warning', () =>
+  withDirectory(async (dir) => {
+    const node = await NodeProcess.start(dir, [], { env: { UV_THREADPOOL_SIZE: 'abc' } });
+    await node.stop();
+    expect(node.log).toMatch(/UV_THREADPOOL_SIZE is .*abc.*whole number from 1 to 1024/);
+  }));

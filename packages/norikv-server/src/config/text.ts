@@ -2,8 +2,9 @@
 // files, and invisible characters from copy and paste.
 
 /** Invisible characters: white space, byte order marks, and zero-width and control characters. */
-const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]+';
-const INVISIBLE_ENDS = new RegExp(`^${INVISIBLE}|${INVISIBLE}$`, 'gu');
+const INVISIBLE = '[\\s\\p{Cc}\\p{Cf}]';
+/** Without the lookbehind, a long run inside the text would take quadratic time. */
+const INVISIBLE_ENDS = new RegExp(`^${INVISIBLE}+|(?<!${INVISIBLE})${INVISIBLE}+$`, 'gu');
 const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/su;
 const SHOWN_CHARS_MAX = 80;
 

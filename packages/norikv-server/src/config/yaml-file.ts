@@ -1,7 +1,8 @@
 // Parses a YAML configuration file, keeping the line of each key for error messages.
-import { isMap, isScalar, isSeq, LineCounter, parseDocument, type Scalar } from 'yaml';
+import { isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type Scalar } from 'yaml';
 import { ConfigError } from './config-error.js';
 import { asWord } from './text.js';
+import { aliasProblem, structureProblem, type YamlProblem } from './yaml-limits.js';
 
 /** Values of a configuration file. */
 export interface ConfigFile {
@@ -33,6 +34,7 @@ const explained = (message: string, line: string): string => {
   const text = message.replace(/\s+/g, ' ');
   if (/\[[0-9a-f:]*:/i.test(line)) return `${text}; put addresses that begin with [ in quotes`;
   if (/^\s*[\w-]+:[^\s]/.test(line)) return `${text}; add a space after the colon`;
+  if (message.startsWith('Alias')) return `${text}; put text that begins with * in quotes`;
   if (message.includes('escape')) return `${text}; put text with backslashes in single quotes`;
   return text;
 };
@@ -40,6 +42,14 @@ const explained = (message: string, line: string): string => {
 /** @throws ConfigError with file and line if the text is not a YAML mapping */
 export const parseConfigFile = (path: string, text: string): ConfigFile => {
   const tidy = tidied(text);
+  const refuse = (problem: YamlProblem | undefined): void => {
+    if (problem === undefined) return;
+    const before = tidy.slice(0, problem.offset).split('\n');
+    throw new ConfigError('INVALID_CONFIG', [
+      `${path}:${before.length}:${before.at(-1)!.length + 1}: ${problem.message}`,
+    ]);
+  };
+  refuse(structureProblem(tidy));
   const lineCounter = new LineCounter();
   const document = parseDocument(tidy, { lineCounter, prettyErrors: false, stringKeys: true });
   const problem = document.errors[0];
@@ -53,6 +63,7 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
   if (!isMap(root)) {
     throw new ConfigError('INVALID_CONFIG', [`${path}:1: the file must be a mapping, with one "name: value" per line`]);
   }
+  refuse(aliasProblem(document));
   const lines = new Map<string, number>();
   const values: Record<string, unknown> = Object.create(null);
   for (const { key, value } of root.items) {
@@ -70,7 +81,7 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
       values[name] = (value.items as Scalar[]).map((item) =>
         typeof item.value === 'number' ? item.source : item.value,
       );
-    } else values[name] = value === null ? null : (value as { toJS(doc: unknown): unknown }).toJS(document);
+    } else values[name] = value === null ? null : (value as Node).toJS(document, { maxAliasCount: -1 });
   }
   return { path, values, lines };
 };

@@ -365,3 +365,34 @@ test.each(['rpc-addr: [::1]:7447', 'join: [[::1]:7449, [::1]:7459]'])(
     ]);
   },
 );
+
+describe('limits of the YAML file', () => {
+  const lines = (count: number, line: (at: number) => string): string =>
+    Array.from({ length: count }, (_, at) => line(at)).join('\n');
+  const bomb = lines(9, (at) => `a${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
+
+  test.each([
+    ['nested lists', `join: ${'['.repeat(500_000)}`, ':1:39: the file is nested more than 32 deep'],
+    ['nested mappings', `join: ${'{a: '.repeat(9000)}${'}'.repeat(9000)}`, 'nested more than 32 deep'],
+    ['nested block lists', `join:\n${'- '.repeat(9000)}a`, 'nested more than 32 deep'],
+    ['nested keys', '? '.repeat(9000), 'nested more than 32 deep'],
+    ['deep indentation', lines(1000, (at) => `${' '.repeat(at)}a:`), 'nested more than 32 deep'],
+    ['many values', `join: [${'{},'.repeat(300_000)}]`, 'more than 50000 YAML tokens'],
+    ['an alias bomb', `a0: &a0 [x]\n${bomb}`, ':2:10: the alias "*a0" puts a list or mapping inside another'],
+    ['a list that contains itself', 'join: &a [*a]', 'inside another'],
+    ['a file that contains itself', '&a\njoin: *a', 'inside another'],
+    ['many aliases', `join: [&a x, ${'*a,'.repeat(101)}]`, 'more than 100 aliases'],
+    ['an unquoted wildcard', 'allowed-hosts: *.example.com', 'put text that begins with * in quotes'],
+    ['an unquoted star', 'allowed-origins: *', 'put text that begins with * in quotes'],
+    ['a long run of spaces', `node-id: "a${' '.repeat(500_000)}b"`, 'node-id'],
+  ])('names the cause for %s', async (_, yaml, expected) => {
+    expect(await problemsOf({ yaml })).toEqual([expect.stringContaining(expected)]);
+  });
+
+  test('accepts aliases of values and of lists, and a long list', async () => {
+    const hosts = lines(3000, (at) => `  - host${at}`);
+    const yaml = `node-id: &id db1\nzone: *id\njoin: &none []\nallowed-origins: *none\nallowed-hosts:\n  - *id\n${hosts}`;
+    const { config } = await load({ yaml });
+    expect([config.zone, config.allowedHosts[0], config.allowedHosts.length]).toEqual(['db1', 'db1', 3001]);
+  });
+});

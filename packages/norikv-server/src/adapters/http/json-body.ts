@@ -56,16 +56,39 @@ export const parseJson = (text: string, subject: string): unknown => {
 
 /** Deeper than any request. */
 const DEPTH_MAX = 16;
+/** About ten times as many as the largest transaction has. */
+const VALUES_MAX = 100_000;
+
+/** Counts without parsing, because a parsed `{}` takes twenty times the memory of its text. */
+const hasTooManyValues = (text: string): boolean => {
+  if (text.length <= VALUES_MAX) return false;
+  let values = 0;
+  for (let at = 0; at < text.length && values <= VALUES_MAX; at++) {
+    const character = text[at];
+    if (character === ',' || character === '[' || character === '{') values++;
+    else if (character === '"') at = endOfString(text, at);
+  }
+  return values > VALUES_MAX;
+};
+
+/** The offset of the quote that closes the one at `start`, or an offset past the text. */
+const endOfString = (text: string, start: number): number => {
+  let at = start + 1;
+  for (; at < text.length && text[at] !== '"'; at++) if (text[at] === '\\') at++;
+  return at;
+};
 
 /** Like `parseJson`, but refuses a repeated field. `JSON.parse` keeps the last one, which could drop a condition. */
 export const parseStrictJson = (text: string, subject: string): unknown => {
+  if (hasTooManyValues(text)) throw invalid(`${subject} has too many JSON values: the limit is ${VALUES_MAX}`);
   const value = parseJson(text, subject);
   const objects: Set<string>[] = [];
   let [start, end] = [0, 0];
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
     if (character === '"') {
-      for (start = at++; text[at] !== '"'; at++) if (text[at] === '\\') at++;
+      start = at;
+      at = endOfString(text, at);
       end = at + 1;
     } else if (character === ':') {
       const name = JSON.parse(text.slice(start, end)) as string;

@@ -7,6 +7,8 @@ export type JsonValue = string | number | boolean | null | readonly JsonValue[] 
 /** Enough for the largest key and value with every byte escaped, which takes six characters. */
 export const ROW_CHARS_MAX = 8 * 1024 * 1024;
 const DEPTH_MAX = 32;
+/** A row of an export has at most six. A parsed `{}` takes seventy times the memory of its text. */
+const ROW_VALUES_MAX = 10_000;
 
 const codeOf = (character: string): number => character.charCodeAt(0);
 const TAB = codeOf('\t');
@@ -77,6 +79,8 @@ export class JsonReader {
   #lineStart = 0;
   /** The length that `#text` must reach before the next attempt. */
   #awaitedChars = 0;
+  /** The values of the current row so far, at any depth. */
+  #values = 0;
   /** Where the open array began. */
   #array: TextPosition | undefined;
 
@@ -122,6 +126,7 @@ export class JsonReader {
       const offset = this.#at;
       const position = this.#position();
       let row: JsonObject;
+      this.#values = 0;
       try {
         row = this.#exportedRow() ?? this.#object(1);
       } catch (error) {
@@ -216,6 +221,10 @@ export class JsonReader {
   }
 
   #value(depth: number): JsonValue {
+    if (++this.#values > ROW_VALUES_MAX) {
+      const problem = `the row has more than ${ROW_VALUES_MAX} JSON values; a row is one key and one value, as strings`;
+      throw new InputError(problem, this.#position());
+    }
     const code = this.#peek();
     if (code === QUOTE) return this.#string();
     if (code !== OPEN_OBJECT && code !== OPEN_ARRAY) return this.#word();

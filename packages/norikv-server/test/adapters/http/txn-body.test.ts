@@ -86,3 +86,9 @@ test('a document with any one token replaced is parsed or refused with INVALID_A
     }
   }
 });
+
+test('limits the JSON values before parsing, and counts none inside a string', () => {
+  expect(() => parseTxn(`{"reads":[${'{},'.repeat(100_000)}`)).toThrow('too many JSON values');
+  const value = '"{},\\'.repeat(150_000);
+  expect(parseTxn(JSON.stringify({ writes: [{ type: 'put', key: 'a', value }] })).writes).toHaveLength(1);
+});

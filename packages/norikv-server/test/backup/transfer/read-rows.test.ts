@@ -236,3 +236,11 @@ test('an array on one line yields rows before it ends', async () => {
   const rows = readRows([Buffer.from(`[${ROW},${ROW},{"key"`), Buffer.from(':"b","value":""}]')], NOW_MS);
   expect((await rows.next()).value).toHaveLength(2);
 });
+
+test('limits the JSON values of each row, not those of the input', async () => {
+  const row = (count: number): string => `{"key":"a","value":"1","version":[${'{},'.repeat(count - 4)}{}]}\n`;
+  expect(await read(split(Buffer.from(row(10_000).repeat(3)), () => 1000))).toHaveLength(3);
+  for (const count of [10_001, 2_700_000]) {
+    expect(await outcomeOf([Buffer.from(row(count))])).toContain('the row has more than 10000 JSON values');
+  }
+});

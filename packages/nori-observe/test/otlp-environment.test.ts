@@ -120,3 +120,8 @@ test('any value gives options or one-line warnings', () => {
     { seed: 1, numRuns: 500 },
   );
 });
+
+test.skipIf(process.platform === 'win32')('stops reading a certificate file that has no end', () => {
+  const { problems } = withEndpoint({ OTEL_EXPORTER_OTLP_CERTIFICATE: '/dev/zero' });
+  expect(problems).toEqual([expect.stringContaining('is larger than 1 MiB')]);
+});

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -513,6 +513,14 @@ describe('the state file', () => {
         code: 'SWIM_CORRUPT_STATE',
         message: expect.stringContaining(stateFile),
       });
+    });
+  });
+
+  test('is reported as damaged if it is too large to read', async () => {
+    await inDirectory(async (stateFile) => {
+      await writeFile(stateFile, '');
+      await truncate(stateFile, 2 ** 33);
+      await expect(Swim.start({ id: 'a', bind: '127.0.0.1:0', stateFile })).rejects.toThrow('is damaged');
     });
   });
 

@@ -36,6 +36,9 @@ export interface FoundLock {
   readonly inode: string;
 }
 
+/** Far more than any record. A longer file is not read to its end. */
+const RECORD_BYTES_MAX = 64 * 1024;
+
 /** Reads a lock file, if it exists. @throws IoError `IO_LOCKED` if the file is not a nori-io lock */
 export async function readLock(path: string): Promise<FoundLock | undefined> {
   let file: fs.promises.FileHandle;
@@ -49,7 +52,8 @@ export async function readLock(path: string): Promise<FoundLock | undefined> {
   let text: string;
   try {
     const { dev, ino } = await file.stat({ bigint: true });
-    text = await file.readFile('utf8');
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(RECORD_BYTES_MAX), 0, RECORD_BYTES_MAX, 0);
+    text = buffer.toString('utf8', 0, bytesRead);
     const record = parseRecord(text);
     if (record) return { record, path, device: String(dev), inode: String(ino) };
   } finally {

@@ -223,6 +223,12 @@ test('an empty LevelDB-style lock file is reported as empty', async () => {
   await expect(taking).rejects.toMatchObject({ code: 'IO_LOCKED', message: expect.stringContaining('LevelDB') });
 });
 
+test('a file that is too large to read is reported as foreign', async () => {
+  await fs.writeFile(file, '');
+  await fs.truncate(file, 2 ** 33);
+  await expect(nodeFileSystem.lock(file)).rejects.toThrow('is not a nori-io lock file');
+});
+
 test('a process that exits without releasing leaves no socket and a free lock', async () => {
   const module = new URL('../../dist/index.js', import.meta.url).href;
   const program = `import { nodeFileSystem } from ${JSON.stringify(module)};

@@ -88,7 +88,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
 export const rejectForeignStore = async (fs: FileSystem, dir: string): Promise<void> => {
   const names = await fs.readdir(dir);
   // An unreadable CURRENT may be a corrupt one of ours.
-  const current = names.includes(CURRENT) ? await readWhole(fs, `${dir}/${CURRENT}`).then(decode, () => '') : undefined;
+  const current = names.includes(CURRENT) ? await currentText(fs, dir).catch(() => '') : undefined;
   if (current !== undefined && OURS.test(current)) return;
   const what = describeForeignStore(dir, names, current);
   if (what !== undefined) throw new LsmError('LSM_NOT_A_DATABASE', what, { file: dir });
@@ -115,11 +115,11 @@ export const switchCurrent = async (fs: FileSystem, dir: string): Promise<void> 
   await fs.syncDir(dir);
 };
 
-/** Reads a whole file. */
-export const readWhole = async (fs: FileSystem, path: string): Promise<Uint8Array> => {
+/** Reads a whole file, or its first `bytesMax` bytes. */
+export const readWhole = async (fs: FileSystem, path: string, bytesMax = Infinity): Promise<Uint8Array> => {
   const file = await fs.open(path, 'read');
   try {
-    const bytes = new Uint8Array(file.sizeSync());
+    const bytes = new Uint8Array(Math.min(file.sizeSync(), bytesMax));
     const count = await file.read(bytes, 0);
     return bytes.subarray(0, count);
   } finally {
@@ -127,9 +127,15 @@ export const readWhole = async (fs: FileSystem, path: string): Promise<Uint8Arra
   }
 };
 
+/** Far more than its three lines. The start of a longer file fails the checksum. */
+const CURRENT_BYTES_MAX = 64 * 1024;
+
+const currentText = async (fs: FileSystem, dir: string): Promise<string> =>
+  decode(await readWhole(fs, `${dir}/${CURRENT}`, CURRENT_BYTES_MAX));
+
 const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
   const file = `${dir}/${CURRENT}`;
-  const text = decode(await readWhole(fs, file));
+  const text = await currentText(fs, dir);
   const version = OURS.exec(text)?.[1];
   const corrupt = (): LsmError =>
     new LsmError('LSM_CORRUPT_MANIFEST', withRemedy(`${file} is corrupt.`, RESTORE_FILE), { file, offset: 0 });

@@ -1,6 +1,6 @@
 // Foreign files in the database directory: system files, and databases of other stores.
 import { execFile } from 'node:child_process';
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -109,4 +109,11 @@ test('a nori-lsm database with a corrupt CURRENT is still repaired', async () =>
   const again = await Lsm.open({ dir });
   expect(text(again.getSync('a'))).toBe('1');
   await again.close();
+});
+
+test('a CURRENT that is too large to read is reported as corrupt', async () => {
+  const dir = await directory();
+  await (await Lsm.open({ dir })).close();
+  await truncate(join(dir, 'CURRENT'), 2 ** 33);
+  await expect(Lsm.open({ dir })).rejects.toMatchObject({ code: 'LSM_CORRUPT_MANIFEST' });
 });

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { closeSync, openSync, readSync } from 'node:fs';
 import { unescape as percentDecoded } from 'node:querystring';
 import { isValidHeader } from './endpoint.js';
 
@@ -76,12 +76,32 @@ export class VariableReader {
     if (path === undefined) return undefined;
     let problem = 'is not in PEM format';
     try {
-      const content = readFileSync(path, 'utf8');
-      if (content.includes('-----BEGIN ')) return content;
+      const content = readPem(path);
+      if (content === undefined) problem = 'is larger than 1 MiB';
+      else if (content.includes('-----BEGIN ')) return content;
     } catch (error) {
       problem = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
     }
     this.problems.add(`${name} is ignored, because the file that it names ${problem}.`);
     return undefined;
+  }
+}
+
+/** Several times the size of a system's bundle of public CAs. */
+const PEM_BYTES_MAX = 1024 * 1024;
+
+/** Undefined beyond the limit. It counts while reading, because pipes and devices report no size. */
+function readPem(path: string): string | undefined {
+  const file = openSync(path, 'r');
+  try {
+    const bytes = Buffer.alloc(PEM_BYTES_MAX + 1);
+    for (let length = 0; length < bytes.length; ) {
+      const count = readSync(file, bytes.subarray(length));
+      if (count === 0) return bytes.toString('utf8', 0, length);
+      length += count;
+    }
+    return undefined;
+  } finally {
+    closeSync(file);
   }
 }

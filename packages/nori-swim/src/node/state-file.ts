@@ -1,5 +1,6 @@
 // Persists a node's ID, boot number and an upper bound of its incarnation across restarts.
-import { open, readFile, rename } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { open, rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { SwimError } from '../errors.js';
 
@@ -10,6 +11,8 @@ export interface NodeState {
 }
 
 const FORMAT = 1;
+/** Far more than any state. A longer file is not read to its end. */
+const FILE_BYTES_MAX = 64 * 1024;
 
 export class StateFile {
   readonly #path: string;
@@ -24,9 +27,9 @@ export class StateFile {
 
   /** @throws SwimError SWIM_CORRUPT_STATE or SWIM_STATE_FAILED */
   async read(id: string): Promise<NodeState | undefined> {
-    let text: string;
+    let text = '';
     try {
-      text = await readFile(this.#path, 'utf8');
+      for await (const piece of createReadStream(this.#path, { encoding: 'utf8', end: FILE_BYTES_MAX })) text += piece;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       throw this.#failed('read', error);

@@ -1,5 +1,6 @@
 // The file in which `norikv watch` keeps its cursor.
-import { readFile, realpath, rename, stat, writeFile } from 'node:fs/promises';
+import { realpath, rename, stat, writeFile } from 'node:fs/promises';
+import { readBoundedFile } from '../adapters/process/bounded-input.js';
 import { CommandFailure } from './failure.js';
 
 /** Far more than the longest cursor. */
@@ -20,10 +21,10 @@ const open = async (given: string): Promise<CursorFile> => {
   const stats = await stat(given).catch((error: NodeJS.ErrnoException) =>
     error.code === 'ENOENT' ? undefined : Promise.reject(error),
   );
-  if (stats !== undefined && (!stats.isFile() || stats.size > BYTES_MAX))
-    throw new Error(`${given} is not a small regular file`);
+  const bytes = stats?.isFile() ? await readBoundedFile(given, BYTES_MAX) : undefined;
+  if (stats !== undefined && bytes === undefined) throw new Error(`${given} is not a small regular file`);
   const path = stats === undefined ? given : await realpath(given);
-  const text = stats === undefined ? '' : await readFile(path, 'utf8');
+  const text = new TextDecoder().decode(bytes);
   const replace = async (cursor: string): Promise<void> => {
     await writeFile(`${path}.tmp`, `${cursor}\n`, { flush: true });
     await rename(`${path}.tmp`, path);

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
+import { readBoundedFile } from '../adapters/process/bounded-input.js';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
 import { decodeText } from '../config/text.js';
@@ -19,11 +20,17 @@ export const addSettingOptions = (command: Command, keys?: readonly string[]): C
   return command;
 };
 
+const CONFIG_BYTES_MAX = 1024 * 1024;
+
+const readText = async (path: string): Promise<string> => {
+  const bytes = await readBoundedFile(path, CONFIG_BYTES_MAX);
+  if (bytes === undefined) throw new Error('it is larger than 1 MiB; check that it is the right file');
+  return decodeText(bytes);
+};
+
 /** Loads the configuration from parsed flags, the environment and the file they name. */
 export const loadNodeConfig = async (options: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
   const { loadConfig } = await import('../config/load.js');
-  const { readFile } = await import('node:fs/promises');
-  const readText = async (path: string): Promise<string> => decodeText(await readFile(path));
   return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults: { 'data-dir': dataDir() } });
 };
 

@@ -2,9 +2,9 @@
 
 import { Command } from 'commander';
 import { formatVersion } from '../adapters/http/version-text.js';
+import { readBounded } from '../adapters/process/bounded-input.js';
 import { parseDurationMs, parseVersion, takeText } from './arguments.js';
-import { usageFailure } from './failure.js';
-import { readAll } from './input.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
@@ -43,5 +43,7 @@ export const putCommand = (): Command =>
 
 const readStdin = async (): Promise<Uint8Array> => {
   const { LIMITS } = await import('norikv-protocol');
-  return readAll(process.stdin, 'The value', LIMITS.valueBytesMax);
+  const value = await readBounded(process.stdin, LIMITS.valueBytesMax);
+  if (value !== undefined) return value;
+  throw new CommandFailure('INVALID_ARGUMENT', `The value exceeds the limit of ${LIMITS.valueBytesMax} bytes.`);
 };

@@ -1,17 +1,16 @@
 // norikv txn JSON|FILE|-
 
-import { createReadStream } from 'node:fs';
 import { Command } from 'commander';
 import type { TxnCheck as ClientCheck, Txn as ClientTxn, TxnWrite as ClientWrite } from 'norikv-client';
 import { type Committed, committedJson, rejectedJson } from '../adapters/http/result-json.js';
 import { formatVersion } from '../adapters/http/version-text.js';
+import { readBounded, readBoundedFile } from '../adapters/process/bounded-input.js';
 import { InputDecoder } from '../backup/transfer/input-decoder.js';
 import { InputError } from '../backup/transfer/input-error.js';
 import { displayKey } from '../domain/display-text.js';
 import type { Txn, TxnCheck, TxnWrite } from '../domain/kv/txn.js';
 import { parsePath, takeText } from './arguments.js';
 import { CommandFailure } from './failure.js';
-import { readAll } from './input.js';
 import { bytesCell, expiryText, formatTable, type KeyLine, writeJson, writeKeyLines, writeOut } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
@@ -47,14 +46,19 @@ export const txnCommand = (): Command =>
 
 const readDocument = async (source: string): Promise<string> => {
   if (/^\s*[{[]/.test(source)) return source.trim();
-  const input = source === '-' ? process.stdin : createReadStream(parsePath('txn', source));
-  const bytes = await readAll(input, 'The input', INPUT_BYTES_MAX).catch((error: Error) => {
-    if (error instanceof CommandFailure) throw error;
+  const reading =
+    source === '-'
+      ? readBounded(process.stdin, INPUT_BYTES_MAX)
+      : readBoundedFile(parsePath('txn', source), INPUT_BYTES_MAX);
+  const bytes = await reading.catch((error: Error) => {
     throw new CommandFailure(
       'INPUT_UNREADABLE',
       `Cannot read the input (${error.message}). Pass a file, or JSON that begins with {.`,
     );
   });
+  if (bytes === undefined) {
+    throw new CommandFailure('INVALID_ARGUMENT', `The input exceeds the limit of ${INPUT_BYTES_MAX} bytes.`);
+  }
   const decoder = new InputDecoder('norikv txn -');
   let document = '';
   for (const chunk of [bytes, undefined]) {

@@ -1,12 +1,13 @@
 // A small file that is replaced atomically: written to a temporary file, synced and renamed. It ends with a
 // little-endian CRC-32C.
-import { crc32c, type FileSystem, IoError, parentOf, readU32LE, writeU32LE } from 'nori-io';
+import { crc32c, type File, type FileSystem, IoError, parentOf, readU32LE, writeU32LE } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
 import { dataCorrupt } from '../../domain/startup-error.js';
 import type { FenceFile } from '../../ports/fence-file.js';
 import type { MetaFile } from '../../ports/meta-file.js';
 
 const CHECKSUM_BYTES = 4;
+const CHUNK_BYTES = 1024 * 1024;
 
 /** Durably replaces the file at `path`, by way of `PATH.tmp`. A crash leaves the old content or the new one. */
 export const replaceFile = async (fs: FileSystem, path: string, content: readonly Uint8Array[]): Promise<void> => {
@@ -23,6 +24,18 @@ export const replaceFile = async (fs: FileSystem, path: string, content: readonl
   await fs.syncDir(path.slice(0, path.lastIndexOf('/')));
 };
 
+/** Verifies the checksum in constant memory. */
+const isIntact = async (file: File): Promise<boolean> => {
+  const chunk = new Uint8Array(CHUNK_BYTES);
+  const end = file.sizeSync() - CHECKSUM_BYTES;
+  let checksum = 0;
+  for (let at = 0; at < end; at += CHUNK_BYTES) {
+    checksum = crc32c(chunk, 0, await file.read(chunk.subarray(0, end - at), at), checksum);
+  }
+  await file.read(chunk, end);
+  return checksum === readU32LE(chunk, 0);
+};
+
 /** The file's directory must exist. */
 export class AtomicFile implements MetaFile, FenceFile {
   readonly #fs: FileSystem;
@@ -37,6 +50,8 @@ export class AtomicFile implements MetaFile, FenceFile {
     if ((await this.#fs.stat(this.#path)) === undefined) return undefined;
     const file = await this.#fs.open(this.#path, 'read');
     try {
+      // The meta state has no size limit. So a large file must pass its checksum before it gets any memory.
+      if (file.sizeSync() > CHUNK_BYTES && !(await isIntact(file))) throw dataCorrupt(`${this.#path} is damaged`);
       const all = new Uint8Array(file.sizeSync());
       const length = await file.read(all, 0);
       const end = length - CHECKSUM_BYTES;

@@ -1,0 +1,29 @@
+// Reads a small input whole: a file, a pipe, a device or stdin. A wrong path must not exhaust the memory.
+import { open } from 'node:fs/promises';
+
+/** Resolves with undefined as soon as the input exceeds `bytesMax`, because it may be endless. */
+export const readBounded = async (
+  input: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): Promise<Uint8Array | undefined> => {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of input) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) return undefined;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+};
+
+/** Resolves with undefined if the file exceeds `bytesMax`. Rejects with the errors of `node:fs`. */
+export const readBoundedFile = async (path: string, bytesMax: number): Promise<Uint8Array | undefined> => {
+  const file = await open(path);
+  try {
+    if ((await file.stat()).size > bytesMax) return undefined;
+    // Pipes and devices report no size, and a file may grow. `end` prevents a read ahead, which a pipe could block.
+    return await readBounded(file.createReadStream({ autoClose: false, end: bytesMax }), bytesMax);
+  } finally {
+    await file.close();
+  }
+};

@@ -149,6 +149,25 @@ final class CallerTest {
     }
   }
 
+  static void callbacksRunInTheCallersSpan(ScriptedNode node) {
+    Span span = Span.wrap(SpanContext.create("1".repeat(32), "2".repeat(16), TraceFlags.getSampled(),
+        TraceState.getDefault()));
+    var inCallback = new CompletableFuture<Span>();
+    var inUpdate = new CompletableFuture<Span>();
+    var outside = new CompletableFuture<Span>();
+    try (NoriClient db = builder(node).connect()) {
+      Scope scope = span.makeCurrent();
+      db.putAsync("a", "value").thenRun(() -> inCallback.complete(Span.current()));
+      db.updateAsync("b", found -> String.valueOf(inUpdate.complete(Span.current())));
+      scope.close();
+      db.putAsync("c", "value").thenRun(() -> outside.complete(Span.current()));
+      for (int i = 0; i < 4; i++) node.next().succeed();
+      check(inCallback.join() == span, "a callback has the span of its call");
+      check(inUpdate.join() == span, "the function of an update has the span of its call");
+      check(!outside.join().getSpanContext().isValid(), "the span does not reach the callback of another call");
+    }
+  }
+
   static void operationsJoinTheCallersSpan(ScriptedNode node) {
     String trace = "0af7651916cd43dd8448eb211c80319c";
     String span = "b7ad6b7169203331";

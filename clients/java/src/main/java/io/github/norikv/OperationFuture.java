@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class OperationFuture<R> extends CompletableFuture<R> {
   private final Supplier<NoriException> abandon;
+  private final Tracing.CallerContext context = Tracing.capture();
   private volatile boolean isAbandoned;
 
   /** @param abandon stops the call, and returns {@code CANCELLED} or {@code OUTCOME_UNKNOWN} */
@@ -25,7 +26,7 @@ final class OperationFuture<R> extends CompletableFuture<R> {
   boolean settle(@Nullable R result, @Nullable Throwable failure) {
     // The failure of an abandoned call must not overtake the application's own result.
     if (isAbandoned) return false;
-    return failure == null ? super.complete(result) : super.completeExceptionally(failure);
+    return context.call(() -> failure == null ? super.complete(result) : super.completeExceptionally(failure));
   }
 
   /** Waits for the result. An interrupt cancels the call unless it has ended, and the thread stays interrupted. */

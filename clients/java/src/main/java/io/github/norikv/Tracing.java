@@ -2,6 +2,9 @@ package io.github.norikv;
 
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanContext;
+import io.opentelemetry.context.Context;
+import io.opentelemetry.context.Scope;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the caller's OpenTelemetry span, if the application has that API on its class path. */
@@ -25,8 +28,38 @@ final class Tracing {
     return IS_AVAILABLE ? Api.traceparent() : null;
   }
 
+  /**
+   * Captures the current thread's context, for the callbacks of its call. An agent cannot propagate it, because one
+   * task of the thread pool runs the callbacks of many callers.
+   */
+  static CallerContext capture() {
+    return IS_AVAILABLE ? Api.capture() : BooleanSupplier::getAsBoolean;
+  }
+
+  interface CallerContext {
+    /** Runs {@code action} on this thread, in the captured context. */
+    boolean call(BooleanSupplier action);
+
+    default void run(Runnable action) {
+      call(() -> {
+        action.run();
+        return true;
+      });
+    }
+  }
+
   /** A class of its own, so that the outer one links without OpenTelemetry. */
   private static final class Api {
+    static CallerContext capture() {
+      Context context = Context.current();
+      return action -> {
+        Scope scope = context.makeCurrent();
+        try (scope) {
+          return action.getAsBoolean();
+        }
+      };
+    }
+
     static @Nullable String traceparent() {
       SpanContext span = Span.current().getSpanContext();
       if (!span.isValid()) return null;

@@ -24,6 +24,7 @@ final class UpdateLoop {
   // For the asynchronous form.
 
   private final OperationFuture<Entry> future = new OperationFuture<>(this::cancel);
+  private final Tracing.CallerContext context = Tracing.capture();
   /** Orders a cancellation and the start of a step. */
   private final ReentrantLock lock = new ReentrantLock();
   private @Nullable OperationFuture<?> step;
@@ -82,7 +83,7 @@ final class UpdateLoop {
     // Not on this thread, which may be the JDK's timer.
     started.whenCompleteAsync((result, failure) -> {
       try {
-        then.accept(result, failure);
+        context.run(() -> then.accept(result, failure));
       } catch (Throwable thrown) {
         future.settle(null, thrown);
       }

@@ -163,6 +163,7 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
   /** One request for a batch. Once it has been given a batch, the application can no longer complete it otherwise. */
   private final class Wait extends CompletableFuture<WatchBatch> {
     final boolean isAsync;
+    final Tracing.CallerContext context = Tracing.capture();
     @Nullable WatchBatch batch;
     @Nullable NoriException error;
 
@@ -171,8 +172,7 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     }
 
     void finish() {
-      if (batch != null) super.complete(batch);
-      else super.completeExceptionally(error);
+      context.call(() -> batch != null ? super.complete(batch) : super.completeExceptionally(error));
     }
 
     /** Returns false, and completes the future, if the wait has already been served. */

@@ -31,6 +31,7 @@ const tidied = (text: string): string => {
 const explained = (message: string, line: string): string => {
   if (message.includes('multiple documents'))
     return 'a second document begins here (---); a configuration file must have only one';
+  if (line.startsWith('```')) return 'this line is not YAML; remove the Markdown fences';
   const text = message.replace(/\s+/g, ' ');
   if (/\[[0-9a-f:]*:/i.test(line)) return `${text}; put addresses that begin with [ in quotes`;
   if (/^\s*[\w-]+:[^\s]/.test(line)) return `${text}; add a space after the colon`;

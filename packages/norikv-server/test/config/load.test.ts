@@ -384,9 +384,16 @@ describe('limits of the YAML file', () => {
     ['many aliases', `join: [&a x, ${'*a,'.repeat(101)}]`, 'more than 100 aliases'],
     ['an unquoted wildcard', 'allowed-hosts: *.example.com', 'put text that begins with * in quotes'],
     ['an unquoted star', 'allowed-origins: *', 'put text that begins with * in quotes'],
+    ['Markdown fences', '```yaml\nnode-id: a\n```', 'remove the Markdown fences'],
     ['a long run of spaces', `node-id: "a${' '.repeat(500_000)}b"`, 'node-id'],
   ])('names the cause for %s', async (_, yaml, expected) => {
     expect(await problemsOf({ yaml })).toEqual([expect.stringContaining(expected)]);
+  });
+
+  test('lists only the first of many problems in the message', async () => {
+    await expect(load({ yaml: lines(50, (at) => `other${at}: 1`) })).rejects.toThrow(
+      /other19 [^(]*\([^(]*; and 30 more$/,
+    );
   });
 
   test('accepts aliases of values and of lists, and a long list', async () => {

@@ -214,10 +214,18 @@ export class IncomingConnection implements Renewable {
       },
       () => this.end('silent', 'keepalive timed out'),
     );
-    this.#context.remember(peer, this.#hello!.incarnation);
+    const { incarnation } = this.#hello!;
+    this.#context.remember(peer, incarnation);
     if (this.#host.isReadingPaused(lane)) this.#socket.pause();
     this.#host.opened(this);
-    this.#context.emit({ type: 'connected', peer, lane, direction: 'in', ...(this.#tls && { encrypted: true }) });
+    this.#context.emit({
+      type: 'connected',
+      peer,
+      lane,
+      direction: 'in',
+      incarnation,
+      ...(this.#tls && { encrypted: true }),
+    });
   }
 
   #readFrames(bytes: Uint8Array): void {

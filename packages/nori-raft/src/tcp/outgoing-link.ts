@@ -236,7 +236,14 @@ export class OutgoingLink implements Renewable {
     this.#context.remember(this.peer, incarnation);
     if (this.lane === 'control') this.#context.connected.set(this.peer, incarnation);
     const security = this.#tls && ({ encrypted: true } as const);
-    this.#context.emit({ type: 'connected', peer: this.peer, lane: this.lane, direction: 'out', ...security });
+    this.#context.emit({
+      type: 'connected',
+      peer: this.peer,
+      lane: this.lane,
+      direction: 'out',
+      incarnation,
+      ...security,
+    });
     this.#flush();
   }
 

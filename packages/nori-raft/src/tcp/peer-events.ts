@@ -65,6 +65,8 @@ export type PeerEvent =
       readonly peer: NodeId;
       readonly lane: Lane;
       readonly direction: ConnectionDirection;
+      /** The peer's incarnation in the handshake of this connection. The transport always sets it. */
+      readonly incarnation?: string;
       /** Set if the connection uses TLS. */
       readonly encrypted?: true;
     }

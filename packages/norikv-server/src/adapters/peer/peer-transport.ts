@@ -81,8 +81,6 @@ interface Peer {
   readonly endedIn: Record<Lane, Connection | undefined>;
   /** How many outgoing connections have ended. */
   readonly endedOutCount: Record<Lane, number>;
-  /** From the latest handshake that was accepted. */
-  acceptedIncarnation: string;
   /** Of the latest connection: the peer's current process. */
   incarnation: string;
   /** When a member with this id was last connected, or was admitted. */
@@ -142,13 +140,9 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     this.#tcp = connect({
       ...rest,
       ...(security && { tls: { ...security.credentials.current.tls, mode: security.mode, checkNodeName: 'exact' } }),
-      acceptIncarnation: (nodeId, incarnation, known) => {
-        const isAccepted = accepts(nodeId, incarnation, known);
-        if (isAccepted) this.#peer(nodeId).acceptedIncarnation = incarnation;
-        return isAccepted;
-      },
+      acceptIncarnation: accepts,
       onEvent: (event) => {
-        if (event.type === 'connected') this.#onConnected(this.#peer(event.peer), event.direction, event.lane);
+        if (event.type === 'connected') this.#onConnected(this.#peer(event.peer), event);
         if (event.type === 'disconnected') this.#onDisconnected(this.#peer(event.peer), event.direction, event.lane);
         onEvent(event);
       },
@@ -169,7 +163,6 @@ export class NodeTransport implements PeerTransport, PeerCalls {
         out: perLane(() => undefined),
         endedIn: perLane(() => undefined),
         endedOutCount: perLane(() => 0),
-        acceptedIncarnation: '',
         incarnation: '',
         presentMs: this.#createdMs,
         successorNumber: 0,
@@ -179,8 +172,8 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     return peer;
   }
 
-  #onConnected(peer: Peer, direction: ConnectionDirection, lane: Lane): void {
-    peer.incarnation = peer.acceptedIncarnation;
+  #onConnected(peer: Peer, { direction, lane, incarnation }: Extract<PeerEvent, { type: 'connected' }>): void {
+    peer.incarnation = incarnation!;
     peer[direction][lane] = { incarnation: peer.incarnation, isApplicant: isApplicant(peer.incarnation) };
     if (direction === 'in' && peer.endedIn[lane]?.incarnation === peer.incarnation) {
       // The peer may have written responses to its previous connection after this node saw that connection end.

@@ -4,6 +4,7 @@ import { type PeerEvent, TcpTransport } from 'nori-raft/tcp-transport';
 import { eventually } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NodeTransport } from '../../../src/adapters/peer/peer-transport.js';
+import { applicantIncarnation } from '../../../src/domain/cluster/incarnation.js';
 import { encodeForwarded } from '../../../src/domain/peer-calls/forwarded-operation.js';
 import { PEER_METHOD, type PeerHandler } from '../../../src/ports/peer-calls.js';
 
@@ -239,4 +240,25 @@ test('disconnects a member when it is replaced, but not its successor', async ()
   node.transport.setSuccessor('n2', 6);
   expect(node.transport.absentMs('n2')).toBeGreaterThan(0);
   expect(node.transport.reachable()).toEqual([]);
+});
+
+test('a connection keeps the incarnation of its own handshake when another handshake overlaps it', async () => {
+  const connections = new Set<string>();
+  const transport = new NodeTransport({
+    ...optionsOf('a', 'start 1', connections),
+    connect: (options) =>
+      new TcpTransport({
+        ...options,
+        // A late handshake of the peer's former process is accepted too, but never completes.
+        acceptIncarnation: (peer, shown, known) =>
+          [shown, applicantIncarnation('late')].every((each) => options.acceptIncarnation(peer, each, known)),
+      }),
+    accepts: () => true,
+    handler: async () => NOTHING,
+  });
+  const [, b] = await Promise.all([start({ transport, frames: [] }), startBare('b')]);
+  transport.setPeers(new Map([['b', b.tcp.address]]));
+  b.tcp.setPeers(new Map([['a', transport.address]]));
+  await eventually(() => expect(connections.size).toBe(4));
+  expect([transport.isApplicant('b'), transport.reachable()]).toEqual([false, ['b']]);
 });

@@ -1,7 +1,7 @@
 // norikv restore: writes the data directory of a new one-node cluster from a backup.
 import { randomBytes } from 'node:crypto';
 import { Command } from 'commander';
-import type { Backup } from '../backup/repository/backup.js';
+import type { Backup, BackupReader } from '../backup/repository/backup.js';
 import type { LoadedConfig, SettingSource } from '../config/load.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { toHex } from '../domain/codec/hex.js';
@@ -44,7 +44,10 @@ export const restoreCommand = (): Command =>
       const output = outputFormatOf(command);
       // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
       const loaded = await loadNodeConfig({ ...flags, insecure: true });
-      const { restored, ownerNote } = await restore(destination, flags, loaded);
+      const { withBackup } = await import('./backup/reader.js');
+      const { restored, ownerNote } = await withBackup(destination, flags.at, (reader) =>
+        restore(reader, flags, loaded),
+      );
       const { backup, time, nodeId, clusterId, groups, bytes, users } = restored;
       await writeResult(output, {
         json: restored,
@@ -62,23 +65,18 @@ export const restoreCommand = (): Command =>
     });
 
 const restore = async (
-  destination: string,
+  reader: BackupReader,
   flags: RestoreFlags,
   loaded: LoadedConfig,
 ): Promise<{ readonly restored: Restored; readonly ownerNote: string | undefined }> => {
-  const { formatTime, parseAt, selectBackup } = await import('./backup/time.js');
-  if (flags.at !== undefined) parseAt(flags.at);
+  const { formatTime } = await import('./backup/time.js');
   const { nodeFileSystem: fs, systemClock: clock } = await import('nori-io');
   const { limitGarbage } = await import('../adapters/process/garbage-limit.js');
-  const { Repository } = await import('../backup/repository/repository.js');
   const { restoreBackup } = await import('../backup/restore/restore.js');
   const { successorId } = await import('../domain/cluster/cluster-id.js');
-  const { openDestination } = await import('./backup/destination.js');
   const { planOwnerChange } = await import('./backup/ownership.js');
   const { describeTransfer, ProgressLine } = await import('./backup/progress.js');
 
-  const repository = await Repository.open(await openDestination(destination));
-  const reader = await repository.read((await selectBackup(repository, flags.at)).id);
   const { backup } = reader;
   const { dataDir, nodeId } = loaded.config;
   const groupCount = groupCountOf(backup, loaded);

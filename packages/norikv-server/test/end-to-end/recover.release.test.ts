@@ -11,6 +11,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createCa } from '../../src/adapters/pki/certificates.js';
 import { recover } from '../../src/backup/recover/recover.js';
 import { surveyCluster } from '../../src/backup/recover/survey.js';
+import { verifyRepository } from '../../src/backup/repository/verify.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { takeBackup } from '../../src/backup/take/take-backup.js';
 import { withBackupSource } from '../../src/cli/backup/remote-source.js';
@@ -19,6 +20,7 @@ import { loadConfig } from '../../src/config/load.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
+import { RecordingStore } from '../backup/repository/archive.js';
 import { norikv } from '../cli/norikv.js';
 
 const TIMEOUT_MS = 120_000;
@@ -173,6 +175,12 @@ test('two of five nodes are lost, and the survivors stay fenced until the cancel
     id: 'b3',
     kind: 'recovery',
   });
+
+  // A recovery that builds on a damaged backup is repeated from the survivors alone.
+  const store = new RecordingStore(nodeFileSystem, join(dir, 'backups'));
+  for (const { name } of await store.all('objects/')) await store.flip(name, 0);
+  const { id } = (await eventually(() => recoverFrom('db4', 'db5'), WAIT)).backup;
+  expect(await verifyRepository(store, { id })).toMatchObject({ damage: [] });
 
   await start('db4');
   await eventually(() => expect(recoverFrom('db4', 'db5')).rejects.toThrow(/db4 is named as lost.*--cancel/), WAIT);

@@ -6,6 +6,7 @@
 // 4. Hold each group on its most up-to-date replica, and copy its log to the end. The uncommitted tail is included,
 //    because a lost leader may have acknowledged it. If an election has changed a log meanwhile, return to step 3.
 // 5. Copy the snapshots, and commit a backup of kind `recovery`.
+// 6. Verify it, because it is about to be the only copy. If it builds on damage, return to step 3 without that backup.
 //
 // The survivors stay fenced however this ends, and the backup is invisible until its commit. So a recovery that failed
 // or was killed can be repeated.
@@ -106,7 +107,7 @@ const checkFenced = ({ survivors }: ClusterSurvey, lost: readonly string[]): voi
   if (open !== undefined) throw new BackupError('BACKUP_FAILED', `The fence of node ${open} was lifted meanwhile.`);
 };
 
-/** Steps 4 and 5. Returns the reason instead if a replica no longer matches the plan. */
+/** Steps 4 to 6. Returns the reason instead if a replica no longer matches the plan, or the result is damaged. */
 const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup | string> => {
   const { source, writer, clock, randomBytes, onProgress, signal } = options;
   const draft = writer.begin();
@@ -148,7 +149,9 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   }
   // A cancellation during the copy has let the survivors acknowledge writes that this backup lacks.
   checkFenced(await abortable(surveyCluster(source), signal), plan.lost);
-  return draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
+  const backup = await draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
+  await abortable(writer.verify(), signal);
+  return writer.latest ?? `Backup ${backup.id} is damaged.`;
 };
 
 interface HeldSnapshot {
@@ -210,7 +213,7 @@ const holdLogs = async (
 };
 
 const headerOf = ({ layout, users }: RecoveryPlan, latest: Backup | undefined, nowMs: number): BackupHeader => ({
-  timeMs: Math.max(Math.floor(nowMs), latest?.timeMs ?? 0),
+  timeMs: Math.floor(nowMs),
   featureLevel: Math.max(layout.featureLevel, latest?.featureLevel ?? 0, users.table.revision > 0 ? USERS_LEVEL : 0),
   groupOfShard: layout.groupOfShard,
   groupCount: layout.groupCount,

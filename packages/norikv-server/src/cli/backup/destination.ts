@@ -1,11 +1,12 @@
 // The DEST argument of the backup commands: a directory, or s3://BUCKET/PREFIX.
-import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
+import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { decodeText, shown, trimmed } from '../../config/text.js';
 import { parsePath } from '../arguments.js';
 import { usageFailure } from '../failure.js';
 
+const CA_BYTES_MAX = 4 * 2 ** 20;
 /** A URL, or a mistyped one such as `s3:/bucket` or `s3//bucket`, which would otherwise become a local directory. */
 const URL_LIKE = /^(?:[a-z][a-z0-9+.-]+:\/|s3(?::|;|\/\/))/i;
 
@@ -46,9 +47,10 @@ const openS3 = async (url: string): Promise<ObjectStore> => {
 };
 
 const readCa = async (path: string): Promise<string> => {
-  const bytes = await readFile(path).catch((error: Error) => {
+  const bytes = await readBoundedFile(path, CA_BYTES_MAX).catch((error: Error) => {
     throw usageFailure(`AWS_CA_BUNDLE cannot be read: ${error.message}`);
   });
+  if (bytes === undefined) throw usageFailure(`AWS_CA_BUNDLE: ${path} is larger than ${CA_BYTES_MAX / 2 ** 20} MiB`);
   const pem = decodeText(bytes);
   if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw usageFailure(`AWS_CA_BUNDLE: ${path} has no PEM certificate`);
   return pem;

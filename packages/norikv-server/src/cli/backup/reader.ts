@@ -5,7 +5,7 @@ import type { BackupReader } from '../../backup/repository/backup.js';
 import { deleteNotes, noteDamage, PIN_MS, pinBackup } from '../../backup/repository/notes.js';
 import { Repository } from '../../backup/repository/repository.js';
 import { openDestination } from './destination.js';
-import { selectBackup } from './time.js';
+import { parseAt, selectBackup } from './time.js';
 
 /** Pins the backup against prunes while `use` runs, and reports any damage to the next backup command. */
 export const withBackup = async <T>(
@@ -13,6 +13,7 @@ export const withBackup = async <T>(
   at: string | undefined,
   use: (reader: BackupReader) => Promise<T>,
 ): Promise<T> => {
+  if (at !== undefined) parseAt(at);
   const store = await openDestination(destination);
   const repository = await Repository.open(store);
   const { id } = await selectBackup(repository, at);

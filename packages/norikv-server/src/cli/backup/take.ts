@@ -1,5 +1,6 @@
 // Runs `norikv backup DEST`, once or with --follow, and prints what happens.
 import { randomBytes } from 'node:crypto';
+import { readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { systemClock as clock } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
@@ -85,10 +86,12 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   }
 };
 
-/** Lets a node on the same machine run first. */
+/** Lets a node on the same machine run first. On Linux each thread has a priority, also those that collect garbage. */
 const lowerPriority = (): void => {
   try {
-    setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+    const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
+    const threads = process.platform === 'linux' ? readdirSync('/proc/self/task').map(Number) : [process.pid];
+    for (const thread of threads) setPriority(thread, priority);
   } catch {
     // The command keeps its normal priority.
   }

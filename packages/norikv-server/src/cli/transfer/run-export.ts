@@ -4,7 +4,6 @@ import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines } from '../../backup/transfer/export-lines.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 import { ProgressLine } from '../backup/progress.js';
-import { parseAt } from '../backup/time.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { writeOut } from '../output.js';
 import { type SessionOptions, withClient } from '../session.js';
@@ -69,7 +68,6 @@ const withBackupKeys = async <T>(
   prefix: string,
   use: (keys: AsyncIterable<KeyRow>) => Promise<T>,
 ): Promise<T> => {
-  if (at !== undefined) parseAt(at);
   const [{ withBackup }, { readKeys }] = await Promise.all([
     import('../backup/reader.js'),
     import('../../backup/restore/read-keys.js'),

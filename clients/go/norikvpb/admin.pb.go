@@ -193,7 +193,9 @@ type StatusResponse struct {
 	// The time of the last backup that was reported to this node, as Unix milliseconds. Absent before the first.
 	LastBackupMs *uint64 `protobuf:"varint,14,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
 	// The zone that the node has recorded. Empty if it has none.
-	Zone          string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
+	Zone string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Absent from older nodes, and from nodes that have not joined a cluster yet.
+	FeatureLevel  *FeatureLevelStatus `protobuf:"bytes,16,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,6 +335,94 @@ func (x *StatusResponse) GetZone() string {
 	return ""
 }
 
+func (x *StatusResponse) GetFeatureLevel() *FeatureLevelStatus {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return nil
+}
+
+type FeatureLevelStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The level whose formats the cluster writes. A release below it cannot be rolled back to.
+	Current uint32 `protobuf:"varint,1,opt,name=current,proto3" json:"current,omitempty"`
+	// The highest level that the releases of all members support.
+	Supported uint32 `protobuf:"varint,2,opt,name=supported,proto3" json:"supported,omitempty"`
+	// The level that the cluster cannot exceed. 0 if this node cannot confirm a hold.
+	HeldAt uint32 `protobuf:"varint,3,opt,name=held_at,json=heldAt,proto3" json:"held_at,omitempty"`
+	// The members that hold that level.
+	HeldBy []string `protobuf:"bytes,4,rep,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`
+	// This node's setting hold-feature-level. Below `current` if the cluster had already passed it.
+	ConfiguredHold uint32 `protobuf:"varint,5,opt,name=configured_hold,json=configuredHold,proto3" json:"configured_hold,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *FeatureLevelStatus) Reset() {
+	*x = FeatureLevelStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeatureLevelStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeatureLevelStatus) ProtoMessage() {}
+
+func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
+func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FeatureLevelStatus) GetCurrent() uint32 {
+	if x != nil {
+		return x.Current
+	}
+	return 0
+}
+
+func (x *FeatureLevelStatus) GetSupported() uint32 {
+	if x != nil {
+		return x.Supported
+	}
+	return 0
+}
+
+func (x *FeatureLevelStatus) GetHeldAt() uint32 {
+	if x != nil {
+		return x.HeldAt
+	}
+	return 0
+}
+
+func (x *FeatureLevelStatus) GetHeldBy() []string {
+	if x != nil {
+		return x.HeldBy
+	}
+	return nil
+}
+
+func (x *FeatureLevelStatus) GetConfiguredHold() uint32 {
+	if x != nil {
+		return x.ConfiguredHold
+	}
+	return 0
+}
+
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Code  string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
@@ -349,7 +439,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +451,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +464,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Problem) GetCode() string {
@@ -427,7 +517,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +529,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +542,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -507,7 +597,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +609,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +622,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -557,7 +647,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +659,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +672,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 type FlushResponse struct {
@@ -593,7 +683,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +695,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +708,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 type DecommissionRequest struct {
@@ -632,7 +722,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +734,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +747,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -686,7 +776,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +788,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +801,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -742,7 +832,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +844,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +857,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -805,7 +895,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +907,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +920,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -899,7 +989,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1001,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1014,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -947,7 +1037,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1049,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1062,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1009,7 +1099,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1111,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1124,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1084,7 +1174,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1186,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1199,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1166,7 +1256,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\x99\x04\n" +
+	"\rStatusRequest\"\xdd\x04\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1186,8 +1276,15 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"groupCount\x12#\n" +
 	"\ractive_groups\x18\r \x01(\rR\factiveGroups\x12)\n" +
 	"\x0elast_backup_ms\x18\x0e \x01(\x04H\x00R\flastBackupMs\x88\x01\x01\x12\x12\n" +
-	"\x04zone\x18\x0f \x01(\tR\x04zoneB\x11\n" +
-	"\x0f_last_backup_ms\"\x86\x01\n" +
+	"\x04zone\x18\x0f \x01(\tR\x04zone\x12B\n" +
+	"\rfeature_level\x18\x10 \x01(\v2\x1d.norikv.v1.FeatureLevelStatusR\ffeatureLevelB\x11\n" +
+	"\x0f_last_backup_ms\"\xa7\x01\n" +
+	"\x12FeatureLevelStatus\x12\x18\n" +
+	"\acurrent\x18\x01 \x01(\rR\acurrent\x12\x1c\n" +
+	"\tsupported\x18\x02 \x01(\rR\tsupported\x12\x17\n" +
+	"\aheld_at\x18\x03 \x01(\rR\x06heldAt\x12\x17\n" +
+	"\aheld_by\x18\x04 \x03(\tR\x06heldBy\x12'\n" +
+	"\x0fconfigured_hold\x18\x05 \x01(\rR\x0econfiguredHold\"\x86\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x19\n" +
@@ -1276,49 +1373,51 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
 	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*Problem)(nil),              // 4: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 5: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 6: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 7: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 8: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 9: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 10: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 11: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 12: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 13: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 14: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 15: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 16: norikv.v1.ReplicaCheck
+	(*FeatureLevelStatus)(nil),   // 4: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 5: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 6: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 7: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 8: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 9: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 10: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 11: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 12: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 13: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 14: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 15: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 16: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 17: norikv.v1.ReplicaCheck
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	5,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	6,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	4,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	13, // 3: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	14, // 4: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	15, // 5: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 6: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	16, // 7: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 8: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 9: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	7,  // 10: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	9,  // 11: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	11, // 12: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 13: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	8,  // 14: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	10, // 15: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	12, // 16: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	6,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	7,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	5,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	4,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	14, // 4: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	15, // 5: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	16, // 6: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 7: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	17, // 8: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 9: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	2,  // 10: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	8,  // 11: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	10, // 12: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	12, // 13: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	3,  // 14: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	9,  // 15: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	11, // 16: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	13, // 17: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	14, // [14:18] is the sub-list for method output_type
+	10, // [10:14] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -1327,7 +1426,7 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[10].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[11].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
@@ -1338,7 +1437,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -152,12 +152,14 @@ const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes, certsD
     `127.0.0.1:${basePort + node * PORT_STEP + PORTS[port]}`;
   const id = idOf(at);
   const seeds = Array.from({ length: nodes }, (_, node) => address(node, 'gossip')).join(',');
+  const hold = trimmed(process.env.NORIKV_HOLD_FEATURE_LEVEL ?? '');
   const args = [
     ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
     ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
     ...['--gossip-addr', address(at, 'gossip'), '--http-addr', address(at, 'http')],
     ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
     ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
+    ...(hold === '' ? [] : ['--hold-feature-level', hold]),
     ...[
       '--join',
       seeds,

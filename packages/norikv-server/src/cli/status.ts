@@ -1,6 +1,6 @@
 // norikv status: the state and health problems of the nodes at --endpoints.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { StatusResponse } from 'norikv-protocol';
+import type { FeatureLevelStatus, StatusResponse } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
@@ -103,11 +103,19 @@ const problemsText = (results: readonly NodeResult[]): string =>
 
 const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'GROUPS', 'TABLES', 'LOG'];
 
-/** A cluster with zones gets one more column. */
+/** Columns that appear only if a node has a value for them. */
+const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse) => string>> = {
+  ZONE: ({ zone }) => zone,
+  'HELD-AT': ({ featureLevel }) => String(featureLevel?.heldAt || ''),
+};
+
 const resultsTable = (results: readonly NodeResult[]): string => {
-  const zones = results.map((result) => ('status' in result ? result.status.zone : ''));
-  if (!zones.some(Boolean)) return formatTable([HEADER, ...results.map(resultRow)]);
-  return formatTable([[...HEADER, 'ZONE'], ...results.map((result, at) => [...resultRow(result), zones[at] || '-'])]);
+  const rows = [[...HEADER], ...results.map(resultRow)];
+  for (const [title, cellOf] of Object.entries(OPTIONAL_COLUMNS)) {
+    const cells = results.map((result) => ('status' in result ? cellOf(result.status) : ''));
+    if (cells.some(Boolean)) for (const [at, cell] of [title, ...cells].entries()) rows[at]!.push(cell || '-');
+  }
+  return formatTable(rows);
 };
 
 const stateOf = ({ ready, leaving }: StatusResponse): string =>
@@ -143,6 +151,7 @@ const resultText = (result: NodeResult): string => {
     ['endpoint', result.endpoint],
     ['state', stateOf(status)],
     ['version', status.version],
+    ...(status.featureLevel === undefined ? [] : [['feature level', levelText(status.featureLevel)]]),
     ['uptime', formatDuration(Number(status.uptimeMs))],
     ['cluster', Buffer.from(status.clusterId).toString('hex')],
     // Older nodes, and nodes that are starting, report no groups.
@@ -164,16 +173,26 @@ const backupText = (timeMs: number): string => {
   return `${new Date(timeMs).toISOString()} (${age})`;
 };
 
+const levelText = ({ current, supported, heldAt, heldBy, configuredHold }: FeatureLevelStatus): string => {
+  const level = `${current} (supported: ${supported})`;
+  if (heldAt === 0)
+    return `${level}, not held${configuredHold > 0 ? ' yet: this node has not registered its hold' : ''}`;
+  const isPassed = configuredHold > 0 && configuredHold < heldAt;
+  const note = isPassed ? `; too late for hold-feature-level ${configuredHold}` : '';
+  return `${level}, held at ${heldAt} by ${heldBy.join(', ')}${note}`;
+};
+
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const resultObject = (result: NodeResult): Record<string, unknown> => {
   if ('code' in result) return { ...result };
-  const { $typeName: _, clusterId, storage, log, problems, ...status } = result.status;
+  const { $typeName: _, clusterId, storage, log, problems, featureLevel, ...status } = result.status;
   return {
     endpoint: result.endpoint,
     ...plainNumbers(status),
     clusterId: Buffer.from(clusterId).toString('hex'),
     storage: plainNumbers(storage ?? {}),
     log: plainNumbers(log ?? {}),
+    ...(featureLevel && { featureLevel: plainNumbers(featureLevel) }),
     problems: problems.map(plainNumbers),
   };
 };

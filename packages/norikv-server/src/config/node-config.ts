@@ -70,6 +70,8 @@ export interface NodeConfig {
   readonly drainTimeoutMs: number;
   /** How long a node may be down before its replicas move to other nodes. */
   readonly replaceAfterMs: number;
+  /** The cluster's feature level does not rise above this. Default: 0, which holds nothing. */
+  readonly holdFeatureLevel?: number;
   /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */
   readonly pacingFloorPercent?: number;
   /** Read rate of the background scrub; 0 disables it. Default: 4 MiB. */

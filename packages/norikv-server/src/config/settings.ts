@@ -1,5 +1,6 @@
 // The table of settings. Flags, environment variables, YAML keys, help, `norikv config print` and validation are all
 // generated from it. A test compares it with docs/configuration.md.
+import { FEATURE_LEVEL } from '../domain/cluster/features.js';
 import { MEMORY_SIZE_ALLOWED } from './memory-size.js';
 import type { NodeConfig } from './node-config.js';
 
@@ -314,6 +315,15 @@ export const SETTINGS: readonly Setting[] = [
     unit: 's',
     placeholder: 'N',
     description: 'How long a node may be down before its replicas move; must be the same on all nodes',
+  },
+  {
+    key: 'hold-feature-level',
+    field: 'holdFeatureLevel',
+    kind: { type: 'integer', min: 1, max: FEATURE_LEVEL, zeroDisables: true },
+    default: 0,
+    placeholder: 'N',
+    description:
+      'Highest feature level that the cluster may reach, so that an upgrade can be rolled back; 0 for no hold',
   },
   {
     key: 'pacing-floor-percent',

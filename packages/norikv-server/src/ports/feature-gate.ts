@@ -3,7 +3,23 @@ export interface FeatureGate {
   /**
    * Undefined if this node already knows that the cluster has the level of transactions and watch. Otherwise resolves
    * once it does.
-   * @throws NodeError `UNIMPLEMENTED` while a member is too old, `UNAVAILABLE` if the meta group does not respond
+   * @throws NodeError `UNIMPLEMENTED` while a member is too old or holds the level, `UNAVAILABLE` if the meta group
+   *   does not respond
    */
   requireTransactions(): Promise<void> | undefined;
+  /** The same without raising the level. A read-only transaction stores nothing, so the members need only allow it. */
+  allowReadOnlyTransactions(): Promise<void> | undefined;
+}
+
+/** The cluster's feature level, as one node knows it. */
+export interface FeatureLevelStatus {
+  readonly current: number;
+  /** The highest level that the releases of all members support. */
+  readonly supported: number;
+  /** The level that the cluster cannot exceed. 0 if this node cannot confirm a hold. */
+  readonly heldAt: number;
+  /** The members that hold that level. */
+  readonly heldBy: readonly string[];
+  /** This node's `hold-feature-level`. */
+  readonly configuredHold: number;
 }

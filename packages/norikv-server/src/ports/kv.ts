@@ -7,6 +7,7 @@ import type { Txn, TxnResult } from '../domain/kv/txn.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from './change-feed.js';
 import type { CheckEvent, CheckRequest } from './check.js';
+import type { FeatureLevelStatus } from './feature-gate.js';
 import type { ClusterMember, Problem } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
@@ -94,6 +95,8 @@ export interface NodeStatus {
   readonly log: { readonly segments: number; readonly bytes: number };
   /** The time of the last backup that was reported to this node. */
   readonly lastBackupMs?: number | undefined;
+  /** Undefined until the node has a meta state. */
+  readonly featureLevel?: FeatureLevelStatus | undefined;
 }
 
 /** The progress of a decommission. */

@@ -22,6 +22,7 @@ import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { LevelRaiser } from '../core/meta/level-raiser.js';
+import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
@@ -32,7 +33,7 @@ import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
 import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import { StartupError } from '../domain/startup-error.js';
-import type { FeatureGate } from '../ports/feature-gate.js';
+import type { FeatureGate, FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { Membership } from '../ports/membership.js';
@@ -80,6 +81,7 @@ export class ClusterRuntime {
   #transport: NodeTransport | undefined;
   #log: RaftLog | undefined;
   #metaReconciler: MetaReconciler | undefined;
+  #levels: LevelReporter | undefined;
   #gossip: GossipRejoin | undefined;
   #placementReconciler: PlacementReconciler | undefined;
   #fail!: (error: Error) => void;
@@ -131,11 +133,13 @@ export class ClusterRuntime {
     });
     this.serve(PEER_METHOD.surveyAbsence, (body) => gate.handle(body));
     const runtime = this;
+    const self = () => directory.self(meta.state);
     this.#client = new MetaClient({
       clock,
       meta,
       control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
+      self,
       fenceError: () => fence.error,
       replacementObstacle: (nodeId) => gate.obstacle(nodeId),
       get calls() {
@@ -144,7 +148,7 @@ export class ClusterRuntime {
     });
     this.serve(PEER_METHOD.fetchMeta, () => this.#client.handleFetch());
     this.serve(PEER_METHOD.proposeMeta, (body) => this.#client.handleProposal(body));
-    this.features = new LevelRaiser({ clock, meta, client: this.#client });
+    this.features = new LevelRaiser({ clock, meta, client: this.#client, self });
     this.#view = new ClusterViewBuilder({
       clock,
       clusterId: result.clusterId,
@@ -188,6 +192,7 @@ export class ClusterRuntime {
       descriptor,
       membership,
       featureLevel: options.host.featureLevel,
+      holdFeatureLevel: config.holdFeatureLevel,
     });
     if (membership !== undefined) directory.announce({ ...advertisedAddresses(options, membership.address) });
     try {
@@ -258,6 +263,16 @@ export class ClusterRuntime {
     return this.#quarantine?.isActive === true && this.#log?.control(META_GROUP)?.leads !== true;
   }
 
+  /** Undefined until the node has started and has a meta state. */
+  get featureLevel(): FeatureLevelStatus | undefined {
+    return this.#meta.state.settings === undefined ? undefined : this.#levels?.status();
+  }
+
+  /** Updates the gauges of the feature level, which also depend on whether the meta group has a leader. */
+  sample(): void {
+    this.#levels?.sample();
+  }
+
   get peers(): GroupPeers {
     const state = () => this.#meta.state;
     return new ClusterGroupPeers({ directory: this.#directory, state, calls: () => this.#transport });
@@ -318,6 +333,7 @@ export class ClusterRuntime {
         const { start, memberNumber } = this.#options.dataDir.identity!;
         const incarnation = withSuccessorNumber(incarnationOf(log, start, registered), memberNumber);
         this.#incarnation = incarnation;
+        this.#directory.useMetaState(() => this.#meta.state);
         if (this.#membership === undefined) return noPeers(this.#directory.nodeId);
         this.#transport = makeTransport(this.#options, this.clusterId, incarnation, {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
@@ -326,7 +342,6 @@ export class ClusterRuntime {
           handler: (_from, method, body) => this.#handlers.handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
-        this.#directory.useMetaState(() => this.#meta.state);
         this.#transport.setPeers(validAddresses(this.#directory));
         return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
@@ -348,26 +363,23 @@ export class ClusterRuntime {
     this.#log = log;
     this.#onViewChange = onViewChange;
     if (this.#transport !== undefined) this.#announcePeerAddress(this.#transport.address);
-    const { clock, meter } = this.#options;
+    const { clock, config, logger, meter } = this.#options;
     const epochGauge = meter.gauge(
       'cluster_epoch',
       {},
       { help: 'Meta group log index of the last change to members or replica placement.' },
     );
-    const levelGauge = meter.gauge(
-      'cluster_feature_level',
-      {},
-      { help: 'Feature level in use. It rises with upgrades, and with the first use of a newer feature.' },
-    );
+    this.#levels = new LevelReporter({
+      meter,
+      logger,
+      config,
+      state: () => this.#meta.state,
+      self: () => this.#directory.describe(this.#incarnation),
+      hasMetaLeader: () => log.control(META_GROUP)?.leaderNode !== undefined,
+    });
     let epoch = 0;
-    let level = 0;
-    const updateLevel = () => {
-      if (this.#meta.state.level === level) return;
-      level = this.#meta.state.level;
-      levelGauge.set(level);
-    };
     const update = () => {
-      updateLevel();
+      this.sample();
       if (this.#meta.state.epoch !== epoch) {
         epoch = this.#meta.state.epoch;
         epochGauge.set(epoch);
@@ -384,7 +396,7 @@ export class ClusterRuntime {
     this.#directory.onChange(update);
     logPresence(this.#directory, this.#options.logger);
     this.#meta.onChange(update);
-    this.#meta.onUsersChange(updateLevel);
+    this.#meta.onUsersChange(() => this.sample());
     update();
     this.#startGossipRejoin();
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);

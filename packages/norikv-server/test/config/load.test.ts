@@ -55,6 +55,7 @@ const samples = (setting: Setting): [string, string, string] => {
       return ['500 MiB', '600 MiB', '700 MiB'];
     case 'integer':
       if (setting.key === 'expect') return ['1', '1', '1'];
+      if (setting.kind.max < 13) return ['1', '2', '3'];
       return setting.kind.min > 11 ? ['111', '112', '113'] : ['11', '12', '13'];
     case 'choice':
       return threeOf(setting.kind.choices.filter((choice) => choice !== setting.default));

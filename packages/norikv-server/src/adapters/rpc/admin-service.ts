@@ -42,7 +42,7 @@ export const adminService = (
   drainSignal: AbortSignal,
 ): ServiceImpl<typeof Admin> => ({
   status() {
-    const { storage, log, ...status } = node.status();
+    const { storage, log, featureLevel, ...status } = node.status();
     const self = node.cluster().nodes.find(({ nodeId }) => nodeId === status.nodeId);
     return {
       nodeId: status.nodeId,
@@ -64,6 +64,7 @@ export const adminService = (
       },
       log: { segments: log.segments, bytes: BigInt(log.bytes) },
       ...(status.lastBackupMs !== undefined && { lastBackupMs: BigInt(status.lastBackupMs) }),
+      ...(featureLevel && { featureLevel: { ...featureLevel, heldBy: [...featureLevel.heldBy] } }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({

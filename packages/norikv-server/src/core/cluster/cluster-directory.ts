@@ -1,4 +1,5 @@
 import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
+import { effectiveHold, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
 import {
@@ -19,6 +20,8 @@ export interface DirectoryDependencies {
   readonly membership: Membership | undefined;
   /** The level that the node registers. Default: that of this build. */
   readonly featureLevel?: number | undefined;
+  /** The setting `hold-feature-level`. Default: 0, which holds nothing. */
+  readonly holdFeatureLevel?: number | undefined;
 }
 
 /** Another node's gossip record. */
@@ -44,6 +47,7 @@ export class ClusterDirectory {
   readonly nodeId: string;
   readonly membership: Membership | undefined;
   readonly #featureLevel: number | undefined;
+  readonly #holdFeatureLevel: number;
   readonly #listeners = new Set<() => void>();
   readonly #unsubscribe: (() => void) | undefined;
   #descriptor: NodeDescriptor;
@@ -61,7 +65,8 @@ export class ClusterDirectory {
   /** Whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
   #isUnresponsive: (nodeId: string) => boolean = () => false;
 
-  constructor({ nodeId, descriptor, membership, featureLevel }: DirectoryDependencies) {
+  constructor({ nodeId, descriptor, membership, featureLevel, holdFeatureLevel = 0 }: DirectoryDependencies) {
+    this.#holdFeatureLevel = holdFeatureLevel;
     this.#featureLevel = featureLevel;
     this.nodeId = nodeId;
     this.membership = membership;
@@ -92,18 +97,16 @@ export class ClusterDirectory {
     this.#notify();
   }
 
-  /** This node's record for a `register` or `join` command. */
-  describe(incarnation: string): NodeDescription {
-    const { version, http, stores } = this.#descriptor;
-    const gossip = this.membership?.address ?? '';
-    return {
-      id: this.nodeId,
-      incarnation,
-      version: registeredVersion(version, this.#featureLevel),
-      gossip,
-      http,
-      stores,
-    };
+  /** This node's version as it registers it. @param state default: the local one */
+  self(state: MetaState | undefined = this.#state?.()): NodeVersion {
+    const hold = this.#holdFeatureLevel > 0 ? effectiveHold(this.#holdFeatureLevel, state) : undefined;
+    return { id: this.nodeId, version: registeredVersion(this.#descriptor.version, this.#featureLevel, hold) };
+  }
+
+  /** This node's record for a `register` or `join` command. @param state default: the local one */
+  describe(incarnation: string, state?: MetaState): NodeDescription {
+    const { http, stores } = this.#descriptor;
+    return { ...this.self(state), incarnation, gossip: this.membership?.address ?? '', http, stores };
   }
 
   /** The other nodes that gossip knows, except those of other clusters. */

@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import { levelOf, plainVersion, TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { isStartOf, logOf, type NodeStart, successorNumber } from '../../domain/cluster/incarnation.js';
+import { describeHolds, membersWith } from '../../domain/cluster/level-gate.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { asNodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
@@ -78,7 +79,7 @@ export class JoinRequest {
     this.#checkLevels(state);
     if (directory.descriptor.phase !== 'applying') directory.announce({ phase: 'applying' });
     try {
-      const node = directory.describe(incarnation);
+      const node = directory.describe(incarnation, state);
       const response = await client.propose({ type: 'replace-node', node, formerNumber }, 0);
       this.#learn(response.state);
       if (response.result.ok) return undefined;
@@ -103,9 +104,17 @@ export class JoinRequest {
     return stored?.start !== undefined && isStartOf(registered, stored.start);
   }
 
-  #checkLevels({ nodes }: MetaState): void {
+  #checkLevels(state: MetaState): void {
     const { clusterId, directory } = this.#deps;
-    for (const { id, version } of nodes.values()) {
+    const holds = describeHolds(TOPOLOGY_LEVEL, membersWith(state, directory.self(state)));
+    if (holds !== undefined) {
+      throw new StartupError(
+        'NODE_ID_KNOWN',
+        `This data directory is blank, and cannot take over the ID ${directory.nodeId} in cluster ${clusterId}. ` +
+          `${holds} To keep the hold, start this node with its own data directory, or with another --node-id.`,
+      );
+    }
+    for (const { id, version } of state.nodes.values()) {
       // A member without a version has not registered yet, and the meta leader waits for it.
       if (id === directory.nodeId || version === '' || levelOf(version) >= TOPOLOGY_LEVEL) continue;
       throw cannotReuseId(directory.nodeId, clusterId, `node ${id} (version ${plainVersion(version)})`);

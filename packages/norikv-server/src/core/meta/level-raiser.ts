@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import { TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import { within } from '../time/waiting.js';
@@ -15,6 +16,8 @@ export interface LevelRaiserDependencies {
   readonly clock: Clock;
   readonly meta: Pick<MetaGroup, 'state' | 'onChange'>;
   readonly client: Pick<MetaClient, 'propose'>;
+  /** This node's version as it registers it. */
+  readonly self: () => NodeVersion;
 }
 
 const notEnabled = (why: string): NodeError =>
@@ -22,8 +25,13 @@ const notEnabled = (why: string): NodeError =>
     retryAfterMs: RETRY_AFTER_MS,
   });
 
-const tooOld = (why: string): NodeError =>
-  new NodeError('UNIMPLEMENTED', `Transactions and watch are available once all nodes are upgraded. ${why}`);
+const refused = (why: string): NodeError =>
+  new NodeError('UNIMPLEMENTED', `Transactions and watch are not available yet, and nothing was written. ${why}`);
+
+const explained = (error: NodeError): NodeError => {
+  if (error.code === 'UNIMPLEMENTED') return refused(error.message);
+  return error.code === 'UNAVAILABLE' ? notEnabled(error.message) : error;
+};
 
 /** Proposes `raise-level` to the meta group on first use. Concurrent requests share one proposal. */
 export class LevelRaiser implements FeatureGate {
@@ -42,6 +50,21 @@ export class LevelRaiser implements FeatureGate {
     return this.#raising;
   }
 
+  allowReadOnlyTransactions(): Promise<void> | undefined {
+    return this.#isRaised || this.#refusal === undefined ? undefined : this.#awaitSupport();
+  }
+
+  get #refusal(): NodeError | undefined {
+    return levelRefusal(TRANSACTIONS_LEVEL, this.#deps.meta.state, this.#deps.self());
+  }
+
+  /** Members register just after they start to serve. */
+  async #awaitSupport(): Promise<void> {
+    await this.#until(() => this.#refusal?.code !== 'UNAVAILABLE', PROPOSE_TIMEOUT_MS);
+    const refusal = this.#refusal;
+    if (refusal !== undefined) throw explained(refusal);
+  }
+
   get #isRaised(): boolean {
     return this.#deps.meta.state.level >= TRANSACTIONS_LEVEL;
   }
@@ -49,25 +72,25 @@ export class LevelRaiser implements FeatureGate {
   async #raise(): Promise<void> {
     const command = { type: 'raise-level', level: TRANSACTIONS_LEVEL } as const;
     const { result } = await this.#deps.client.propose(command, PROPOSE_TIMEOUT_MS).catch((cause: unknown) => {
-      const error = asNodeError(cause);
-      if (error.code === 'UNIMPLEMENTED') throw tooOld(error.message);
-      throw error.code === 'UNAVAILABLE' ? notEnabled(error.message) : error;
+      throw explained(asNodeError(cause));
     });
-    if (!result.ok) throw result.code === 'TOO_OLD' ? tooOld(result.why) : notEnabled(result.why);
-    if (!this.#isRaised) await this.#untilApplied();
+    if (!result.ok) throw result.code === 'TOO_OLD' ? refused(result.why) : notEnabled(result.why);
+    // The store chooses its entry format by the local meta state, which can lag behind the leader's.
+    await this.#until(() => this.#isRaised, APPLY_TIMEOUT_MS);
+    if (!this.#isRaised) throw notEnabled("This node's replica of the meta group is behind.");
   }
 
-  /** The store chooses its entry format by the local meta state, which can lag behind the leader's. */
-  async #untilApplied(): Promise<void> {
+  /** Resolves when the local meta state meets a condition, or after the timeout. */
+  async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {
+    if (isMet()) return;
     const { clock, meta } = this.#deps;
     let unsubscribe = (): void => {};
-    const applied = new Promise<void>((resolve) => {
+    const met = new Promise<void>((resolve) => {
       unsubscribe = meta.onChange(() => {
-        if (this.#isRaised) resolve();
+        if (isMet()) resolve();
       });
     });
-    await within(clock, APPLY_TIMEOUT_MS, applied);
+    await within(clock, timeoutMs, met);
     unsubscribe();
-    if (!this.#isRaised) throw notEnabled("This node's replica of the meta group is behind.");
   }
 }

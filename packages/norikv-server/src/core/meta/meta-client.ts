@@ -1,5 +1,12 @@
 import type { Clock } from 'nori-io';
-import { COMMAND_LEVELS, levelOf, plainVersion } from '../../domain/cluster/features.js';
+import {
+  buildLevelOf,
+  COMMAND_LEVELS,
+  levelOf,
+  plainVersion,
+  registeredVersion,
+} from '../../domain/cluster/features.js';
+import { holdsBelow, levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaRefusal, type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
@@ -23,6 +30,8 @@ export interface MetaClientDependencies {
   readonly log: () => ReplicatedLog | undefined;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
+  /** This node's version as it registers it. Absent while the node is not a member. */
+  readonly self?: () => NodeVersion;
   /** The error of the node's `WriteFence`, while that is active. */
   readonly fenceError?: () => NodeError | undefined;
   /** On the leader: why an empty node cannot replace this member now. Undefined if it can. */
@@ -45,23 +54,28 @@ export class MetaClient {
 
   /**
    * Proposes a command, and retries until it is applied or the timeout expires. Commands are idempotent.
-   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command,
-   *   `QUORUM_UNAVAILABLE` while the node is fenced
+   * @throws NodeError `UNAVAILABLE` on timeout, `UNIMPLEMENTED` while a member is too old to apply the command or
+   *   holds the feature level below it, `QUORUM_UNAVAILABLE` while the node is fenced
    */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
     const fenced = this.#fenceErrorFor(command);
     if (fenced !== undefined) throw fenced;
-    const { clock } = this.#deps;
+    const { clock, self } = this.#deps;
+    // The leader may not know of this node's hold yet.
+    if (self !== undefined && holdsBelow(self().version, levelNeededBy(command))) throw this.#levelRefusalOf(command);
     const deadlineMs = clock.monotonic() + timeoutMs;
     for (let attempt = 0; ; attempt++) {
       try {
-        return await this.#attempt(command, attempt);
+        const response = await this.#attempt(command, attempt);
+        const retry = withHigherHold(command, response.result);
+        return retry === undefined ? response : this.propose(retry, deadlineMs - clock.monotonic());
       } catch (error) {
-        const failure = asNodeError(error);
+        let failure = asNodeError(error);
+        // A leader that is too old cannot decode the command, or takes a node with a hold for an old one.
+        if (failure.code === 'UNIMPLEMENTED' || failure.code === 'INTERNAL') {
+          failure = this.#levelRefusalOf(command) ?? failure;
+        }
         if (failure.code === 'UNIMPLEMENTED') throw failure;
-        // A leader that is too old cannot decode the command.
-        const refusal = failure.code === 'INTERNAL' ? checkFeatureLevel(command, this.#deps.meta.state) : undefined;
-        if (refusal?.code === 'UNIMPLEMENTED') throw refusal;
         if (clock.monotonic() + RETRY_DELAY_MS > deadlineMs) {
           throw new NodeError('UNAVAILABLE', `The meta group did not commit the change in time: ${failure.message}`, {
             cause: error,
@@ -96,7 +110,7 @@ export class MetaClient {
     const { meta, replacementObstacle } = this.#deps;
     const log = this.#deps.log();
     if (log === undefined) throw new NodeError('UNAVAILABLE', 'The node is starting.');
-    const refusal = this.#fenceErrorFor(command) ?? checkFeatureLevel(command, meta.state);
+    const refusal = this.#fenceErrorFor(command) ?? this.#levelRefusalOf(command);
     if (refusal !== undefined) throw refusal;
     if (command.type === 'replace-node' && meta.state.removedNodes.get(command.node.id) !== command.formerNumber) {
       // The leader's state may lag. A command for another member than the one that was checked must not be proposed.
@@ -107,6 +121,13 @@ export class MetaClient {
     return new Promise((resolve, reject) => {
       log.propose([MetaGroup.proposal(command, new MetaProposal(resolve, reject))]);
     });
+  }
+
+  /** A command above a member's level must not enter the log: an older release would exit when it read the entry. */
+  #levelRefusalOf(command: MetaCommand): NodeError | undefined {
+    const { meta, self } = this.#deps;
+    const replaced = command.type === 'replace-node' ? command.node.id : undefined;
+    return levelRefusal(levelNeededBy(command), meta.state, self?.(), replaced);
   }
 
   /** A fenced node still registers its starts, because peers refuse a node that has had unregistered ones. */
@@ -141,20 +162,21 @@ export class MetaClient {
   }
 }
 
-/** Refuses a command above a member's feature level: an older node would exit when it read the entry. */
-const checkFeatureLevel = (command: MetaCommand, { supportedLevel, nodes }: MetaState): NodeError | undefined => {
-  const needed = COMMAND_LEVELS[command.type];
-  if (needed <= supportedLevel) return undefined;
-  // A member that is replaced does not return to read the entry.
-  const replaced = command.type === 'replace-node' ? command.node.id : undefined;
-  const old = [...nodes.values()].find(({ id, version }) => id !== replaced && levelOf(version) < needed);
-  if (old === undefined && nodes.size > 0) return undefined;
-  if (old?.version === '') return new NodeError('UNAVAILABLE', `Node ${old.id} has not registered its version yet.`);
-  const why =
-    old === undefined
-      ? 'The cluster is not bootstrapped yet'
-      : `Node ${old.id} runs version ${plainVersion(old.version)}`;
-  return new NodeError('UNIMPLEMENTED', `${why}, which does not support this command. Upgrade it first.`);
+const levelNeededBy = (command: MetaCommand): number =>
+  Math.max(COMMAND_LEVELS[command.type], command.type === 'raise-level' ? command.level : 0);
+
+/**
+ * The next attempt of a node that was refused for holding a level that the cluster has passed without its knowledge.
+ * It tries each level in turn, because the state in a response has no users, and so may show too low a level.
+ */
+const withHigherHold = (command: MetaCommand, result: MetaResult): MetaCommand | undefined => {
+  if (result.ok || result.code !== 'TOO_OLD') return undefined;
+  if (command.type !== 'register' && command.type !== 'join') return undefined;
+  const { node } = command;
+  const buildLevel = buildLevelOf(node.version);
+  if (!holdsBelow(node.version, buildLevel)) return undefined;
+  const version = registeredVersion(plainVersion(node.version), buildLevel, levelOf(node.version) + 1);
+  return { ...command, node: { ...node, version } };
 };
 
 const encodeResponse = ({ result, state }: MetaResponse): Uint8Array => {

@@ -1,6 +1,7 @@
 import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { zonedLayout } from '../../domain/cluster/layout.js';
+import { holdsBelow } from '../../domain/cluster/level-gate.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { nextVoterChange } from '../../domain/cluster/meta-voters.js';
@@ -79,13 +80,14 @@ export class MetaReconciler extends PeriodicTask {
     const zoneOf = (id: string): string => directory.announcedZoneOf(id) ?? '';
     const zones = initialMembers.map(zoneOf);
     // A zone also proves that its node can read this variant of the command.
-    const zoned = zones.includes('')
-      ? {}
-      : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
+    const zoned =
+      zones.includes('') || holdsBelow(directory.self().version, TOPOLOGY_LEVEL)
+        ? {}
+        : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
     await client.propose({ ...form, ...zoned }, PROPOSE_TIMEOUT_MS);
   }
 
-  /** Records this node's zone if it has changed. During a rolling upgrade, that waits for the last member. */
+  /** Records this node's zone if it has changed. That waits until no member is too old or holds the level. */
   async #recordZone(): Promise<void> {
     const { directory, client, isFenced } = this.#deps;
     const state = this.#deps.state();

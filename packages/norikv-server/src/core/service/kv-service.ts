@@ -157,9 +157,10 @@ export class KvService implements KvNode {
     if (shard instanceof NodeError) return Promise.reject(shard);
     if (shard === undefined) return Promise.resolve({ ok: true, reads: [], writes: [] });
     // The gate comes before the test for leadership, so a transaction is never forwarded to a node that is too old.
-    const raising = backend.features.requireTransactions();
-    if (raising === undefined) return this.#executeTxn(request, shard, backend);
-    return raising.then(() => this.#executeTxn(request, shard, backend));
+    const { features } = backend;
+    const gate = txn.writes.length > 0 ? features.requireTransactions() : features.allowReadOnlyTransactions();
+    if (gate === undefined) return this.#executeTxn(request, shard, backend);
+    return gate.then(() => this.#executeTxn(request, shard, backend));
   }
 
   #executeTxn(request: TxnRequest, shard: ShardId, { router, store }: KvBackend): Promise<TxnResult> {

@@ -17,6 +17,10 @@
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
 //
 // The meta group refuses nodes below the cluster's level (meta-state.ts), so the level never falls.
+//
+// A node with `hold-feature-level` registers that level in place of its own, so to the meta state machine of every
+// release it is an older node. Whatever protects older nodes from a level therefore enforces the hold too, and the hold
+// needs no format of its own. The entry that records a node's upgrade is also the one that records its hold.
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
@@ -27,6 +31,8 @@ export const AUTOMATIC_LEVEL_MAX = 3;
 export const EVICTED_CLIENTS_LEVEL = 2;
 /** The level that allows snapshots to be sent in parts. */
 export const SNAPSHOT_PARTS_LEVEL = 3;
+/** The level that allows groups of several shards. */
+export const SHARED_GROUPS_LEVEL = 3;
 /** The level that allows users. */
 export const USERS_LEVEL = 4;
 /** The level that allows zones and reused node IDs. */
@@ -53,16 +59,20 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   'raise-level': TRANSACTIONS_LEVEL,
 };
 
-const SUFFIX = /[+.](?:supports\.(\d+)\.)?level\.(\d+)$/;
+const SUFFIX = /[+.](?:held\.from\.(\d+)\.)?(?:supports\.(\d+)\.)?level\.(\d+)$/;
 
 /**
  * A version with the level appended as semver build metadata, as nodes register it. Older releases read only `level.N`,
  * and refuse a node below the lowest such number. They must decide as this release does, so a higher level is written
  * where they do not look: `0.1.0+supports.4.level.3`.
+ *
+ * @param hold registered as the level, after that of the build: `0.1.0+held.from.6.level.3`
  */
-export const registeredVersion = (version: string, level = FEATURE_LEVEL): string => {
+export const registeredVersion = (version: string, buildLevel = FEATURE_LEVEL, hold?: number): string => {
+  const level = Math.min(buildLevel, hold ?? buildLevel);
+  const held = hold === undefined ? '' : `held.from.${buildLevel}.`;
   const suffix = level > AUTOMATIC_LEVEL_MAX ? `supports.${level}.level.${AUTOMATIC_LEVEL_MAX}` : `level.${level}`;
-  return `${version}${version.includes('+') ? '.' : '+'}${suffix}`;
+  return `${version}${version.includes('+') ? '.' : '+'}${held}${suffix}`;
 };
 
 /** A registered version without its level. */
@@ -70,6 +80,13 @@ export const plainVersion = (registered: string): string => registered.replace(S
 
 /** The level in a registered version, or 1 if it has none. */
 export const levelOf = (registered: string): number => {
-  const [, supported, automatic] = SUFFIX.exec(registered) ?? [];
+  const [, , supported, automatic] = SUFFIX.exec(registered) ?? [];
   return Number(supported ?? automatic ?? 1);
 };
+
+/** The level that a registered version holds. Undefined without a hold. */
+export const holdOf = (registered: string): number | undefined =>
+  SUFFIX.exec(registered)?.[1] === undefined ? undefined : levelOf(registered);
+
+/** The level of the node's build, whatever it holds. */
+export const buildLevelOf = (registered: string): number => Number(SUFFIX.exec(registered)?.[1] ?? levelOf(registered));

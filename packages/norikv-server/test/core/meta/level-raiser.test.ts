@@ -63,7 +63,8 @@ const gateOn = (...levels: number[]) => {
     local.apply(RAISE, 9);
     for (const listener of listeners) listener();
   };
-  const gate = new LevelRaiser({ clock, meta: { state: local, onChange }, client: { propose } });
+  const self = () => local.nodes.get('n1')!;
+  const gate = new LevelRaiser({ clock, self, meta: { state: local, onChange }, client: { propose } });
   return { gate, clock, proposed, listeners, catchUp };
 };
 
@@ -81,5 +82,7 @@ test('concurrent requests share one proposal, and wait until this node has appli
 });
 
 test('an older member makes the features unimplemented', async () => {
-  await expect(gateOn(6, 3, 6).gate.requireTransactions()).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
+  const { gate } = gateOn(6, 3, 6);
+  await expect(gate.requireTransactions()).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
+  await expect(gate.allowReadOnlyTransactions()).rejects.toMatchObject({ code: 'UNIMPLEMENTED' });
 });

@@ -65,7 +65,7 @@ const start = async (nodeCount: number) => {
   for (const [nodeId, service] of services)
     service.open({
       ...contextOf(nodeId),
-      features: { requireTransactions: unused },
+      features: { requireTransactions: unused, allowReadOnlyTransactions: unused },
       watch: unused,
       decommission: unused,
       check: unused,

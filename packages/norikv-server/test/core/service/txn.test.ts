@@ -69,13 +69,12 @@ test('keys must share a shard, even if their shards share a Raft group', async (
   await expect(transact(node, { reads: ['a', 'b'] })).rejects.toMatchObject(failure('CROSS_SHARD', 'hash tag'));
 });
 
-test('a transaction waits for the feature level, and fails if it cannot be raised', async () => {
+test('a transaction with writes waits for the feature level, and fails if it cannot be raised', async () => {
   const { node } = await open();
   const gate = vi.spyOn(ALL_FEATURES as { requireTransactions(): unknown }, 'requireTransactions');
   gate.mockImplementation(() => Promise.reject(new NodeError('UNIMPLEMENTED', 'too old')));
-  for (const parts of [{ reads: ['k'] }, { writes: [incrementOf('k')] }]) {
-    await expect(transact(node, parts)).rejects.toMatchObject(failure('UNIMPLEMENTED'));
-  }
+  await expect(transact(node, { writes: [incrementOf('k')] })).rejects.toMatchObject(failure('UNIMPLEMENTED'));
+  expect(await transact(node, { reads: ['k'] })).toMatchObject({ ok: true });
   gate.mockImplementation(() => Promise.resolve());
   expect(await transact(node, { writes: [incrementOf('k')] })).toMatchObject({ writes: [{ value: 1n }] });
 });

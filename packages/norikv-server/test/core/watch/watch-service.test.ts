@@ -21,7 +21,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     clusterId: new Uint8Array(16),
     client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, calls: undefined }),
     operations: { get: unused, scan: unused },
-    features: { requireTransactions: () => undefined },
+    features: { requireTransactions: () => undefined, allowReadOnlyTransactions: () => undefined },
     refusal: unused,
     clock: new VirtualClock(),
     meter,

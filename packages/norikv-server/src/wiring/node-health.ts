@@ -107,6 +107,7 @@ export class NodeHealth {
     const { backups, cluster, integrity, opened, security } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
     const measures = readHealthCounters(registry, service.writes, process.lateMs);
+    cluster?.sample();
     // Starting and catching up end on their own, so they are not reported as problems.
     const refusal = this.#refusal();
     const storage = opened?.store.storage;
@@ -173,6 +174,7 @@ export class NodeHealth {
       reasons: reason === undefined ? [] : [reason],
       problems: monitor.problems,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
+      featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,
       activeShards: this.activeShards(),
       groupCount: router?.groupCount ?? 0,

@@ -29,6 +29,7 @@ import { UPDATES } from './scenarios/update.js';
 import { WATCH_FAULTS } from './scenarios/watches.js';
 import type { ScriptedNode } from './scripted-cluster.js';
 import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
+import { Session } from './session.js';
 
 const scratch = mkdtempSync(join(tmpdir(), 'nori-clients-'));
 
@@ -146,6 +147,29 @@ describe.concurrent('one node', () => {
   ] as const)('%s', { timeout: SCENARIO_TIMEOUT_MS }, async ([, run], { skip }) => {
     skip(drivers.size === 0);
     await run(await runner.sessions(drivers.values()));
+  });
+});
+
+describe.concurrent('a node that holds the feature level', () => {
+  let node: NodeProcess;
+  beforeAll(async () => {
+    node = await NodeProcess.start(join(scratch, 'held'), ['--hold-feature-level', '3']);
+  });
+  afterAll(() => node?.stop());
+
+  testEach('reports the hold without a retry', { timeout: SCENARIO_TIMEOUT_MS }, async (_, driver) => {
+    const db = await driver.connect({ endpoints: [node.rpc], timeoutMs: 2 * SCENARIO_TIMEOUT_MS });
+    const held = { code: 'UNIMPLEMENTED', message: expect.stringMatching(/is held at 3 .* hold-feature-level/) };
+    for (const request of [
+      { op: 'txn', reads: ['a'] },
+      { op: 'increment', key: 'a' },
+      { op: 'touch', key: 'a' },
+      { op: 'lock', name: 'refused', key: 'a' },
+    ]) {
+      expect((await db.send(request)).error, request.op).toMatchObject(held);
+    }
+    expect(await (await new Session(db).watch({ keys: ['a'] })).failure()).toMatchObject(held);
+    await db.close();
   });
 });
 

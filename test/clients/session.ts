@@ -186,9 +186,15 @@ export class Watch {
 
   /** Expects the watch to fail with one of `codes`, after batches without changes at most. */
   async fails(...codes: readonly string[]): Promise<void> {
+    const { code, message } = await this.failure();
+    expect(codes, message).toContain(code);
+  }
+
+  /** The error that ends the watch before any further change. */
+  async failure(): Promise<{ readonly code: string; readonly message?: string }> {
     for (;;) {
       const { error, changes } = await this.#session.send({ op: 'watchNext', name: this.#name });
-      if (error !== undefined) return expect(codes, error.message).toContain(error.code);
+      if (error !== undefined) return error;
       expect(changes).toEqual([]);
     }
   }

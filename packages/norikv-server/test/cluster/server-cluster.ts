@@ -58,6 +58,8 @@ export class ServerCluster {
   readonly broken: Promise<never>;
   /** How often each node was started, by number. */
   readonly starts: number[] = [];
+  /** Extra variables for the processes that start from now on. */
+  env: Readonly<Record<string, string>> = {};
   readonly #options: ServerClusterOptions;
   readonly #ports: Ports[] = [];
   readonly #proxies: FaultProxy[] = [];
@@ -148,6 +150,7 @@ export class ServerCluster {
     const rate = clockRates[number - 1];
     const node = new ServerProcess({
       args: this.#arguments(number),
+      env: this.env,
       binary: this.#upgraded.has(number) ? undefined : this.#options.binary,
       ...(rate === undefined ? {} : { clock: { rate } }),
       ...(bug === undefined ? {} : { bug }),
@@ -184,7 +187,8 @@ export class ServerCluster {
   }
 
   async #stopAndStart(number: number): Promise<void> {
-    const node = this.expectExit(number)!;
+    const node = this.expectExit(number);
+    if (node === undefined) return this.startNode(number);
     node.signal('SIGTERM');
     const exit = await node.exited;
     if (exit.code !== 0) throw new Error(`Node ${number} did not stop cleanly: ${textOf(exit)}`);

@@ -19,6 +19,7 @@ export interface FaultCommand {
 
 export interface ServerProcessOptions {
   readonly args: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
   readonly clock?: FaultCommand['clock'];
   /** The command to run; default: this build's. */
   readonly binary?: string | undefined;
@@ -30,11 +31,12 @@ export class ServerProcess extends NodeProcess {
   readonly #waiting = new Map<number, (done: boolean) => void>();
   #lastId = 0;
 
-  constructor({ args, clock, bug, binary }: ServerProcessOptions) {
+  constructor({ args, env, clock, bug, binary }: ServerProcessOptions) {
     super(args, {
       binary,
       execArgv: ['--require', FAULTS, ...(bug === undefined ? [] : ['--import', BUG_LOADER])],
       env: {
+        ...env,
         ...(clock === undefined ? {} : { NORI_TEST_CLOCK: JSON.stringify(clock) }),
         ...(bug === undefined ? {} : { NORI_TEST_BUG: bug }),
       },

@@ -1,6 +1,7 @@
 // A cluster of a released build is upgraded node by node under load. Clients notice nothing, no data is lost, and
 // new formats are written only once all nodes can read them. A release of level 3 can be rolled back to until the
 // cluster has a user. Transactions and watches are refused while a node without them remains, and work otherwise.
+// While the feature level is held, the whole cluster can return to any release.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,12 +17,13 @@ import type { NodeHost } from '../../src/wiring/node-host.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { add } from '../domain/users/samples.js';
 import { Load } from './load.js';
-import { buildReleased, connectReleased, hasReleased, type Release } from './released-build.js';
+import { buildReleased, connectReleased, hasReleased, type Release, type ReleasedClient } from './released-build.js';
 import { ServerCluster, textOf } from './server-cluster.js';
 import { ServerProcess } from './server-process.js';
 import { UpgradeFeatures } from './upgrade-features.js';
 
 const LEVEL = 'cluster_feature_level';
+const HOLD = 'norikv_cluster_feature_level_hold';
 const EPOCH = 'cluster_epoch';
 
 const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
@@ -32,29 +34,95 @@ const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
   }
 };
 
-/** Declares the test of one release. */
+// Building a release needs the git history.
+const testWith = (commit: string) =>
+  test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'));
+
+/** Declares the upgrade test of one release. */
 export const testUpgrade = ({ commit, level }: Release): void =>
-  // Building a release needs the git history.
-  test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'))(
-    `a cluster of ${commit} is upgraded node by node, under load`,
-    { timeout: 300_000 },
-    () => upgradeUnderLoad(commit, level),
+  testWith(commit)(`a cluster of ${commit} is upgraded node by node, under load`, { timeout: 300_000 }, () =>
+    upgradeUnderLoad(commit, level),
   );
 
-const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
+/** Declares the rollback test of one release. */
+export const testRollback = ({ commit, level }: Release): void =>
+  testWith(commit)(
+    `a cluster of ${commit} is upgraded with a hold, and rolled back`,
+    { timeout: 300_000 },
+    async () => {
+      const cluster = await startReleased(commit);
+      await Promise.race([holdAndRollBack(cluster, level), cluster.one.broken]);
+    },
+  );
+
+interface ReleasedCluster {
+  readonly binary: string;
+  readonly one: ServerCluster;
+  readonly released: ReleasedClient;
+  readonly features: UpgradeFeatures;
+}
+
+const startReleased = async (commit: string): Promise<ReleasedCluster> => {
   const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
   onTestFinished(() => rm(dir, { recursive: true, force: true }));
   const binary = await buildReleased(commit, dir);
   const one = await ServerCluster.start({ nodes: 3, clientProxies: true, binary });
   onTestFinished(() => one.close());
-  const hasTransactions = level >= TRANSACTIONS_LEVEL;
-  const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;
   const released = await connectReleased(
     binary,
     one.numbers.map((number) => one.rpc(number)),
   );
   onTestFinished(() => released.close());
   const features = new UpgradeFeatures(one, await one.client({ timeoutMs: 60_000 }), released);
+  return { binary, one, released, features };
+};
+
+const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, level: number): Promise<void> => {
+  const written: string[] = [];
+  const write = async (client: ReleasedClient): Promise<void> => {
+    const keys = Array.from({ length: 20 }, (_, i) => `held/${written.length + i}`);
+    await Promise.all(keys.map((key) => client.put(key, key.repeat(500))));
+    written.push(...keys);
+  };
+  const client = await one.client({ timeoutMs: 60_000 });
+  await features.putExpiring();
+  if (level >= TRANSACTIONS_LEVEL) {
+    // The released nodes obey a hold below their own level too.
+    await one.upgrade(3, ['--hold-feature-level', String(AUTOMATIC_LEVEL_MAX)]);
+    await expect.poll(() => one.metric(3, HOLD), { timeout: 60_000 }).toBe(AUTOMATIC_LEVEL_MAX);
+    await untilReady(one, 3);
+    await features.expectUnimplemented();
+  }
+  // The variable stays set during the rollback.
+  one.env = { NORIKV_HOLD_FEATURE_LEVEL: String(level) };
+  for (const number of one.numbers) {
+    await one.upgrade(number);
+    await untilReady(one, number);
+    await write(client);
+  }
+  for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), { timeout: 60_000 }).toBe(level);
+  if (level >= TRANSACTIONS_LEVEL) await features.count(0);
+  else await features.expectUnimplemented();
+  await features.expectExpiring();
+  await untilLevel(one, level);
+
+  // One node returns to the release after a crash, and the others after a clean stop.
+  await one.kill(1);
+  for (const number of one.numbers) {
+    await one.rollBack(number);
+    await untilReady(one, number);
+    await write(released);
+  }
+  const values = (await released.getMany(written)).map((entry) => Buffer.from(entry?.value ?? []).toString());
+  expect(values).toEqual(written.map((key) => key.repeat(500)));
+  await features.expectExpiring(level);
+  if (level >= TRANSACTIONS_LEVEL) await features.count(1);
+};
+
+const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
+  const { binary, one, features } = await startReleased(commit);
+  const hasTransactions = level >= TRANSACTIONS_LEVEL;
+  const hasNewFormats = level < AUTOMATIC_LEVEL_MAX;
   let round = 0;
   const expectMixed = async (number: number): Promise<void> => {
     if (hasTransactions) {

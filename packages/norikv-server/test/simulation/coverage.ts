@@ -32,7 +32,7 @@ const REQUIRED = {
   },
   txnRetries: { common: ['transaction repeated'], rare: [] },
   txnShortHistory: { common: ['change checked'], rare: ['watch compacted'] },
-  txnUpgrade: { common: ['node upgraded'], rare: ['transaction committed', 'change checked'] },
+  txnUpgrade: { common: ['node upgraded'], rare: ['hold released', 'transaction committed', 'change checked'] },
   txnCorruption: { common: ['change checked'], rare: ['effect records corrupted', 'replica repaired'] },
   txnBackups: { common: ['restored total checked'], rare: [] },
   txnRecovery: { common: ['restored total checked'], rare: [] },

@@ -162,6 +162,8 @@ export class SimulatedNode {
   onUsers: ((users: NodeUsers) => void) | undefined;
   /** What the next process registers. Only some profiles need more than the automatic level. */
   featureLevel: number;
+  /** The setting of the next process. */
+  holdFeatureLevel = 0;
   /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
@@ -260,7 +262,7 @@ export class SimulatedNode {
     const historyBytes = histories === undefined ? 0 : this.#rng.pick(histories);
     // Without the scrub, corruption stays hidden until something else meets it.
     const scrub = profile.hasSmallTables && { scrubBytesPerSecond: this.#rng.pick(SCRUB_RATES), scrubIntervalMs: 3000 };
-    const config = { ...configOf(this, this.#shared), historyBytes, ...scrub };
+    const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel: this.holdFeatureLevel, ...scrub };
     const serving = startNodeOn(this.#host(current), config, {
       logger: logger ?? silentLogger,
       fs,

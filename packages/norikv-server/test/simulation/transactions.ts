@@ -15,6 +15,8 @@ import { Watcher } from './watcher.js';
 /** The longest pause between two transactions of a caller. */
 const REST_MS = 100;
 const BURST_CALLS = 8;
+/** The share of upgraded nodes that hold their previous level. */
+const HOLD_CHANCE = 0.4;
 
 /**
  * Runs the jobs `transact`, `history` and `follow`.
@@ -22,6 +24,7 @@ const BURST_CALLS = 8;
  * 1. From its construction on, {@link AppliedLog} records what the replicas apply. The invariants of the banks and
  *    rosters must hold after every entry.
  * 2. In some runs the nodes start as an older release, and {@link Transactions.upgrade} restarts them one by one.
+ *    Some may hold the feature level, which must not rise above a hold until a second restart has released it.
  * 3. {@link Transactions.check} runs when the callers have stopped: the watchers catch up, the counters are read, and
  *    the histories are checked.
  * 4. {@link Transactions.checkRestored} compares the keys of each backup with the applied log.
@@ -50,10 +53,29 @@ export class Transactions implements AppliedLogObserver {
       await sim.pause(this.#rng.range(100, 600));
       sim.log(`${node.nodeId} is upgraded`);
       node.kill(false);
+      if (this.#rng.chance(HOLD_CHANCE)) node.holdFeatureLevel = node.featureLevel;
       node.featureLevel = FEATURE_LEVEL;
       await sim.restart(node);
       sim.count('node upgraded');
     }
+    for (const node of sim.nodes.filter(({ holdFeatureLevel }) => holdFeatureLevel > 0)) {
+      await sim.pause(this.#rng.range(500, 2000));
+      this.#checkHolds();
+      sim.log(`${node.nodeId} releases its hold`);
+      node.kill(false);
+      node.holdFeatureLevel = 0;
+      await sim.restart(node);
+      sim.count('hold released');
+    }
+  }
+
+  /** The level never falls, so a check before each release finds every violation. */
+  #checkHolds(): void {
+    const { nodes } = this.#sim;
+    const level = Math.max(...nodes.map(({ parts }) => parts?.cluster.meta.state.level ?? 0));
+    const holder = nodes.find(({ holdFeatureLevel }) => holdFeatureLevel > 0 && holdFeatureLevel < level);
+    if (holder)
+      throw new Error(`The feature level is ${level} while ${holder.nodeId} holds ${holder.holdFeatureLevel}`);
   }
 
   async work(job: 'transact' | 'history' | 'follow', caller: Caller, rng: Rng): Promise<void> {
@@ -67,9 +89,9 @@ export class Transactions implements AppliedLogObserver {
   }
 
   onEntry(format: number, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void {
-    const old = this.#sim.nodes.find(({ featureLevel }) => featureLevel < TRANSACTIONS_LEVEL);
+    const old = this.#sim.nodes.find((node) => (node.holdFeatureLevel || node.featureLevel) < TRANSACTIONS_LEVEL);
     try {
-      if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is too old`);
+      if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is old or held`);
       if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
     } catch (error) {
       this.#sim.fail(error);

@@ -10,6 +10,7 @@ import { type InspectingHost, startNodeOn } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import type { KvNode, KvOperations, ReadConsistency } from '../../src/ports/kv.js';
 import { silentLogger } from '../../src/ports/logger.js';
+import type { NodeUsers } from '../../src/ports/users.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
 import { type GossipEndpoints, startGossip } from '../simulation/gossip.js';
 import { NodeClock } from '../simulation/node-clock.js';
@@ -26,6 +27,7 @@ export interface StartOptions {
   /** Default: the node's ID. */
   readonly host?: string;
   readonly featureLevel?: number;
+  readonly config?: Partial<NodeConfig>;
 }
 
 /** One process of a node. */
@@ -35,6 +37,7 @@ export interface VirtualNode {
   service?: KvNode;
   forwarder?: KvOperations;
   backup?: BackupSource;
+  users?: NodeUsers;
   parts?: Readonly<StartedParts>;
   /** Why the process has exited by itself. */
   failure?: Error & { readonly code?: string };
@@ -73,7 +76,7 @@ export class VirtualCluster {
 
   start(
     nodeId: string,
-    { disk = new MemoryFileSystem(), host = nodeId, featureLevel }: StartOptions = {},
+    { disk = new MemoryFileSystem(), host = nodeId, featureLevel, config }: StartOptions = {},
   ): VirtualNode {
     const clock = new NodeClock(this.clock, 0);
     const process = {
@@ -104,8 +107,8 @@ export class VirtualCluster {
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder, backup }) => {
-        Object.assign(node, { service, forwarder, backup });
+      ports: ({ node: service, forwarder, backup, users }) => {
+        Object.assign(node, { service, forwarder, backup, users });
         const done = async (): Promise<void> => {};
         return { rpcAddress: `${host}:7447`, httpAddress: `${host}:8080`, listen: done, drain: done, close: done };
       },
@@ -128,15 +131,19 @@ export class VirtualCluster {
       if (remains === undefined) node.failure = error;
       node.kill();
     };
-    startNodeOn(sockets, this.#configOf(nodeId, host), {
-      logger: { ...silentLogger, info: log, warn: log, error: log },
-      fs: disk,
-      clock,
-      random: () => this.#rng.next(),
-      randomBytes: (length) => this.#rng.bytes(length),
-      executor: inlineExecutor(disk),
-      tableReads: { diskReads: 'sync' },
-    })
+    startNodeOn(
+      sockets,
+      { ...this.#configOf(nodeId, host), ...config },
+      {
+        logger: { ...silentLogger, info: log, warn: log, error: log },
+        fs: disk,
+        clock,
+        random: () => this.#rng.next(),
+        randomBytes: (length) => this.#rng.bytes(length),
+        executor: inlineExecutor(disk),
+        tableReads: { diskReads: 'sync' },
+      },
+    )
       .then((running) => running.failed)
       .then(exit, exit);
     this.nodes[nodeId] = node;

@@ -191,7 +191,7 @@ class WatchStream:
         self._link.is_retired |= code == "UNAVAILABLE"
         reason = self._transport.ending(call.details(), status).reason
         if code == "UNIMPLEMENTED":
-            reason = f"{reason.rstrip('.')}. Upgrade all nodes to use watch"
+            reason = f"{reason.rstrip('.')}. Upgrade all nodes that are too old for watch, if any"
         return error(code, f"{address}: {reason}")
 
     def close(self, is_silent: bool = False) -> None:

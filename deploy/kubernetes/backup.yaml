@@ -70,9 +70,11 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities: { drop: [ALL] }
               volumeMounts:
+                - { name: tmp, mountPath: /tmp }
                 - { name: backups, mountPath: /backups }
                 - { name: client, mountPath: /etc/norikv/client, readOnly: true }
           volumes:
+            - { name: tmp, emptyDir: {} }
             - name: backups
               persistentVolumeClaim: { claimName: norikv-backups }
             # The CA's certificate and a token, but none of the nodes' keys.

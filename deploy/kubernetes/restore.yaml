@@ -1,5 +1,5 @@
-# Restores the latest backup to a new volume for norikv-0. It is not part of the kustomization; see
-# docs/operations/kubernetes.md. Keep the claim like the StatefulSet's template.
+# Restores a verified backup to a new volume for norikv-0. restore.sh applies it.
+# Keep the claim like the StatefulSet's template.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -34,10 +34,10 @@ spec:
         - name: restore
           # Name the same image as in kustomization.yaml.
           image: norikv:0.1.0
-          # Add --at and a time for an earlier backup.
-          args: [restore, $(DESTINATION), --node-id, norikv-0, --data-dir, /data, --replace]
+          args: [restore, $(DESTINATION), --at, $(BACKUP), --node-id, norikv-0, --data-dir, /data, --replace]
           envFrom:
             - configMapRef: { name: norikv-backup }
+            - configMapRef: { name: norikv-restore }
             - secretRef: { name: norikv-s3, optional: true }
           resources:
             requests: { cpu: "1", memory: 2Gi }
@@ -47,9 +47,11 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
+            - { name: tmp, mountPath: /tmp }
             - { name: data, mountPath: /data }
             - { name: backups, mountPath: /backups }
       volumes:
+        - { name: tmp, emptyDir: {} }
         - name: data
           persistentVolumeClaim: { claimName: data-norikv-0 }
         - name: backups

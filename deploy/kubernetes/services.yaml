@@ -16,7 +16,7 @@ spec:
     - { name: gossip-udp, port: 7449, protocol: UDP }
     - { name: http, port: 8080 }
 ---
-# Leads to a ready pod. The SDKs discover the cluster through it, and then connect to the pods by their names.
+# Leads to a ready pod. For REST callers, and for the CLI and the Node.js SDK, which discover the other pods.
 apiVersion: v1
 kind: Service
 metadata:

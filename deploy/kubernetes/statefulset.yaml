@@ -6,8 +6,13 @@ spec:
   serviceName: norikv
   # Decommission nodes before you lower this.
   replicas: 3
-  # No pod is ready without a majority, so OrderedReady would never start the second one. Updates still go one by one.
+  # No pod is ready without a majority, so OrderedReady would never start the second one.
   podManagementPolicy: Parallel
+  # RollingUpdate would stop a pod while another is down, whatever the disruption budget says. Use rollout.sh.
+  updateStrategy:
+    type: OnDelete
+    # Clears the default of an existing StatefulSet, which OnDelete does not allow.
+    rollingUpdate: null
   # With whenScaled: Delete, scaling down by mistake, or to 0, would destroy the data.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
@@ -24,8 +29,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Time to transfer leaderships, drain requests and flush the memtables.
-      terminationGracePeriodSeconds: 60
+      # Time for preStop, and to transfer leaderships, drain requests and flush the memtables.
+      terminationGracePeriodSeconds: 65
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -33,15 +38,16 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # Any two nodes may share a Raft group, so no two may share a machine.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: norikv
+                  app.kubernetes.io/component: node
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: norikv
-              app.kubernetes.io/component: node
         # DoNotSchedule is stricter, but schedules nothing on machines without a zone label.
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -94,6 +100,10 @@ spec:
             - { name: gossip, containerPort: 7449 }
             - { name: gossip-udp, containerPort: 7449, protocol: UDP }
             - { name: http, containerPort: 8080 }
+          # Keeps serving while Kubernetes removes the pod from its Services.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           # These routes respond in plaintext and without a token. /livez does not depend on other nodes.
           startupProbe:
             httpGet: { path: /livez, port: http }
@@ -119,10 +129,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
           volumeMounts:
+            - { name: tmp, mountPath: /tmp }
             - { name: data, mountPath: /data }
             # Not a subPath, which Kubernetes would not update.
             - { name: certs, mountPath: /etc/norikv/certs, readOnly: true }
       volumes:
+        - { name: tmp, emptyDir: {} }
         - name: certs
           secret:
             secretName: norikv-tls

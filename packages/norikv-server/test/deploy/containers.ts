@@ -66,14 +66,22 @@ export interface Container {
 
 const ownEnvironment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('NORIKV_')));
 
-/** @param at maps the host names and paths in the files to local ones */
-export const runContainer = (command: readonly string[], env: Environment, at: (text: string) => string): Container => {
+/**
+ * @param at maps the host names and paths in the files to local ones
+ * @param local further variables, which are not mapped
+ */
+export const runContainer = (
+  command: readonly string[],
+  env: Environment,
+  at: (text: string) => string,
+  local: Environment = {},
+): Container => {
   const here = Object.fromEntries(Object.entries(env).map(([name, value]) => [name, at(String(value))]));
   const start = ([program, ...args]: readonly string[]): ChildProcess =>
     spawn(
       program === 'node' ? process.execPath : program!,
       args.map((each) => at(each).replace('/usr/local/bin/norikv', ENTRY)),
-      { env: { ...ownEnvironment, ...here }, stdio: 'pipe' },
+      { env: { ...ownEnvironment, ...local, ...here }, stdio: 'pipe' },
     );
   const child = start(command);
   let log = '';

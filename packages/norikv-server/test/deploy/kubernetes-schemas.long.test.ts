@@ -1,5 +1,5 @@
 // Submits deploy/kubernetes to a real Kubernetes API server on loopback, which checks schemas, field values and the Pod
-// Security Standard. There is no kubelet and no controller, so nothing runs.
+// Security Standard. The scripts then run against the real controllers and scheduler. No container runs.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { freePort } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
+import { type ApiServer, HollowKubelet } from './kubernetes/hollow-kubelet.js';
 
 const MANIFESTS = fileURLToPath(new URL('../../../../deploy/kubernetes', import.meta.url));
 const ZONE = 'topology.kubernetes.io/zone';
@@ -27,6 +28,12 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
   /** The output of the kustomization. */
   let built: string;
 
+  let api: ApiServer;
+
+  const file = (name: string, text: string): string => {
+    writeFileSync(join(dir, name), text, { mode: 0o700 });
+    return join(dir, name);
+  };
   const kubectl = (args: string, input = '') => {
     const env = { PATH: process.env.PATH, HOME: dir, KUBECONFIG: join(dir, 'kubeconfig') };
     const { status, stdout, stderr } = spawnSync('kubectl', args.split(' '), { env, input, encoding: 'utf8' });
@@ -54,10 +61,6 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
 
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), 'norikv-kubernetes-'));
-    const file = (name: string, text: string): string => {
-      writeFileSync(join(dir, name), text);
-      return join(dir, name);
-    };
     const [etcd, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
     serve('etcd', {
       'data-dir': join(dir, 'etcd'),
@@ -84,6 +87,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
       'service-account-key-file': key,
       'service-account-signing-key-file': key,
       'service-cluster-ip-range': '10.0.0.0/24',
+      'disable-admission-plugins': 'TaintNodesByCondition,StorageObjectInUseProtection',
       'feature-gates': 'PodTopologyLabelsAdmission=true',
     });
     const cluster = { server: `https://127.0.0.1:${port}`, 'certificate-authority': join(dir, 'apiserver.crt') };
@@ -96,6 +100,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
     file('kubeconfig', JSON.stringify(kubeconfig));
     await until(() => existsSync(cluster['certificate-authority']) && kubectl('get --raw /readyz').status === 0);
 
+    api = { url: cluster.server, ca: readFileSync(cluster['certificate-authority'], 'utf8'), token };
     output('create namespace norikv');
     output('label namespace norikv pod-security.kubernetes.io/enforce=restricted');
     output('create serviceaccount default');
@@ -109,7 +114,8 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
   });
 
   test('accepts all manifests without a warning', () => {
-    const created = output(VALIDATE, `${built}---\n${readFileSync(join(MANIFESTS, 'restore.yaml'), 'utf8')}`);
+    const jobs = ['verify.yaml', 'restore.yaml'].map((name) => readFileSync(join(MANIFESTS, name), 'utf8'));
+    const created = output(VALIDATE, [built, ...jobs].join('---\n'));
     for (const kind of ['statefulset', 'service', 'poddisruptionbudget', 'cronjob', 'job']) {
       expect(created).toMatch(new RegExp(`^${kind}[./]`, 'm'));
     }
@@ -139,5 +145,92 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
     const pod = JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'norikv-0' }, spec });
     const labels = () => JSON.parse(output(`${VALIDATE} --output json`, pod)).metadata.labels;
     return expect.poll(labels, { timeout: 30_000 }).toEqual({ [ZONE]: 'east' });
+  });
+
+  test('changes an existing StatefulSet from the default update strategy to OnDelete', () => {
+    const strategy = () => output('get statefulset norikv --output jsonpath={.spec.updateStrategy.type}');
+    output('apply --filename -', built.replace(/^ {2}updateStrategy:\n( {4}.*\n)+/m, ''));
+    expect(strategy()).toBe('RollingUpdate');
+    output(`apply --kustomize ${MANIFESTS}`);
+    expect(strategy()).toBe('OnDelete');
+  });
+
+  describe('with controllers and a scheduler', () => {
+    const POLL = { timeout: TIMEOUT_MS, interval: 500 };
+    let kubelet: HollowKubelet;
+    const addMachine = (name: string): void => {
+      const metadata = { name, labels: { 'kubernetes.io/hostname': name } };
+      const status = { capacity: { cpu: '16', memory: '64Gi', pods: '20' } };
+      output('create --filename -', JSON.stringify({ apiVersion: 'v1', kind: 'Node', metadata, status }));
+    };
+    /** Returns the script's output, and then its exit code. */
+    const run = async (script: string, TIMEOUT_S = '120'): Promise<string> => {
+      const paths = { PATH: `${dir}:${process.env.PATH}`, HOME: dir, KUBECONFIG: join(dir, 'kubeconfig') };
+      const env = { ...paths, TIMEOUT_S, NORIKV_TOKEN_FILE: file('token', 'unused') };
+      const child = spawn('sh', script.split(' '), { cwd: MANIFESTS, env, timeout: TIMEOUT_MS });
+      let text = '';
+      for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (text += String(chunk)));
+      const [code] = await once(child, 'close');
+      return `${text}exit ${code}`;
+    };
+
+    beforeAll(() => {
+      // These two need a container. Both always approve, so the states in Kubernetes alone must stop the scripts.
+      const stubs = 'case $3 in exec) exit ;; logs) echo Whole: b7; exit ;; esac';
+      file('kubectl', `#!/bin/sh\n${stubs}\nPATH=\${PATH#*:}\nexec kubectl "$@"\n`);
+      const kubeconfig = join(dir, 'kubeconfig');
+      const common = { 'secure-port': 0, 'leader-elect': 'false' };
+      serve('kube-controller-manager', {
+        ...common,
+        kubeconfig,
+        controllers: 'statefulset,disruption,job,garbagecollector',
+      });
+      const scheduler = {
+        apiVersion: 'kubescheduler.config.k8s.io/v1',
+        kind: 'KubeSchedulerConfiguration',
+        clientConnection: { kubeconfig },
+        profiles: [{ plugins: { multiPoint: { disabled: [{ name: 'VolumeBinding' }, { name: 'VolumeZone' }] } } }],
+      };
+      serve('kube-scheduler', { ...common, config: file('scheduler.json', JSON.stringify(scheduler)) });
+      kubelet = new HollowKubelet(api);
+      return () => kubelet.close();
+    });
+
+    test('the third pod waits for a third machine', async () => {
+      for (const name of ['first', 'second']) addMachine(name);
+      output(`apply --kustomize ${MANIFESTS}`);
+      await expect.poll(() => output('get pod --output jsonpath={..message}'), POLL).toMatch(/2 node.* anti-affinity/);
+      addMachine('third');
+      const wait = 'wait statefulset/norikv --for jsonpath={.status.readyReplicas}=3 --timeout 0';
+      await expect.poll(() => kubectl(wait).status, POLL).toBe(0);
+    });
+
+    test('rollout.sh replaces a failed pod first, and no other until it is ready', async () => {
+      kubelet.started.length = 0;
+      kubelet.isBroken = true;
+      await kubelet.report('norikv-1', 'Running', false);
+      output('rollout restart statefulset/norikv');
+      expect(await run('rollout.sh', '3')).toMatch(/incomplete: norikv-1 is not ready.*exit 1$/s);
+      await expect.poll(() => kubelet.started, POLL).toEqual(['norikv-1']);
+      kubelet.isBroken = false;
+      expect(await run('rollout.sh')).toMatch(/OK replaced 3 pods\nexit 0$/);
+      expect(kubelet.started).toEqual(['norikv-1', 'norikv-1', 'norikv-2', 'norikv-0']);
+    });
+
+    test('restore.sh deletes the volumes only if no backup runs and the verification succeeds', async () => {
+      const claim = () => output('get pvc data-norikv-1 --output jsonpath={.metadata.uid}');
+      const before = claim();
+      const job = JSON.parse(output('create job nightly --from cronjob/norikv-backup --dry-run=client --output json'));
+      output('create --filename -', JSON.stringify({ ...job, spec: { ...job.spec, suspend: true } }));
+      expect(await run('restore.sh latest')).toMatch(/job is running: nightly.*exit 1$/s);
+      output('delete job nightly');
+      kubelet.isBroken = true;
+      expect(await run('restore.sh latest')).toMatch(/could not be verified.*exit 1$/s);
+      expect(claim()).toBe(before);
+      kubelet.isBroken = false;
+      expect(await run('restore.sh latest')).toMatch(/OK restored b7.*exit 0$/s);
+      await expect.poll(claim, POLL).not.toBe(before);
+      expect(output('get cronjob norikv-backup --output jsonpath={.spec.suspend}')).toBe('false');
+    });
   });
 });

@@ -2,7 +2,7 @@
 // commands and environment; the folder kubernetes/ stands in for kubectl, the kubelet and cluster DNS.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
@@ -34,10 +34,15 @@ const blocksOf = (heading: string): string[] => {
   return [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) => block!);
 };
 const ADMIN = /^admin\(\) \{.*?^\}\n/ms.exec(blocksOf('Connect')[0]!)![0];
+const ROLLOUT = blocksOf('Upgrade and restart')[0]!;
 
 /** Starts an empty cluster. `shell` runs commands as its operator, and returns their output. */
-const startKubernetes = async (): Promise<{ cluster: LocalKubernetes; shell(script: string): Promise<string> }> => {
+const startKubernetes = async (): Promise<{
+  cluster: LocalKubernetes;
+  shell(script: string, exitCode?: number): Promise<string>;
+}> => {
   const dir = mkdtempSync(join(tmpdir(), 'norikv-kubernetes-'));
+  cpSync(join(root, 'deploy'), join(dir, 'deploy'), { recursive: true });
   mkdirSync(join(dir, 'bin'));
   symlinkSync(ENTRY, join(dir, 'bin/norikv'));
   writeFileSync(join(dir, 'bin/kubectl'), `#!/bin/sh\nexec node '${KUBECTL}' "$@"\n`, { mode: 0o755 });
@@ -73,16 +78,17 @@ const startKubernetes = async (): Promise<{ cluster: LocalKubernetes; shell(scri
   });
 
   const env = { ...environment, HOME: dir, LOCAL_KUBERNETES: join(dir, 'kubectl.sock') };
-  const shell = async (script: string): Promise<string> => {
-    const child = spawn('sh', ['-euc', ADMIN + script], { cwd: dir, env, detached: true });
+  const shell = async (script: string, exitCode = 0): Promise<string> => {
+    // An operator's shell goes on after a failure, so commands that must stop there get no help from -e.
+    const child = spawn('sh', [exitCode === 0 ? '-euc' : '-uc', ADMIN + script], { cwd: dir, env, detached: true });
     shells.add(child.pid!);
     let [text, errors] = ['', ''];
     child.stdout.on('data', (chunk) => (text += String(chunk)));
     child.stderr.on('data', (chunk) => (errors += String(chunk)));
     const [code] = await once(child, 'close');
     shells.delete(child.pid!);
-    expect(code, `${script}\n${text}${errors}`).toBe(0);
-    return text;
+    expect(code, `${script}\n${text}${errors}`).toBe(exitCode);
+    return text + errors;
   };
   return { cluster, shell };
 };
@@ -197,10 +203,26 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
     await expectCluster(size);
   }
 
+  // The manifest still has three replicas, so applying it would stop two pods.
+  expect(await shell(ROLLOUT, 1)).toMatch(/Nothing was changed.*replicas: 5/);
+
   await writer.stop();
   await follow('Back up');
   expect((await cluster.jobs.get('first-backup'))!.log).toMatch(/prun/i);
-  await follow('Restore');
+  const stored = join(cluster.volumeOf('norikv-backups'), 'norikv/objects');
+  // Every byte, because the backup does not need those of a snapshot that it retried.
+  const flipBits = (): void => {
+    for (const name of readdirSync(stored)) {
+      const flipped = readFileSync(join(stored, name)).map((byte) => byte ^ 1);
+      writeFileSync(join(stored, name), flipped);
+    }
+  };
+  flipBits();
+  expect(await shell(blocksOf('Restore')[0]!, 1)).toMatch(/Broken: b1.*No data was changed/s);
+  expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
+  await expectCluster(5);
+  flipBits();
+  expect(await follow('Restore')).toContain('OK restored b1');
   await writer.check();
   expect((await status()).clusterId).not.toBe(clusterId);
 
@@ -208,4 +230,40 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
     all.map((each) => `${options.name} ${each}`),
   );
   expect(failures.filter((line) => !/^norikv-[34] exit code 4: .*NODE_REMOVED/.test(line))).toEqual([]);
+});
+
+test.skipIf(platform() !== 'linux')('no command of the page stops a second pod', { timeout: 600_000 }, async () => {
+  const { cluster, shell } = await startKubernetes();
+  await shell([...blocksOf('Install'), ...blocksOf('Connect')].join(''));
+  const writer = await startWriter(cluster);
+  const replaced = (): string[] => cluster.history.slice(3).map(({ options }) => options.name);
+  const config = join(cluster.dir, 'deploy/kubernetes/config.yaml');
+  const settings = readFileSync(config, 'utf8');
+
+  // The lowest pod is down, and a broken setting keeps its successor down.
+  await cluster.pods.get('norikv-0')!.delete('SIGKILL');
+  await writer.check();
+  expect(await shell(`POD=norikv-2\n${blocksOf('Lost volume')[0]}`, 1)).toContain('not safe to stop');
+  writeFileSync(config, `${settings}  NORIKV_MEMTABLE_MB: plenty\n`);
+  expect(await shell(`TIMEOUT_S=15 ${ROLLOUT}`, 1)).toContain('incomplete: norikv-0 is not ready');
+  expect(replaced()).toEqual(['norikv-0']);
+  await writer.check();
+
+  // The next rollout repairs it. It fails again midway, while Kubernetes still takes it for ready.
+  writeFileSync(config, settings);
+  const log = join(cluster.dir, 'rollout.log');
+  const rollout = shell(`exec > rollout.log 2>&1\n${ROLLOUT}`);
+  await expect.poll(() => readFileSync(log, 'utf8'), { ...POLL, interval: 10 }).toContain('Replaced norikv-2');
+  const failed = cluster.pods.get('norikv-0')!;
+  await failed.delete('SIGKILL');
+  Object.defineProperty(failed, 'isReady', { get: () => true, set: () => {} });
+  const offset = readFileSync(log, 'utf8').length;
+  await expect.poll(() => readFileSync(log, 'utf8').slice(offset), POLL).toContain('Waiting: norikv:');
+  await writer.check();
+  expect(replaced()).toEqual(['norikv-0', 'norikv-0', 'norikv-2']);
+
+  await cluster.deletePods(['norikv-0']);
+  await rollout;
+  expect(replaced().slice(3)).toEqual(['norikv-0', 'norikv-1']);
+  await writer.check();
 });

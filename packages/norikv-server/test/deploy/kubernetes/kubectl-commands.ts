@@ -2,7 +2,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { root } from '../../../../../test/workspace.js';
 import type { LocalKubernetes } from './local-kubernetes.js';
 import { type Kind, matches, readKustomization, readObjects } from './objects.js';
 
@@ -14,15 +13,16 @@ export interface KubectlResult {
 
 const KINDS: Readonly<Record<string, Kind>> = {
   configmap: 'ConfigMap',
+  cronjob: 'CronJob',
   job: 'Job',
   pvc: 'PersistentVolumeClaim',
   statefulset: 'StatefulSet',
 };
 const [TEXT, LIST, SWITCH] = [{ type: 'string' }, { type: 'string', multiple: true }, { type: 'boolean' }] as const;
 const OPTIONS = {
-  ...{ 'from-file': LIST, 'from-literal': LIST, current: SWITCH, stdin: SWITCH },
+  ...{ 'from-file': LIST, 'from-literal': LIST, current: SWITCH, stdin: SWITCH, 'ignore-not-found': SWITCH },
   ...{ cascade: TEXT, 'dry-run': TEXT, filename: TEXT, for: TEXT, from: TEXT, kustomize: TEXT, namespace: TEXT },
-  ...{ output: TEXT, replicas: TEXT, selector: TEXT, timeout: TEXT, wait: TEXT },
+  ...{ output: TEXT, patch: TEXT, raw: TEXT, replicas: TEXT, selector: TEXT, timeout: TEXT, wait: TEXT },
 };
 
 const pairsOf = (texts: readonly string[]) => Object.fromEntries(texts.map((text) => text.split('=')));
@@ -32,6 +32,24 @@ const filesOf = (cwd: string, source: string): [string, string][] => {
   const [path, key = basename(path!)] = source.split('=').reverse() as [string, string?];
   if (!statSync(join(cwd, path)).isDirectory()) return [[key, readFileSync(join(cwd, path), 'utf8')]];
   return readdirSync(join(cwd, path)).flatMap((name) => filesOf(cwd, join(path, name)));
+};
+
+/** Expands the plain fields of a JSONPath template. */
+const fieldsOf = (object: object, output: string): string =>
+  output
+    .replace(/^jsonpath=|\{(range .*?|end)\}/g, '')
+    .replace(/\{\.(.*?)\}/g, (_, path: string) =>
+      String(
+        path
+          .split('.')
+          .reduce<unknown>((value, key) => (value as Record<string, unknown> | undefined)?.[key], object) ?? '',
+      ),
+    );
+
+const conditionOf = async (cluster: LocalKubernetes, job: string): Promise<string> => {
+  const ended = await Promise.race([cluster.jobs.get(job), undefined]);
+  if (ended === undefined) return '';
+  return ended.code === 0 ? 'SuccessCriteriaMet Complete' : 'FailureTarget Failed';
 };
 
 export const kubectl = async (cluster: LocalKubernetes, args: string[], input: string): Promise<KubectlResult> => {
@@ -61,25 +79,55 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
     case 'replace':
       await cluster.apply([JSON.parse(input)]);
       break;
-    case 'apply':
-      await cluster.apply(
+    case 'apply': {
+      const objects =
         values.kustomize === undefined
-          ? readObjects(join(root, values.filename!))
-          : readKustomization(join(root, values.kustomize, 'kustomization.yaml')).objects,
-      );
+          ? readObjects(join(cluster.dir, values.filename!))
+          : readKustomization(join(cluster.dir, values.kustomize, 'kustomization.yaml')).objects;
+      if (values['dry-run'] !== undefined) {
+        const { spec } = objects.find(({ kind }) => kind === 'StatefulSet')!;
+        return { ...ok, text: fieldsOf({ spec, metadata: { namespace: cluster.namespace } }, values.output!) };
+      }
+      await cluster.apply(objects);
       break;
+    }
     case 'scale statefulset': {
       const set = cluster.get('StatefulSet', name);
       await cluster.apply([{ ...set, spec: { ...set.spec, replicas: Number(values.replicas) } }]);
       break;
     }
-    case 'rollout restart':
-      for (const pod of [...cluster.pods.keys()].sort().reverse()) {
-        await cluster.deletePods([pod]);
-        await cluster.untilReady();
-      }
+    case 'get statefulset':
+    case 'get cronjob':
+      return { ...ok, text: fieldsOf(cluster.get(KINDS[words[0]!]!, name), values.output!) };
+    case 'get pod': {
+      // A pod's place in the history serves as its UID.
+      const uidOf = (pod: string): string => String(cluster.history.indexOf(cluster.pods.get(pod)!));
+      const lines = [...cluster.pods].map(
+        ([pod, { isReady }]) => `${pod} ${uidOf(pod)} ${isReady ? 'True' : 'False'}\n`,
+      );
+      return { ...ok, text: values.selector === undefined ? uidOf(name) : lines.sort().join('') };
+    }
+    case 'get job': {
+      if (values.selector === undefined) return { ...ok, text: await conditionOf(cluster, name) };
+      const lines = cluster
+        .all('Job')
+        .filter(({ spec }) => matches(pairsOf(values.selector!.split(',')), spec.template.metadata?.labels))
+        .map(async ({ metadata }) => `${metadata.name} ${await conditionOf(cluster, metadata.name)}\n`);
+      return { ...ok, text: (await Promise.all(lines)).join('') };
+    }
+    case 'logs job':
+      return { ...ok, text: (await cluster.jobs.get(name)!).log };
+    case 'patch cronjob': {
+      const job = cluster.get('CronJob', name);
+      await cluster.apply([{ ...job, spec: { ...job.spec, ...JSON.parse(values.patch!).spec } }]);
       break;
-    case 'rollout status':
+    }
+    // An eviction. It ignores the disruption budget, so that the script's own checks must keep the quorum.
+    case 'create':
+      void cluster.deletePods([/pods\/(.*)\/eviction$/.exec(values.raw!)![1]!]);
+      break;
+    case 'wait pod':
+    case 'wait statefulset':
       await cluster.untilReady();
       break;
     case 'create job': {
@@ -100,9 +148,11 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
       const { selector } = values;
       const selected = cluster
         .all(kind)
-        .filter(({ metadata }) => selector && matches(pairsOf([selector]), metadata.labels));
-      for (const each of [...words.slice(1), ...selected.map(({ metadata }) => metadata.name)])
-        await cluster.delete(kind, each);
+        .filter(({ metadata }) => selector && matches(pairsOf(selector.split(',')), metadata.labels));
+      for (const each of [...words.slice(1), ...selected.map(({ metadata }) => metadata.name)]) {
+        const exists = cluster.all(kind).some(({ metadata }) => metadata.name === each);
+        if (exists || !values['ignore-not-found']) await cluster.delete(kind, each);
+      }
     }
   }
   return ok;

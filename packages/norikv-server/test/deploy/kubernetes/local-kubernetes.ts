@@ -97,7 +97,7 @@ export class LocalKubernetes implements PodHost {
     const names = Array.from({ length: spec.replicas }, (_, ordinal) => `${metadata.name}-${ordinal}`);
     await Promise.all([...this.pods.keys()].filter((name) => !names.includes(name)).map((name) => this.#stop(name)));
     for (const [ordinal, name] of names.entries()) {
-      if (this.pods.has(name)) continue;
+      if (this.pods.has(name) || this.#isClosed) continue;
       if (spec.podManagementPolicy !== 'Parallel') await this.untilReady();
       const { labels } = spec.template.metadata!;
       const volumes = [...spec.template.spec.volumes];

@@ -17,6 +17,8 @@ export interface Probe {
 }
 
 export interface ContainerSpec {
+  readonly command?: readonly string[];
+  readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
   readonly args: readonly string[];
   readonly envFrom: readonly { readonly configMapRef?: Reference; readonly secretRef?: Reference }[];
   readonly env?: readonly {
@@ -54,10 +56,11 @@ interface Specs {
   };
   readonly PodDisruptionBudget: { readonly selector: { readonly matchLabels: Strings } };
   readonly Job: { readonly template: PodTemplate };
-  readonly CronJob: { readonly jobTemplate: { readonly spec: Specs['Job'] } };
+  readonly CronJob: { readonly suspend?: boolean; readonly jobTemplate: { readonly spec: Specs['Job'] } };
   readonly StatefulSet: {
     readonly serviceName: string;
     readonly replicas: number;
+    readonly updateStrategy?: { readonly type: string };
     readonly podManagementPolicy?: string;
     readonly template: PodTemplate;
     readonly volumeClaimTemplates: readonly { readonly metadata: { readonly name: string } }[];

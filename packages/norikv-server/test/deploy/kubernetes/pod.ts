@@ -85,7 +85,7 @@ export class Pod {
   /** Runs the container once, and resolves with its exit code. */
   async run(): Promise<number | null> {
     const { name, address, labels, spec } = this.options;
-    const [{ args, envFrom, env = [] }] = spec.containers;
+    const [{ command: entrypoint, args, envFrom, env = [] }] = spec.containers;
     const fields: Record<string, string> = {
       'metadata.name': name,
       'metadata.namespace': this.#host.namespace,
@@ -102,8 +102,8 @@ export class Pod {
     }
     const image = readImage();
     this.#environment = { ...image.env, ...variables };
-    const command = [...image.entrypoint, ...args.map(expand)];
-    this.#container = runContainer(command, { ...this.#host.environment, ...this.#environment }, this.#local);
+    const command = [...(entrypoint ?? image.entrypoint), ...args.map(expand)];
+    this.#container = runContainer(command, this.#environment, this.#local, this.#host.environment);
     return (await once(this.#container.process, 'close'))[0];
   }
 
@@ -143,7 +143,7 @@ export class Pod {
         // No response is no failure here: the process may be exiting, or the machine busy.
         const status = (await this.#probe(livenessProbe!)) ?? 200;
         if (status !== 200) this.failures.push(`liveness probe: HTTP ${status}`);
-        this.#setReady((await this.#probe(readinessProbe!)) === 200);
+        this.#setReady((await this.#probe(readinessProbe!)) === 200 && !this.#deleted.signal.aborted);
       }
       await sleep(this.isReady ? 5 * PROBE_INTERVAL_MS : PROBE_INTERVAL_MS);
     }
@@ -171,6 +171,10 @@ export class Pod {
 
   async delete(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#deleted.abort();
+    this.#setReady(false);
+    if (!this.#isRunning) return;
+    const hook = this.options.spec.containers[0].lifecycle?.preStop;
+    if (signal === 'SIGTERM' && hook !== undefined) await this.exec(hook.exec.command, '');
     if (!this.#isRunning) return;
     const child = this.#container!.process;
     child.kill(signal);

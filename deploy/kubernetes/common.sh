@@ -1,0 +1,52 @@
+# What rollout.sh and restore.sh share. They act on the current context of kubectl.
+# shellcheck shell=sh
+
+TOKEN_FILE=${NORIKV_TOKEN_FILE:-certs/root.token}
+TIMEOUT_S=${TIMEOUT_S:-900}
+NODES=app.kubernetes.io/name=norikv,app.kubernetes.io/component=node
+
+fail() {
+  printf '%s\n' "$*" >&2
+  exit 1
+}
+
+[ -r "$TOKEN_FILE" ] || fail "$TOKEN_FILE cannot be read. Set NORIKV_TOKEN_FILE to a file with a token."
+case $TIMEOUT_S in *[!0-9]* | 0?*) fail "TIMEOUT_S must be a number of seconds, not $TIMEOUT_S." ;; esac
+
+# Prints fields of the StatefulSet as the kustomization would apply it.
+planned() {
+  kubectl apply --kustomize "$(dirname "$0")" --dry-run=server \
+    --output "jsonpath={range .items[?(@.kind==\"StatefulSet\")]}$1{end}"
+}
+
+NAMESPACE=$(planned '{.metadata.namespace}')
+
+# The current namespace may hold another cluster.
+kube() {
+  kubectl --namespace "$NAMESPACE" "$@"
+}
+
+# Prints "NAME UID" for each ready pod. A terminating pod still serves, but does not count.
+ready_pods() {
+  state='{.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}'
+  kube get pod --selector "$NODES" \
+    --output "jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} $state{\"\\n\"}{end}" | sed -n 's/ True$//p'
+}
+
+# Asks the pod $2 whether every Raft group keeps a caught-up majority without the pod $1.
+safe_to_stop() {
+  # shellcheck disable=SC2016 # for the pod's shell
+  kube exec --stdin "$2" -- sh -c 'NORIKV_TOKEN=$(cat) exec norikv status --safe-to-stop "$0"' "$1" < "$TOKEN_FILE"
+}
+
+# Repeats a command until it succeeds, and leaves its output in $output. Prints why it waits. Fails after TIMEOUT_S.
+retry() {
+  deadline=$(($(date +%s) + TIMEOUT_S))
+  printed=
+  until output=$("$@" 2>&1); do
+    [ "$output" = "$printed" ] || printf 'Waiting: %s\n' "$output" >&2
+    printed=$output
+    [ "$(date +%s)" -lt "$deadline" ] || return 1
+    sleep 1
+  done
+}

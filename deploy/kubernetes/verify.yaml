@@ -1,0 +1,50 @@
+# Reads all of one backup, before restore.sh deletes any volume.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: norikv-verify
+spec:
+  backoffLimit: 0
+  template:
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: verify
+          # Name the same image as in kustomization.yaml.
+          image: norikv:0.1.0
+          command: [sh, -ec]
+          args:
+            - |
+              if [ "$BACKUP" = latest ]; then
+                norikv backup list "$DESTINATION" --output json > "$0"
+                BACKUP=$(node --print 'require(process.argv[1]).backups.at(-1)?.id ?? "b1"' "$0")
+              fi
+              exec norikv verify "$DESTINATION" --at "$BACKUP"
+            - /tmp/backups.json
+          envFrom:
+            - configMapRef: { name: norikv-backup }
+            - configMapRef: { name: norikv-restore }
+            - secretRef: { name: norikv-s3, optional: true }
+          resources:
+            requests: { cpu: "1", memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: tmp, mountPath: /tmp }
+            - { name: backups, mountPath: /backups }
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        - name: backups
+          persistentVolumeClaim: { claimName: norikv-backups }

@@ -4,6 +4,7 @@
 //   ca.crt, gossip.key, root-token.sha256     shared: copied to every node's directory
 //   NAME/                                     a node's `certs-dir`: the shared files, tls.crt and tls.key
 //   .next/, .retired/                         secrets that a rotation has added, and has replaced
+//   .next/SECRET.state                        whether a rotation awaits `remove`
 import { createHash, type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';

@@ -6,13 +6,18 @@
 //   remove     only the new secret is accepted
 //
 // Each step rewrites the CA's directory and the node directories in it. An interrupted step can be run again.
-import { X509Certificate } from 'node:crypto';
-import { rm } from 'node:fs/promises';
+//
+// Operators may add entries by hand, so a shared file does not show whether `promote` has run. `.next/SECRET.state`
+// does: it holds the SHA-256 of the promoted entry until `remove`, and otherwise `idle`.
+import { createHash, X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { trimmed } from '../../config/text.js';
 import { type CredentialFile, readCredentialFile } from '../credentials/credential-file.js';
 import { CA_FILES, NODE_FILES } from '../credentials/file-names.js';
-import { parseCertificates } from '../credentials/pem.js';
-import { generateToken } from '../users/tokens.js';
+import { parseCertificates, parsePrivateKey } from '../credentials/pem.js';
+import { generateToken, hashToken } from '../users/tokens.js';
 import {
   changeCaDirectory,
   newGossipKey,
@@ -44,13 +49,27 @@ interface Kind {
   /** The file that only the operator has. */
   readonly own: string | undefined;
   readonly create: () => Promise<Next>;
+  /** Whether the operator's file holds the secret of this entry. */
+  readonly matches?: (own: CredentialFile, entry: string) => boolean;
 }
+
+const IDLE = 'idle';
+const digestOf = (entry: string): string => createHash('sha256').update(entry).digest('hex');
+const refusal = (message: string): PkiError => new PkiError('FAILED_PRECONDITION', message);
 
 const KINDS: Readonly<Record<Secret, Kind>> = {
   ca: {
     shared: NODE_FILES.ca,
     own: CA_FILES.key,
     create: () => createCa().then(({ cert, key }) => ({ entry: cert.trim(), own: key })),
+    matches: (own, entry) => {
+      try {
+        return new X509Certificate(entry).checkPrivateKey(parsePrivateKey(own));
+      } catch {
+        // A rotation also replaces a damaged key.
+        return false;
+      }
+    },
   },
   'gossip-key': {
     shared: NODE_FILES.gossipKeys,
@@ -60,6 +79,7 @@ const KINDS: Readonly<Record<Secret, Kind>> = {
   'root-token': {
     shared: NODE_FILES.rootTokenHashes,
     own: CA_FILES.rootToken,
+    matches: ({ text }, entry) => hashToken(trimmed(text)) === entry,
     create: async () => {
       const { text, hash } = generateToken();
       return { entry: hash, own: `${text}\n` };
@@ -90,9 +110,19 @@ class Rotation {
 
   async add(): Promise<void> {
     const { shared, own, create } = this.#kind;
-    const next = (await this.#next()) ?? (await create());
-    const others = (await this.#entries()).filter((entry) => entry !== next.entry);
+    const [added, entries] = [await this.#next(), await this.#entries()];
+    if (added !== undefined && entries.length > 1 && entries[0] === added.entry) {
+      throw refusal(`${this.#command('promote')} was interrupted. Run it again.`);
+    }
+    if (added === undefined && (await this.#promoted()) !== undefined) {
+      throw refusal(`The last rotation is not finished. Run ${this.#command('remove')} first.`);
+    }
+    const next = added ?? (await create());
+    const others = entries.filter((entry) => entry !== next.entry);
+    // Without `.next`, no older release has begun a rotation of any secret.
+    const idle = existsSync(this.#nextDir) ? [this.secret] : (Object.keys(KINDS) as Secret[]);
     await writeFiles([
+      ...idle.map((secret) => [this.#statePath(secret), IDLE] as const),
       ...(own === undefined ? [] : [[join(this.#nextDir, own), next.own] as const]),
       [join(this.#nextDir, shared), `${next.entry}\n`],
       ...this.#sharedFiles([...others, next.entry]),
@@ -104,11 +134,14 @@ class Rotation {
     const { shared, own } = this.#kind;
     const [next, entries] = [await this.#next(), await this.#entries()];
     if (next === undefined || !entries.includes(next.entry)) {
-      throw new PkiError(
-        'FAILED_PRECONDITION',
+      throw refusal(
         `There is nothing to promote. Start a rotation with ${this.#command('add')}, or finish one with ` +
           `${this.#command('remove')}.`,
       );
+    }
+    for (const [id, copy] of entries[0] === next.entry ? [] : await this.#nodeEntries()) {
+      if (copy.includes(next.entry)) continue;
+      throw refusal(`${id} does not accept the new secret yet. Run ${this.#command('add')} again, and copy it first.`);
     }
     const files = [...this.#sharedFiles([next.entry, ...entries.filter((entry) => entry !== next.entry)])];
     if (own !== undefined) {
@@ -121,7 +154,7 @@ class Rotation {
       // Certificates are public, so a stolen key must not be certified again.
       for (const id of this.nodeIds) files.push(...(await nodeFiles(dir, ca, id, { newKey: true })));
     }
-    await writeFiles(files);
+    await writeFiles([...files, [this.#statePath(), digestOf(next.entry)]]);
     for (const name of [shared, own ?? shared]) await rm(join(this.#nextDir, name), { force: true });
   }
 
@@ -129,31 +162,83 @@ class Rotation {
     const { dir } = this;
     const { shared } = this.#kind;
     if ((await this.#next()) !== undefined) {
-      const message = `The old secret is still in use. Run ${this.#command('promote')} first.`;
-      throw new PkiError('FAILED_PRECONDITION', message);
+      throw refusal(`The old secret is still in use. Run ${this.#command('promote')} first.`);
     }
+    const kept = await this.#promoted();
+    if (kept === undefined) {
+      throw refusal(
+        `There is nothing to remove: no promoted secret is in use. Start a rotation with ${this.#command('add')}.`,
+      );
+    }
+    if (this.secret === 'ca') await this.#assertSignsAllNodes(kept);
+    if (this.secret === 'gossip-key') await this.#assertAllEncryptWith(kept);
     const [file, entries] = [await readRequired(dir, shared), await this.#entries()];
-    const kept = this.secret === 'ca' ? [await this.#signerOfAllNodes(file)] : entries.slice(0, 1);
-    await writeFiles([...(entries.length > 1 ? [retiredCopy(dir, shared, file)] : []), ...this.#sharedFiles(kept)]);
+    await writeFiles([
+      ...(entries.length > 1 ? [retiredCopy(dir, shared, file)] : []),
+      ...this.#sharedFiles([kept]),
+      [this.#statePath(), IDLE],
+    ]);
   }
 
-  async #signerOfAllNodes(bundle: CredentialFile): Promise<string> {
+  /** The entry that awaits `remove`. Undefined if there is none, or the operator's file now holds another secret. */
+  async #promoted(): Promise<string | undefined> {
+    const { own, matches } = this.#kind;
+    const [state, entries] = [await readCredentialFile(this.#statePath()), await this.#entries()];
+    const ownFile = own === undefined ? undefined : await readCredentialFile(join(this.dir, own));
+    const usable = entries.filter((entry) => ownFile === undefined || matches!(ownFile, entry));
+    if (state !== undefined) return usable.find((entry) => digestOf(entry) === trimmed(state.text));
+    const [current] = usable;
+    return current !== undefined && (await this.#wasPromotedWithoutState(current, entries)) ? current : undefined;
+  }
+
+  /** Older releases wrote no state, so their `promote` is recognized by what it left behind. */
+  async #wasPromotedWithoutState(current: string, entries: readonly string[]): Promise<boolean> {
+    const { own, matches } = this.#kind;
+    const copies = [entries, ...(await this.#nodeEntries()).values()];
+    const others = copies.flat().filter((entry) => entry !== current);
+    const retiredDir = join(this.dir, '.retired');
+    const names = own !== undefined && existsSync(retiredDir) ? await readdir(retiredDir) : [];
+    const retired = await Promise.all(
+      names.filter((name) => name.endsWith(`-${own}`)).map((name) => readRequired(retiredDir, name)),
+    );
+    if (retired.length > 0) return retired.some((file) => others.some((entry) => matches!(file, entry)));
+    // A gossip key and a lost secret are not retired, and `.retired` may be deleted.
+    return existsSync(this.#nextDir) && others.length > 0 && copies.every(([first]) => first === current);
+  }
+
+  async #assertAllEncryptWith(key: string): Promise<void> {
+    for (const [id, [first = key]] of await this.#nodeEntries()) {
+      if (first === key) continue;
+      const path = join(this.dir, id, this.#kind.shared);
+      throw refusal(`${id} encrypts with another key. Make the promoted key the first in ${path}, and copy it first.`);
+    }
+  }
+
+  async #assertSignsAllNodes(cert: string): Promise<void> {
     const { dir } = this;
-    const { cert } = signerOf(bundle, await readRequired(dir, CA_FILES.key));
     const { publicKey } = new X509Certificate(cert);
     for (const id of this.nodeIds) {
       if (parseCertificates(await readRequired(join(dir, id), NODE_FILES.cert))[0]!.verify(publicKey)) continue;
-      throw new PkiError(
-        'FAILED_PRECONDITION',
+      throw refusal(
         `The certificate of ${id} is not from the current CA. Run \`norikv cert node ${id}\` and copy it first.`,
       );
     }
-    return cert.trim();
   }
 
-  async #entries(): Promise<string[]> {
+  async #entries(dir = this.dir): Promise<string[]> {
     const { shared } = this.#kind;
-    return SHARED_FILES[shared](await readRequired(this.dir, shared));
+    return SHARED_FILES[shared](await readRequired(dir, shared));
+  }
+
+  /** By node ID. A missing or damaged copy has no entries, and the next step replaces it. */
+  async #nodeEntries(): Promise<Map<string, string[]>> {
+    const copies = new Map<string, string[]>();
+    for (const id of this.nodeIds) copies.set(id, await this.#entries(join(this.dir, id)).catch(() => []));
+    return copies;
+  }
+
+  #statePath(secret = this.secret): string {
+    return join(this.#nextDir, `${secret}.state`);
   }
 
   async #next(): Promise<Next | undefined> {

@@ -1,6 +1,6 @@
 // The CA's directory and its rotations, judged by the checks of a node.
 import { X509Certificate } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from 'nori-io';
@@ -10,6 +10,7 @@ import { CredentialsDirectory } from '../../../src/adapters/credentials/credenti
 import {
   describeNodeCertificate,
   initCaDirectory,
+  newGossipKey,
   writeNodeDirectory,
 } from '../../../src/adapters/pki/ca-directory.js';
 import { createCa, DAY_MS } from '../../../src/adapters/pki/certificates.js';
@@ -123,6 +124,15 @@ describe('changes nothing', () => {
     await expectRefusal(() => writeNodeDirectory(dir, 'db1'), message);
   });
 
+  test.each(['ca.crt', 'ca.key', 'gossip.key', 'root-token.sha256', 'db1/tls.crt', 'db1/tls.key'])(
+    'if %s is too large to read',
+    async (path) => {
+      // Sparse, and more than Node.js can read at once.
+      await truncate(join(dir, path), 2 ** 31);
+      await expect(writeNodeDirectory(dir, 'db1')).rejects.toThrow(/larger than 1 MiB/);
+    },
+  );
+
   test('if the key belongs to another CA, or the CA has expired', async () => {
     const { cert, key } = await createCa({ notAfterMs: Date.now() - DAY_MS });
     await writeFile(join(dir, 'ca.key'), key);
@@ -183,6 +193,65 @@ describe.each(['ca', 'gossip-key', 'root-token'] as const)('a rotation of %s', (
     await rotate(dir, secret, 'add');
     expect(await snapshot()).toEqual(added);
     await expectRefusal(() => rotate(dir, secret, 'remove'), /still in use/);
+    await rotate(dir, secret, 'promote');
+    await expectRefusal(() => rotate(dir, secret, 'add'), /not finished/);
+    await expectRefusal(() => rotate(dir, secret, 'promote'), /nothing to promote/);
+    await rotate(dir, secret, 'remove');
+    await expectRefusal(() => rotate(dir, secret, 'remove'), /nothing to remove/);
+    await expectRefusal(() => rotate(dir, secret, 'promote'), /nothing to promote/);
+  });
+
+  const shared = { ca: 'ca.crt', 'gossip-key': 'gossip.key', 'root-token': 'root-token.sha256' }[secret];
+  const another = secret === 'ca' ? 'gossip-key' : 'ca';
+  const addByHand = async (): Promise<void> => {
+    const entry = { ca: (await createCa()).cert, 'gossip-key': newGossipKey(), 'root-token': hashToken('x') }[secret];
+    await writeFile(join(dir, shared), `${entry}\n${await text(shared)}`);
+  };
+  const expectRemoval = async (): Promise<void> => {
+    const { used } = await STATES[secret](await loaded());
+    await rotate(dir, secret, 'remove');
+    expect(await STATES[secret](await loaded())).toEqual({ accepted: [used], used });
+  };
+
+  test('never takes an entry that was added by hand for the promoted one', async () => {
+    await addByHand();
+    await writeNodeDirectory(dir, 'db1');
+    await expectRefusal(() => rotate(dir, secret, 'remove'), /nothing to remove/);
+    await rotate(dir, another, 'add');
+    await expectRefusal(() => rotate(dir, secret, 'remove'), /nothing to remove/);
+    for (const step of ['add', 'promote'] as const) await rotate(dir, secret, step);
+    await addByHand();
+    await expectRemoval();
+  });
+
+  test('continues after an interrupted step only with that step', async () => {
+    /** Runs a step, and undoes it from the node's copy on. */
+    const interrupt = async (step: 'add' | 'promote' | 'remove'): Promise<void> => {
+      const before = await snapshot();
+      await rotate(dir, secret, step);
+      for (const [path, content] of Object.entries(before)) {
+        if (path !== shared && content !== '') await writeFile(join(dir, path), content);
+      }
+    };
+    await interrupt('add');
+    await expectRefusal(() => rotate(dir, secret, 'promote'), /db1 does not accept the new secret/);
+    await rotate(dir, secret, 'add');
+    await interrupt('promote');
+    await expectRefusal(() => rotate(dir, secret, 'add'), /promote` was interrupted/);
+    await expectRefusal(() => rotate(dir, secret, 'remove'), /still in use/);
+    await rotate(dir, secret, 'promote');
+    await interrupt('remove');
+    await expectRefusal(() => rotate(dir, secret, 'add'), /not finished/);
+    await expectRemoval();
+  });
+
+  test.each(['kept', 'deleted'])('finishes after an older release promoted it, with .retired %s', async (retired) => {
+    for (const step of ['add', 'promote'] as const) await rotate(dir, secret, step);
+    for (const name of await readdir(join(dir, '.next'))) await rm(join(dir, '.next', name));
+    if (retired === 'deleted') await rm(join(dir, '.retired'), { recursive: true, force: true });
+    await rotate(dir, another, 'add');
+    await expectRefusal(() => rotate(dir, secret, 'add'), /not finished/);
+    await expectRemoval();
   });
 });
 

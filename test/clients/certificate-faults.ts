@@ -99,6 +99,21 @@ export const runCertificateFaults = async (driver: Driver, plaintext: string, di
       expect(await open('bad', one)).toMatch(message);
     }
 
+    // An intermediate CA is trusted without its root, and its sibling is not.
+    const [ours, sibling] = await Promise.all([createCa({}, ca), createCa({}, ca)]);
+    writeFileSync(caFile, ours.cert);
+    for (const [issuer, host, result] of [
+      [sibling, '127.0.0.1', /not trusted by/],
+      [ours, 'localhost', /not valid for/],
+      [ours, '127.0.0.1', /^OK$/],
+    ] as const) {
+      const { cert, key } = await issue(issuer, host);
+      second.restartWith({ cert: cert + issuer.cert, key });
+      expect(await open('intermediate', two)).toMatch(result);
+    }
+    writeFileSync(caFile, ca.cert);
+    second.restartWith(valid);
+
     // Each endpoint is verified against its own host, and one bad certificate does not stop the client.
     expect(await open('mixed', one, two)).toBe('OK');
     expect(await get('mixed')).toBe('OK');

@@ -300,3 +300,4 @@ export class TcpTransport implements PeerTransport {
     if (links !== undefined) for (const each of LANES) links[each].dial();
   }
 }
+export { withTrustAnchors } from './tcp/trust-anchors.js';

@@ -15,6 +15,8 @@ _PROBE_TIMEOUT = 2.0
 # OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and CERT_HAS_EXPIRED, and HOSTNAME_MISMATCH and IP_ADDRESS_MISMATCH.
 _OUTSIDE_VALIDITY = (9, 10)
 _MISNAMED = (62, 64)
+# X509_V_FLAG_PARTIAL_CHAIN, which ssl names only from Python 3.10 on.
+_PARTIAL_CHAIN = 0x80000
 
 
 @dataclass(frozen=True)
@@ -75,6 +77,8 @@ class Trust:
         name = self.server_name or host.partition("%")[0]
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.set_alpn_protocols(["h2"])
+        # Like gRPC, trust an intermediate CA without its root.
+        context.verify_flags |= _PARTIAL_CHAIN
         try:
             if roots := self.roots():
                 context.load_verify_locations(cadata=roots)

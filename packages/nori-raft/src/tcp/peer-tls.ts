@@ -14,6 +14,7 @@ import type { PeerCertificates, ResolvedTlsOptions } from './options.js';
 import type { PeerAddress } from './peer-address.js';
 import { describeError, type Socket } from './sockets.js';
 import { type TlsFailure, verificationProblem } from './tls-problem.js';
+import { withTrustAnchors } from './trust-anchors.js';
 
 /** Limits text from a certificate, so that a description fits in a refusal. */
 const SHOWN_CHARACTERS_MAX = 80;
@@ -47,7 +48,7 @@ export class PeerTls {
     // Node.js would trust the public CAs instead.
     if (this.ca === '') throw new RaftError('RAFT_INVALID_OPTION', 'tls.ca must not be empty.');
     const common = {
-      ca: this.ca,
+      ca: withTrustAnchors(this.ca),
       cert: pem(options.cert),
       key: pem(options.key),
       minVersion: 'TLSv1.3',

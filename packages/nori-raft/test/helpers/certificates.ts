@@ -22,29 +22,25 @@ export function hasOpenssl(): boolean {
 /**
  * Creates a certificate authority, and a certificate signed by it for each name.
  * @param extensions replaces a certificate's extensions, which by default make its name a DNS name
+ * @param authority signs instead of a new authority
  */
 export function makeCertificates<Name extends string>(
   names: readonly Name[],
   extensions: Partial<Record<Name, string>> = {},
+  authority?: PemTexts,
 ): Record<Name, PemTexts> {
   const directory = mkdtempSync(join(tmpdir(), 'nori-raft-tls-'));
   const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd: directory, stdio: 'ignore' });
   const read = (name: string) => readFileSync(join(directory, name), 'utf8');
   const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
   try {
-    openssl(
-      'req',
-      '-x509',
-      ...newKey,
-      '-keyout',
-      'ca.key',
-      '-out',
-      'ca.pem',
-      '-days',
-      '2',
-      '-subj',
-      `/CN=${basename(directory)}`,
-    );
+    if (authority === undefined) {
+      const subject = `/CN=${basename(directory)}`;
+      openssl('req', '-x509', ...newKey, '-keyout', 'ca.key', '-out', 'ca.pem', '-days', '2', '-subj', subject);
+    } else {
+      writeFileSync(join(directory, 'ca.pem'), authority.cert);
+      writeFileSync(join(directory, 'ca.key'), authority.key);
+    }
     const made = names.map((name) => {
       openssl('req', ...newKey, '-keyout', 'node.key', '-out', 'node.csr', '-subj', `/CN=${name}`);
       writeFileSync(join(directory, 'node.ext'), `${extensions[name] ?? `subjectAltName=DNS:${name}`}\n`);

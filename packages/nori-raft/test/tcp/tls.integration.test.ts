@@ -74,6 +74,17 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
     expect(a.clock.timers.size + b.clock.timers.size).toBe(0);
   });
 
+  test('an intermediate CA is trusted without its root, and its sibling is not', async () => {
+    const isCa = 'basicConstraints=critical,CA:TRUE';
+    const { ours, sibling } = makeCertificates(['ours', 'sibling'], { ours: isCa, sibling: isCa });
+    const own = makeCertificates(['a', 'b'], {}, ours);
+    await connect(new TestNode('a', { tls: own.a }), new TestNode('b', { tls: own.b }));
+    const { cert, key } = makeCertificates(['b'], {}, sibling).b;
+    const a = new TestNode('a', { tls: own.a });
+    await meet(a, new TestNode('b', { tls: { ca: ours.cert, cert: cert + sibling.cert + sibling.ca, key } }));
+    for (const direction of ['in', 'out'] as const) await expectOutcome(a, direction, { tlsProblem: 'untrusted' });
+  });
+
   test('a node that comes back is found again', async () => {
     const a = new TestNode('a', { tls: certificates.a });
     const b = new TestNode('b', { tls: certificates.b });

@@ -42,7 +42,8 @@ const contextOf = (source: string, pem: string): SecureContext => {
       throw invalidArgument(`Certificate ${at + 1} in ${source} is ${fault}; copy the cluster's ca.crt again`);
     }
   });
-  return createSecureContext({ ca, ...CONTEXT_OPTIONS });
+  // An intermediate CA is trusted without its root, as in the other SDKs.
+  return createSecureContext({ ca, allowPartialTrustChain: true, ...CONTEXT_OPTIONS });
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */

@@ -60,6 +60,15 @@ const pair = async (leaderTls: KeyPair, tokens?: Set<string>) => {
 };
 
 describe('TLS', () => {
+  test('an intermediate CA is trusted without its root, and its sibling is not', async () => {
+    const [ours, sibling] = [await createCa({}, ca), await createCa({}, ca)];
+    const { cert, key } = await issue(ours);
+    const node = await startNode({ tls: { cert: cert + ours.cert, key } });
+    const put = async ({ cert: pem }: KeyPair) => (await connect(node, secured({ tls: { ca: pem } }))).put('a', '1');
+    await put(ours);
+    await expect(put(sibling)).rejects.toThrow(/not issued by a CA in tls.ca/);
+  });
+
   test('a discovered node gets the same TLS settings and token', async () => {
     const { follower, leader } = await pair(valid, new Set(['s3cret']));
     const client = await connect(follower, secured({ token: 's3cret' }));

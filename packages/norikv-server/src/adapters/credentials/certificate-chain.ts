@@ -9,6 +9,8 @@ export const notAfterMs = (certificate: X509Certificate): number => Date.parse(c
 
 export const notBeforeMs = (certificate: X509Certificate): number => Date.parse(certificate.validFrom);
 
+export const lifetimeMs = (certificate: X509Certificate): number => notAfterMs(certificate) - notBeforeMs(certificate);
+
 export const isSelfSigned = (certificate: X509Certificate): boolean =>
   certificate.subject === certificate.issuer && certificate.verify(certificate.publicKey);
 

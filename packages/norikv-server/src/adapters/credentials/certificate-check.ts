@@ -3,9 +3,10 @@ import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { connect, createServer } from 'node:tls';
+import { withTrustAnchors } from 'nori-raft/tcp-transport';
 import { shown } from '../../config/text.js';
 import { CredentialsError, type TlsCredentials } from '../../ports/credentials.js';
-import { buildChain, isAmong, isSelfSigned, nameOf, notAfterMs, notBeforeMs } from './certificate-chain.js';
+import { buildChain, isAmong, isSelfSigned, lifetimeMs, nameOf, notAfterMs, notBeforeMs } from './certificate-chain.js';
 import type { CredentialFile } from './credential-file.js';
 import { parseCertificates, parsePrivateKey } from './pem.js';
 
@@ -33,6 +34,9 @@ export interface NodeCertificate {
   readonly expiresMs: number;
   /** When the first CA above it expires. Undefined if the files hold none. */
   readonly caExpiresMs: number | undefined;
+  /** The whole validity periods of the same two certificates. */
+  readonly lifetimeMs: number;
+  readonly caLifetimeMs: number | undefined;
 }
 
 /** Whether a client that dials `host`, a name or an IP address, accepts the certificate. */
@@ -59,7 +63,10 @@ export const checkCertificate = async (
       `${files.key.path} is not the key of ${files.cert.path}; install the certificate and its key together`,
     );
   }
-  const chain = buildChain(leaf, [...trusted, ...presented], nowMs);
+  const whole = buildChain(leaf, [...trusted, ...presented], nowMs);
+  // Verification ends at the highest CA in `ca.crt`, which may be an intermediate.
+  const anchorAt = whole.findLastIndex((certificate) => isAmong(trusted, certificate));
+  const chain = anchorAt === -1 ? whole : whole.slice(0, anchorAt + 1);
   const problem =
     datesProblem(chain, files, user, nowMs) ??
     trustProblem(chain, trusted, files, user) ??
@@ -81,8 +88,15 @@ export const checkCertificate = async (
         `or ${reissue(user)}`,
     );
   }
-  const caExpiresMs = chain.length > 1 ? Math.min(...chain.slice(1).map(notAfterMs)) : undefined;
-  return { tls, leaf, expiresMs: notAfterMs(leaf), caExpiresMs };
+  const [ca] = chain.slice(1).sort((a, b) => notAfterMs(a) - notAfterMs(b));
+  return {
+    tls,
+    leaf,
+    expiresMs: notAfterMs(leaf),
+    caExpiresMs: ca && notAfterMs(ca),
+    lifetimeMs: lifetimeMs(leaf),
+    caLifetimeMs: ca && lifetimeMs(ca),
+  };
 };
 
 const reissue = ({ nodeId }: CertificateUser): string => `issue a new one with \`norikv cert node ${nodeId} HOST...\``;
@@ -129,8 +143,8 @@ const trustProblem = (
       `append any intermediate certificates to ${cert.path}, or ${reissue(user)}`
     );
   }
-  if (isSelfSigned(top) && isAmong(trusted, top)) return undefined;
-  return `${ca.path} lacks the root CA ${nameOf(top.issuer)} above its intermediate; append that certificate`;
+  if (top.ca || isSelfSigned(top)) return undefined;
+  return `${ca.path} holds ${nameOf(top.subject)}, which is not a CA; replace it with the CA ${nameOf(top.issuer)}`;
 };
 
 const namesProblem = (leaf: X509Certificate, path: string, user: CertificateUser): string | undefined => {
@@ -169,9 +183,10 @@ const usageProblem = (leaf: X509Certificate, path: string, user: CertificateUser
  */
 const trialHandshake = async (tls: TlsCredentials, isMutual: boolean): Promise<string | undefined> => {
   const [near, far] = duplexPair();
+  const ca = withTrustAnchors(tls.ca);
   try {
     await new Promise<void>((resolve, reject) => {
-      const server = createServer({ ...tls, requestCert: isMutual, rejectUnauthorized: false }, (socket) => {
+      const server = createServer({ ...tls, ca, requestCert: isMutual, rejectUnauthorized: false }, (socket) => {
         socket.on('error', reject);
         if (isMutual && !socket.authorized) reject(new Error(`as a client: ${socket.authorizationError}`));
         else resolve();
@@ -179,7 +194,7 @@ const trialHandshake = async (tls: TlsCredentials, isMutual: boolean): Promise<s
       server.on('tlsClientError', reject);
       server.emit('connection', far);
       const verify = { rejectUnauthorized: tls.ca !== '', checkServerIdentity: () => undefined };
-      connect({ ...tls, ...verify, socket: near }).on('error', reject);
+      connect({ ...tls, ca, ...verify, socket: near }).on('error', reject);
     });
     return undefined;
   } catch (error) {

@@ -6,7 +6,7 @@ import { PkiError } from './pki-error.js';
 export const DAY_MS = 86_400_000;
 const CA_DAYS = 3650;
 export const NODE_DAYS = 365;
-/** Nodes warn this long before their certificate expires. */
+/** Nodes warn this long before a certificate of {@link NODE_DAYS} expires. */
 export const RENEW_DAYS = 30;
 /** A new certificate is valid from this long ago, so that machines with slow clocks accept it. */
 const BACKDATE_MS = DAY_MS;
@@ -69,18 +69,21 @@ const periodOf = ({ notBeforeMs, notAfterMs }: Validity, days: number) => ({
   notAfter: new Date(notAfterMs ?? Date.now() + days * DAY_MS),
 });
 
-/** Creates a self-signed CA. Its name is unique, so that verifiers tell two CAs apart during a rotation. */
-export const createCa = async (validity: Validity = {}): Promise<KeyPair> => {
+/**
+ * Creates a CA. Its name is unique, so that verifiers tell two CAs apart during a rotation.
+ * @param parent the CA that signs it. Default: it is self-signed.
+ */
+export const createCa = async (validity: Validity = {}, parent?: KeyPair): Promise<KeyPair> => {
   const x509 = await loadLibrary();
   const key = newPrivateKey();
   const publicKey = publicKeyOf(key);
   const name = [{ CN: [`NoriKV CA ${randomBytes(4).toString('hex')}`] }];
   const cert = await x509.X509CertificateGenerator.create({
     subject: name,
-    issuer: name,
+    issuer: parent === undefined ? name : new x509.X509Certificate(parent.cert).subjectName,
     ...periodOf(validity, CA_DAYS),
     publicKey,
-    signingKey: await signingKeyOf(key),
+    signingKey: await signingKeyOf(parent?.key ?? key),
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),

@@ -65,7 +65,16 @@ describe.skipIf(lacking(runs('openssl', 'version'), 'install openssl'))('made by
       expect(Math.round((certificate.caExpiresMs! - Date.now()) / 86_400_000)).toBe(5);
     }
     expect(await rejectionOf(filesOf(root().cert, leaf))).toMatch(/issuer is "CN=middle".*append any intermediate/);
-    expect(await rejectionOf(filesOf(middle.cert, leaf))).toMatch(/ca.crt lacks the root CA "CN=root".*append/);
+  });
+
+  test('an intermediate CA alone is trusted, but not its sibling', async () => {
+    const [ours, sibling] = [issue('ours', CA, root()), issue('sibling', CA, root())];
+    const leaf = issue('n1', NODE, ours);
+    for (const chain of ['', ours.cert, ours.cert + root().cert]) {
+      expect(await rejectionOf(filesOf(ours.cert, leaf, chain))).toBe('accepted');
+      expect(await rejectionOf(filesOf(sibling.cert, leaf, chain))).toMatch(/not signed by a CA in/);
+    }
+    expect(await rejectionOf(filesOf(leaf.cert, leaf))).toMatch(/"CN=n1", which is not a CA/);
   });
 
   test('a self-signed certificate without key usages can be its own CA', async () => {

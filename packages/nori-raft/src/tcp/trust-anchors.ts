@@ -1,0 +1,34 @@
+import { X509Certificate } from 'node:crypto';
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+/** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends to a certificate's DER. */
+const TRUST_SETTINGS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+
+/**
+ * Prepares a PEM bundle for the `ca` option of `node:tls`, so that an intermediate CA is trusted without its root.
+ *
+ * `tls.Server` ignores the option `allowPartialTrustChain`. So each CA whose issuer is not in the bundle becomes a
+ * `TRUSTED CERTIFICATE`, at which OpenSSL ends a chain.
+ */
+export function withTrustAnchors(bundle: string): string {
+  const certificates = new Map((bundle.match(CERTIFICATE) ?? []).map((block) => [block, parse(block)]));
+  const hasIssuer = (certificate: X509Certificate): boolean =>
+    [...certificates.values()].some(
+      (issuer) => issuer !== undefined && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey),
+    );
+  return bundle.replace(CERTIFICATE, (block) => {
+    const certificate = certificates.get(block);
+    if (!certificate?.ca || hasIssuer(certificate)) return block;
+    const base64 = Buffer.concat([certificate.raw, TRUST_SETTINGS]).toString('base64');
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${base64.replace(/.{1,64}/g, '$&\n')}-----END TRUSTED CERTIFICATE-----`;
+  });
+}
+
+/** A damaged block is left to `node:tls`. */
+function parse(block: string): X509Certificate | undefined {
+  try {
+    return new X509Certificate(block);
+  } catch {
+    return undefined;
+  }
+}

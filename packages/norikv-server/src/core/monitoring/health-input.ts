@@ -37,6 +37,9 @@ export interface SecurityHealth {
   readonly certificateLeftMs: number;
   /** The same for the first CA above it to expire, if any is known. */
   readonly caLeftMs: number | undefined;
+  /** The whole validity periods of the same two certificates. */
+  readonly certificateLifetimeMs: number;
+  readonly caLifetimeMs: number | undefined;
   /** Why files in `certs-dir` are not in use. */
   readonly reloadFailures: readonly string[];
   /** Of this node and its connected peers, by node ID. */

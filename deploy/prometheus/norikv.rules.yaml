@@ -152,14 +152,18 @@ groups:
           description: Its age is unknown. Synchronize the clocks, then run `norikv backup`.
       # Only nodes with TLS export the metrics below.
       - alert: NoriKVCertificateExpires
-        expr: norikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: >-
+          norikv_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          unless norikv_certificate_expiry_timestamp_seconds - time() > norikv_certificate_lifetime_seconds / 4
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: Renew it with `norikv cert node`, or rotate the CA with `norikv cert rotate`. No restart is needed.
       - alert: NoriKVCertificateExpiresSoon
-        expr: norikv_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        expr: >-
+          norikv_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+          unless norikv_certificate_expiry_timestamp_seconds - time() > norikv_certificate_lifetime_seconds / 10
         for: 10m
         labels: { severity: critical }
         annotations:

@@ -2,6 +2,21 @@
 rule_files: [../../../../deploy/prometheus/norikv.rules.yaml]
 evaluation_interval: 5m
 tests:
+  - name: a certificate for one day alerts in its last quarter, and is critical in its last tenth
+    interval: 5m
+    input_series:
+      - { series: 'norikv_certificate_expiry_timestamp_seconds{instance="db1"}', values: 86400x288 }
+      - { series: 'norikv_certificate_lifetime_seconds{instance="db1"}', values: 86400x288 }
+    promql_expr_test:
+      - { eval_time: 17h, expr: &count 'count(ALERTS{alertname=~"NoriKVCertificate.*"})', exp_samples: [] }
+      - { eval_time: 19h, expr: *count, exp_samples: [{ value: 1 }] }
+      - { eval_time: 22h, expr: *count, exp_samples: [{ value: 2 }] }
+  - name: the certificate of an older node, which exports no lifetime, alerts 30 days ahead
+    interval: 5m
+    input_series:
+      - { series: 'norikv_certificate_expiry_timestamp_seconds{instance="db1"}', values: 2500000x12 }
+    promql_expr_test:
+      - { eval_time: 1h, expr: *count, exp_samples: [{ value: 1 }] }
   - name: an old backup alerts once per cluster, and a node that missed a report does not
     interval: 5m
     input_series:

@@ -4,13 +4,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from 'nori-io';
 import { noopMeter } from 'nori-observe';
-import { nameOf, notAfterMs } from '../adapters/credentials/certificate-chain.js';
+import { lifetimeMs, nameOf, notAfterMs } from '../adapters/credentials/certificate-chain.js';
 import { readCredentialFile } from '../adapters/credentials/credential-file.js';
 import { CredentialsDirectory } from '../adapters/credentials/credentials-directory.js';
 import { NODE_FILES } from '../adapters/credentials/file-names.js';
 import { parseCertificates } from '../adapters/credentials/pem.js';
 import { nodeIdsOf, readRequired } from '../adapters/pki/ca-directory.js';
-import { DAY_MS, RENEW_DAYS } from '../adapters/pki/certificates.js';
+import { DAY_MS } from '../adapters/pki/certificates.js';
+import { expiryNoticeMs } from '../core/monitoring/security-checks.js';
 import { CredentialsError } from '../ports/credentials.js';
 import { silentLogger } from '../ports/logger.js';
 import { CommandFailure } from './failure.js';
@@ -42,8 +43,9 @@ export const showCertificates = async (
   else
     for (const id of nodeId === undefined ? await nodeIdsOf(dir) : [nodeId]) await checkNode(report, join(dir, id), id);
   for (const { file, certificate } of report.listed) {
-    const days = Math.floor((notAfterMs(certificate) - Date.now()) / DAY_MS);
-    if (days >= 0 && days < RENEW_DAYS) report.warnings.push(`${file} expires in ${days} days`);
+    const leftMs = notAfterMs(certificate) - Date.now();
+    if (leftMs < 0 || leftMs > expiryNoticeMs(lifetimeMs(certificate))) continue;
+    report.warnings.push(`${file} expires in ${Math.floor(leftMs / DAY_MS)} days`);
   }
   const [problems, warnings] = [[...new Set(report.problems)], report.warnings];
   if (output === 'json') await writeJson({ certificates: report.listed.map(objectOf), problems, warnings });

@@ -21,6 +21,8 @@ export interface CredentialSet {
 /** A node's credentials. A node with `tls=off` has none. */
 export interface Credentials {
   readonly current: CredentialSet;
+  /** When the current certificate, or the first CA above it, expires; milliseconds since the epoch. */
+  readonly expiresMs: number;
   /** Calls `listener` after each change of `current`. Returns a function that unsubscribes. */
   onChange(listener: (current: CredentialSet, previous: CredentialSet) => void): () => void;
   /**

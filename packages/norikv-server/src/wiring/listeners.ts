@@ -81,6 +81,7 @@ export class Listeners {
       (text) => parseAddress(text)?.host.toLowerCase() ?? [],
     );
     this.#access = createAccess(deps);
+    const requiresTls = securityModesOf(config).tls === 'require';
     const common = {
       access: this.#access,
       clock,
@@ -88,7 +89,7 @@ export class Listeners {
       logger,
       tracing,
       metrics: new RequestMetrics(meter, slow),
-      readiness: new Readiness(node, clock, this.#access),
+      readiness: new Readiness(node, clock, this.#access, requiresTls ? deps.credentials : undefined),
       tls: deps.tls,
       allowedHosts: [...config.allowedHosts, ...advertised],
       allowedOrigins: config.allowedOrigins ?? [],

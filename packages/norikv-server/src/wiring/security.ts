@@ -63,6 +63,8 @@ export class NodeSecurity {
     return {
       certificateLeftMs: certificate.expiresMs - clock.now(),
       caLeftMs: certificate.caExpiresMs === undefined ? undefined : certificate.caExpiresMs - clock.now(),
+      certificateLifetimeMs: certificate.lifetimeMs,
+      caLifetimeMs: certificate.caLifetimeMs,
       reloadFailures: failures,
       modes: new Map([...this.#peerModes.sample(peers), [config.nodeId, this.modes]]),
     };

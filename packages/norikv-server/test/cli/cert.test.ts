@@ -39,12 +39,15 @@ test.skipIf(lacksOpenssl)('an RSA CA from openssl can sign', async () => {
 
 test('show lists certificates without secrets, and reports what a node would refuse', async () => {
   await writeNodeDirectory(dir, 'old', { notAfterMs: Date.now() - DAY_MS });
-  await writeNodeDirectory(dir, 'soon', { notAfterMs: Date.now() + 2.5 * DAY_MS });
+  const notAfterMs = Date.now() + 2.5 * DAY_MS;
+  await writeNodeDirectory(dir, 'fresh', { notAfterMs });
+  await writeNodeDirectory(dir, 'soon', { notBeforeMs: Date.now() - 30 * DAY_MS, notAfterMs });
   const { code, text, stderr } = await cert('show');
   expect(text).toMatch(
     /db1.tls\.crt +"CN=db1" +"CN=NoriKV CA \w+" +[\d-]+ +db1 db1\.internal localhost 127\.0\.0\.1 ::1\n/,
   );
   expect(text).toMatch(/WARNING: \S+soon.tls\.crt expires in 2 days/);
+  expect(text).not.toMatch(/WARNING: \S+fresh/);
   expect(stderr).toMatch(/^norikv: INVALID_CREDENTIALS: \S+old.tls\.crt expired at .*norikv cert node old.*\n$/);
   expect(code).toBe(1);
   for (const secret of ['root.token', 'gossip.key'])

@@ -29,6 +29,7 @@ const WAIT = { timeoutMs: 20_000 };
 
 /** Unlike a directory, it also hands out credentials that are wrong. */
 class SettableCredentials implements Credentials {
+  readonly expiresMs = Infinity;
   readonly listeners = new Set<(current: CredentialSet, previous: CredentialSet) => void>();
 
   constructor(public current: CredentialSet) {}

@@ -1,6 +1,7 @@
 // A whole node with `certs-dir`.
 import { chmodSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { systemClock } from 'nori-io';
 import { expect, test, vi } from 'vitest';
 import { createCa, DAY_MS } from '../../src/adapters/pki/certificates.js';
 import { leafFiles, nodeFiles, writeFiles } from '../adapters/support/certs-dir.js';
@@ -22,8 +23,8 @@ test('the manual lists every metric of a node with TLS', async () => {
 
 test('a node reloads by itself, and reports what is wrong with the new files', { timeout: 60_000 }, async () => {
   const { read, lines, certsDir } = await startSecureNode(good, { rpcAdvertise: 'localhost:7447' });
-  const notAfterMs = Date.now() + 10.5 * DAY_MS;
-  writeFiles(certsDir, { ...(await leafFiles(ca, { hosts: ['127.0.0.1'], notAfterMs })), 'root-token.sha256': 'junk' });
+  const dates = { notBeforeMs: Date.now() - 80 * DAY_MS, notAfterMs: Date.now() + 10.5 * DAY_MS };
+  writeFiles(certsDir, { ...(await leafFiles(ca, { hosts: ['127.0.0.1'], ...dates })), 'root-token.sha256': 'junk' });
   chmodSync(join(certsDir, 'tls.key'), 0o644);
   const expected = [/"CERTIFICATE_EXPIRES".*expires in 10 days/, /"RELOAD_FAILED".*root-token.sha256:1/];
   await vi.waitFor(
@@ -39,6 +40,28 @@ test('a node reloads by itself, and reports what is wrong with the new files', {
     ...(process.platform === 'win32' ? [] : [expect.stringMatching(/can read .*tls.key. Restrict it with chmod 600/)]),
   ]);
 });
+
+test.each([
+  ['certificate', 'require', 503],
+  ['CA', 'require', 503],
+  ['certificate', 'prefer', 200],
+] as const)(
+  'with an expired %s and tls=%s, /readyz is %i until the renewal',
+  { timeout: 60_000 },
+  async (what, tls, status) => {
+    const short = { notAfterMs: Date.now() + DAY_MS };
+    const files = what === 'CA' ? await nodeFiles(await createCa(short)) : await nodeFiles(ca, short);
+    let aheadMs = 0;
+    const clock = { ...systemClock, now: () => Date.now() + aheadMs };
+    const { node, certsDir } = await startSecureNode(files, { tls }, clock);
+    const probe = async () => (await fetch(`http://${node.httpAddress}/readyz`)).status;
+    expect(await probe()).toBe(200);
+    aheadMs = 2 * DAY_MS;
+    expect(await probe()).toBe(status);
+    writeFiles(certsDir, good);
+    await expect.poll(probe, { timeout: 50_000 }).toBe(200);
+  },
+);
 
 test('a node does not start with bad credentials or contradictory modes', async () => {
   await expect(startSecureNode({ 'ca.crt': ca.cert })).rejects.toMatchObject({ code: 'INVALID_CREDENTIALS' });

@@ -87,6 +87,10 @@ export class CredentialsDirectory implements Credentials {
     return this.#parts.certificate;
   }
 
+  get expiresMs(): number {
+    return Math.min(this.certificate.expiresMs, this.certificate.caExpiresMs ?? Infinity);
+  }
+
   /** Why parts of the directory are not in use. Empty if all are. */
   get failures(): readonly string[] {
     return this.#failures;
@@ -184,13 +188,24 @@ export class CredentialsDirectory implements Credentials {
   }
 
   #exportExpiry(): void {
-    const help = "When the node's certificate, or the first CA above it, expires; seconds since the Unix epoch.";
-    const { expiresMs, caExpiresMs } = this.certificate;
-    for (const [certificate, atMs] of Object.entries({ node: expiresMs, ca: caExpiresMs ?? expiresMs })) {
-      this.#options.meter
-        .gauge('norikv_certificate_expiry_timestamp_seconds', { certificate }, { help })
-        .set(atMs / 1000);
-    }
+    const set = (name: string, help: string, nodeMs: number, caMs = nodeMs): void => {
+      for (const [certificate, ms] of Object.entries({ node: nodeMs, ca: caMs })) {
+        this.#options.meter.gauge(name, { certificate }, { help }).set(ms / 1000);
+      }
+    };
+    const { expiresMs, caExpiresMs, lifetimeMs, caLifetimeMs } = this.certificate;
+    set(
+      'norikv_certificate_expiry_timestamp_seconds',
+      "When the node's certificate, or the first CA above it, expires; seconds since the Unix epoch.",
+      expiresMs,
+      caExpiresMs,
+    );
+    set(
+      'norikv_certificate_lifetime_seconds',
+      "The whole validity period of the node's certificate, or of the first CA above it to expire.",
+      lifetimeMs,
+      caLifetimeMs,
+    );
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Access } from '../../core/access/access.js';
+import type { Credentials } from '../../ports/credentials.js';
 import type { KvNode } from '../../ports/kv.js';
 
 const POLL_INTERVAL_MS = 250;
@@ -11,22 +12,30 @@ export interface Verdict {
 }
 
 /**
- * Readiness for health checks: that of the node and of access control, and false once a drain has begun.
+ * Readiness for health checks: that of the node, its certificate and access control, and false once a drain has begun.
  * It is shared by the transports, and polls the node only while there are watchers.
  */
 export class Readiness {
   readonly #node: Pick<KvNode, 'status'>;
   readonly #clock: Clock;
   readonly #access: Pick<Access, 'unreadyReason'> | undefined;
+  readonly #credentials: Pick<Credentials, 'expiresMs'> | undefined;
   readonly #watchers = new Set<(ready: boolean) => void>();
   #timer: TimerHandle | undefined;
   #lastReady = false;
   #draining = false;
 
-  constructor(node: Pick<KvNode, 'status'>, clock: Clock, access?: Pick<Access, 'unreadyReason'>) {
+  /** @param credentials only if clients cannot connect without TLS */
+  constructor(
+    node: Pick<KvNode, 'status'>,
+    clock: Clock,
+    access?: Pick<Access, 'unreadyReason'>,
+    credentials?: Pick<Credentials, 'expiresMs'>,
+  ) {
     this.#node = node;
     this.#clock = clock;
     this.#access = access;
+    this.#credentials = credentials;
   }
 
   /** True from {@link drain} on. */
@@ -36,6 +45,9 @@ export class Readiness {
 
   verdict(): Verdict {
     if (this.#draining) return { ready: false, reasons: ['The node is shutting down'] };
+    if (this.#credentials !== undefined && this.#clock.now() > this.#credentials.expiresMs) {
+      return { ready: false, reasons: ["The node's certificate or its CA has expired. Renew it in certs-dir"] };
+    }
     const { ready, reasons } = this.#node.status();
     if (!ready) return { ready, reasons };
     const reason = this.#access?.unreadyReason;

@@ -3,15 +3,17 @@ import type { Condition } from './condition.js';
 import type { SecurityHealth } from './health-input.js';
 
 const DAY_MS = 86_400_000;
-const EXPIRY_NOTICE_MS = 30 * DAY_MS;
+
+/** How long before its expiry a certificate is reported. Automatic issuers renew earlier, with a third left. */
+export const expiryNoticeMs = (lifetimeMs: number): number => Math.min(30 * DAY_MS, lifetimeMs / 4);
 
 const inDays = (leftMs: number): string => {
   const days = Math.floor(leftMs / DAY_MS);
   return days === 0 ? 'in less than a day' : `in ${days} ${days === 1 ? 'day' : 'days'}`;
 };
 
-const expiry = (subject: 'node' | 'ca', leftMs: number | undefined): Condition[] => {
-  if (leftMs === undefined || leftMs > EXPIRY_NOTICE_MS) return [];
+const expiry = (subject: 'node' | 'ca', leftMs: number | undefined, lifetimeMs = Infinity): Condition[] => {
+  if (leftMs === undefined || leftMs > expiryNoticeMs(lifetimeMs)) return [];
   const what = subject === 'node' ? 'The certificate of this node' : 'The CA certificate of this node';
   return [
     {
@@ -57,8 +59,8 @@ const modesDiffer = ({ modes }: SecurityHealth): Condition[] => {
 };
 
 export const securityConditions = (security: SecurityHealth): Condition[] => [
-  ...expiry('node', security.certificateLeftMs),
-  ...expiry('ca', security.caLeftMs),
+  ...expiry('node', security.certificateLeftMs, security.certificateLifetimeMs),
+  ...expiry('ca', security.caLeftMs, security.caLifetimeMs),
   ...security.reloadFailures.map(reloadFailed),
   ...modesDiffer(security),
 ];

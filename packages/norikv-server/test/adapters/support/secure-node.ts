@@ -1,6 +1,7 @@
 // A single node with TLS in this process, with its data in memory.
 import { get } from 'node:https';
 import { text } from 'node:stream/consumers';
+import { type Clock, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { onTestFinished } from 'vitest';
@@ -15,12 +16,12 @@ const FLAGS = {
 };
 
 /** Starts a node that runs until the end of the test. Its modes are left to their defaults, as an embedder may. */
-export const startSecureNode = async (files: Files, settings: Partial<NodeConfig> = {}) => {
+export const startSecureNode = async (files: Files, settings: Partial<NodeConfig> = {}, clock: Clock = systemClock) => {
   const { tls: _, auth: __, ...base } = (await loadConfig({ flags: FLAGS, env: {}, readText: async () => '' })).config;
   const certsDir = directoryWith(files);
   const fs = new MemoryFileSystem();
   const { logger, lines } = recordedLog();
-  const node = await startNode({ ...base, certsDir, ...settings }, { logger, fs, executor: inlineExecutor(fs) });
+  const node = await startNode({ ...base, certsDir, ...settings }, { logger, fs, clock, executor: inlineExecutor(fs) });
   onTestFinished(() => node.stop('the test is over'));
   const options = { ca: files['ca.crt'] as string, agent: false, headers: { authorization: `Bearer ${ROOT_TOKEN}` } };
   /** Gets a path as root over HTTPS. */

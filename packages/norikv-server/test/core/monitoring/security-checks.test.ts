@@ -11,6 +11,8 @@ const STRICT = { tls: 'require', auth: 'require' };
 const WELL: SecurityHealth = {
   certificateLeftMs: 31 * DAY_MS,
   caLeftMs: undefined,
+  certificateLifetimeMs: 365 * DAY_MS,
+  caLifetimeMs: 3650 * DAY_MS,
   reloadFailures: [],
   modes: new Map(Object.entries({ n1: STRICT, n2: STRICT })),
 };
@@ -27,6 +29,13 @@ test('expiry is a warning from 30 days ahead, and critical afterwards', () => {
     'CERTIFICATE_EXPIRES The CA certificate of this node expires in less than a day.',
   ]);
   expect(problems({ certificateLeftMs: -1 })).toEqual([expect.stringMatching(/^CERTIFICATE_EXPIRES! .*has expired/)]);
+});
+
+test('a short-lived certificate or CA is reported in the last quarter of its lifetime', () => {
+  const left = (ms: number) =>
+    problems({ certificateLeftMs: ms, caLeftMs: ms, certificateLifetimeMs: 8 * DAY_MS, caLifetimeMs: 8 * DAY_MS });
+  expect(left(2 * DAY_MS + 1)).toEqual([]);
+  expect(left(2 * DAY_MS)).toHaveLength(2);
 });
 
 test('a failed reload is reported with its cause', () => {

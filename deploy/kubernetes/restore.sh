@@ -24,7 +24,7 @@ run_job() {
   done
   log=$(kube logs "job/norikv-$1")
   printf '%s\n' "$log"
-  kube delete job "norikv-$1" --cascade foreground
+  kube delete job "norikv-$1" --cascade=foreground
 }
 
 suspend_backups() {
@@ -42,13 +42,13 @@ running=$(echo "$backups" | grep -Evw 'Complete|Failed') || true
 [ -z "$running" ] || fail "A backup job is running: ${running% }. Wait for it, or delete it. $UNCHANGED"
 
 # The jobs of an interrupted run say nothing about this one.
-kube delete job norikv-verify norikv-restore --ignore-not-found --cascade foreground
+kube delete job norikv-verify norikv-restore --ignore-not-found --cascade=foreground
 run_job verify "$1"
 echo "$result" | grep -qw Complete || fail "The backup could not be verified. $UNCHANGED"
 id=$(echo "$log" | sed -n 's/^Whole: \(b[0-9]*\)$/\1/p')
 [ -n "$id" ] || fail "The log of the job names no whole backup. $UNCHANGED"
 
-kube delete statefulset norikv --ignore-not-found --cascade foreground
+kube delete statefulset norikv --ignore-not-found --cascade=foreground
 kube delete pvc --selector "$NODES"
 run_job restore "$id"
 echo "$result" | grep -qw Complete || fail "The restore failed, and the cluster is down. Fix the cause, and run: $0 $id"

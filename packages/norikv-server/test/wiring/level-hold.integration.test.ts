@@ -1,6 +1,6 @@
 // The setting hold-feature-level, on real nodes in virtual time.
 import { afterEach, expect, test } from 'vitest';
-import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
+import { FEATURE_LEVEL, TIMED_CURSORS_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import { transact } from '../core/txns.js';
 import { add } from '../domain/users/samples.js';
@@ -39,6 +39,12 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
   4: () => addUser(),
   5: (hold) => restart('n1', hold, 'east'),
   6: () => write(cluster, 'n1', put('a')),
+  7: async (hold) => {
+    const watcher = new Watcher(cluster, 'n1', { keys: ['a'] });
+    await cluster.until(() => watcher.error !== undefined || watcher.batches.length > 0);
+    if (watcher.error !== undefined) throw watcher.error;
+    expect(Buffer.from(watcher.batches[0].cursor, 'base64url').includes('norikv-cursor-v2')).toBe(hold >= 7);
+  },
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {
@@ -53,7 +59,8 @@ test('a hold at each level allows that level, and refuses every higher one', asy
       );
     }
     await cluster.put('n1', [`at ${hold}`]);
-    expect(statusOf('n1')).toMatchObject({ current: hold, heldAt: hold, supported: FEATURE_LEVEL });
+    const current = hold === TIMED_CURSORS_LEVEL ? hold - 1 : hold;
+    expect(statusOf('n1')).toMatchObject({ current, heldAt: hold, supported: FEATURE_LEVEL });
   }
 });
 

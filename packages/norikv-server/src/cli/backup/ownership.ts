@@ -19,7 +19,7 @@ interface Owner {
   readonly missing: readonly string[];
 }
 
-/** The owner of a path, or of its closest ancestor that exists. Undefined: this process is not root, or root owns it. */
+/** The owner of a path, or of its closest existing ancestor. Undefined: this process is not root, or root owns it. */
 const otherOwnerOf = async (path: string): Promise<Owner | undefined> => {
   if (process.geteuid?.() !== 0) return undefined;
   // The command reports a path that cannot be used.

@@ -31,7 +31,7 @@ const ATTEMPTS_MAX = 5;
 /** About as long as an election takes. */
 const ATTEMPT_PAUSE_MS = 1_000;
 const STILL_FENCED =
-  'No backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
+  'No usable backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
 
 export interface RecoverOptions {
   readonly source: BackupSource;

@@ -73,6 +73,8 @@ export class DamageError extends BackupError {
     store: ObjectStore,
     readonly file: string,
     readonly problem: string,
+    /** The bytes may be intact. */
+    readonly isUnread = false,
   ) {
     super(
       'BACKUP_CORRUPT',
@@ -87,7 +89,9 @@ export const readFile = (
   ...[name, part]: Parameters<ObjectStore['get']>
 ): Promise<Uint8Array | undefined> =>
   store.get(name, part).catch((error: unknown) => {
-    throw error instanceof UnreadableError ? new DamageError(store, name, `cannot be read (${error.reason})`) : error;
+    throw error instanceof UnreadableError
+      ? new DamageError(store, name, `cannot be read (${error.reason})`, true)
+      : error;
   });
 
 /** Returns a {@link DamageError}, and throws any other error. */

@@ -2,7 +2,7 @@
 import { shown } from '../../config/text.js';
 import { BackupError } from '../backup-error.js';
 import { isLitter } from '../stores/litter.js';
-import type { ObjectStore } from '../stores/object-store.js';
+import { type ObjectStore, UnreadableError } from '../stores/object-store.js';
 import {
   asDamage,
   DamageError,
@@ -27,10 +27,13 @@ export const encodeMarker = (clusterId: string): Uint8Array => seal({ clusterId 
 
 /** Undefined if the destination holds no repository. */
 export const readMarker = async (store: ObjectStore): Promise<Marker | undefined> => {
-  const bytes = await store.get(MARKER, SMALL_FILE);
-  // A later format may have another kind of checksum.
-  const format = bytes && (parseJson(bytes) as Fields | null | undefined)?.format;
-  if (typeof format === 'number') refuseNewerFormat(store, MARKER, format);
+  const bytes = await store.get(MARKER, SMALL_FILE).catch((error: unknown) => {
+    if (error instanceof UnreadableError && error.code !== 'DESTINATION_DENIED') return new Uint8Array(0);
+    throw error;
+  });
+  // A later format may have another kind of checksum. With this kind, the format counts only if the checksum holds.
+  const { format, sha256 } = ((bytes && parseJson(bytes)) ?? {}) as Fields;
+  if (typeof format === 'number' && sha256 === undefined) refuseNewerFormat(store, MARKER, format);
   try {
     return { clusterId: unseal(store, MARKER, bytes, ({ clusterId }) => asClusterId(clusterId)), damage: undefined };
   } catch (error) {

@@ -37,9 +37,20 @@ export interface Notes {
   readonly expiredPins: string[];
 }
 
+/** Another user's command may have created the directory. */
+const namesOfNotes = async (store: ObjectStore): Promise<string[]> => {
+  const names: string[] = [];
+  try {
+    for await (const { name } of store.list(NOTES)) names.push(name);
+  } catch (error) {
+    if (!(error instanceof BackupError && error.code === 'DESTINATION_DENIED')) throw error;
+  }
+  return names;
+};
+
 export const listNotes = async (store: ObjectStore, nowMs: number): Promise<Notes> => {
   const notes: Notes = { damage: [], pinnedIds: new Set(), expiredPins: [] };
-  for await (const { name } of store.list(NOTES)) {
+  for (const name of await namesOfNotes(store)) {
     if (DAMAGE_NAME.test(name)) notes.damage.push(name);
     const [, id, timeMs] = PIN_NAME.exec(name) ?? [];
     if (id === undefined) continue;

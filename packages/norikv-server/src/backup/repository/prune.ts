@@ -9,9 +9,9 @@ import type { Clock } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { PruneReport, Retention } from './backup.js';
-import { type BackupState, baseManifestOf } from './backup-state.js';
+import { type BackupState, baseManifestOf, loadState } from './backup-state.js';
 import type { LatestBackup } from './latest-backup.js';
-import { blockOf, DamageError, type ListedBackup, listBackups, objectName } from './layout.js';
+import { asDamage, blockOf, DamageError, type ListedBackup, listBackups, objectName } from './layout.js';
 import type { Lease } from './lease.js';
 import { encodeManifest } from './manifest.js';
 import { deleteNotes, listNotes } from './notes.js';
@@ -70,13 +70,20 @@ const planPrune = async (
   if (pinned >= 0) warnings.push(`Backup ${listing[pinned]!.id} has expired, but a restore or export has pinned it.`);
   const manifests = listing.slice(0, pinned >= 0 ? pinned : expired);
   const kept = listing.slice(manifests.length);
-  const { needed, rebased, broken } = await findNeeds(store, kept, listing, lease);
+  const { needed, rebased, broken, oldestDamage, lacksIndex } = await findNeeds(store, kept, listing, lease);
+  if (oldestDamage !== undefined && manifests.length > 0) {
+    // The oldest kept backup cannot be rebased, so it keeps its parents, unless an expired one is certainly damaged.
+    const again = await loadState(store, kept[0]!, listing).catch(asDamage);
+    const isCertain = again instanceof DamageError && !again.isUnread && again.file === oldestDamage.file;
+    const at = listing.findIndex(({ name }) => name === oldestDamage.file);
+    if (!isCertain || at === manifests.length) return planPrune(store, contents, Math.max(0, at - 1), lease);
+  }
   let unneeded = [...objects.keys()].filter((name) => !needed.has(name));
   if (broken !== undefined) {
     // An object of unknown origin may belong to the damaged backup, which a copy of one file can still repair.
     const old = await findNeeds(store, manifests, listing, lease);
-    unneeded = unneeded.filter((name) => old.needed.has(name));
-    warnings.push(`${broken} Its objects stay until it expires. \`norikv verify\` shows which backups are whole.`);
+    unneeded = unneeded.filter((name) => !lacksIndex && old.needed.has(name));
+    warnings.push(`${broken} \`norikv verify\` shows which backups are whole.`);
   }
   const sizes = [...unneeded.map((name) => objects.get(name)!), ...manifests.map(({ bytes }) => bytes)];
   const freedBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
@@ -91,6 +98,10 @@ interface Needs {
   readonly rebased: BackupState[];
   /** Describes the first backup whose needs are unknown. */
   broken: string | undefined;
+  /** Why the manifests of the first backup are unreadable. */
+  oldestDamage?: DamageError;
+  /** An index object is unreadable, and may list any older object. */
+  lacksIndex?: true;
 }
 
 const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing, lease?: Lease): Promise<Needs> => {
@@ -99,9 +110,11 @@ const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing,
   for await (const { listed, parent, state, changes } of walkBackups(store, backups, listing)) {
     lease?.assertHeld();
     let found = state instanceof DamageError ? state : undefined;
+    if (found !== undefined && listed === backups[0]) needs.oldestDamage = found;
     if (!(state instanceof DamageError) && parent !== undefined && !names.has(parent.name)) needs.rebased.push(state);
     for (const { snapshot, log, followed, damage } of changes.values()) {
       found ??= damage;
+      if (damage !== undefined) needs.lacksIndex = true;
       for (const { object } of snapshot.concat(log)) needs.needed.add(objectName(object.sha256));
       for (const index of followed) needs.needed.add(objectName(index.sha256));
     }

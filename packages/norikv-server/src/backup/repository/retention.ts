@@ -1,10 +1,10 @@
 // Decides which backups have expired. Any of their times may be wrong, and so may the clock of the command.
-import type { Retention } from './backup.js';
+import { CLOCK_TOLERANCE_MS, type Retention } from './backup.js';
 
 const HOUR_MS = 3_600_000;
 /** A night, with room for a change to winter time. */
 const UNUSUAL_STEP_MAX_MS = 25 * HOUR_MS;
-/** This many similar intervals in a row are a schedule. */
+/** This many intervals of a length are a schedule. */
 const SCHEDULE_INTERVALS = 3;
 const SCHEDULE_JITTER = 1.1;
 
@@ -21,10 +21,12 @@ export const keepFor =
   (keepMs: number, nowMs: number): Retention =>
   (backups) => {
     if (keepMs === 0 || backups.length === 0) return backups.length;
-    const limitMs = clamp(keepMs / 4, HOUR_MS, UNUSUAL_STEP_MAX_MS);
+    const limitMs = clamp(keepMs / 4, CLOCK_TOLERANCE_MS, UNUSUAL_STEP_MAX_MS);
     const intervals = backups.slice(1).map(({ timeMs }, at) => timeMs - backups[at]!.timeMs);
-    const counted = intervals.map((ms, at) => clamp(ms, -limitMs, Math.max(limitMs, usualIntervalAt(intervals, at))));
-    let ageMs = counted.reduce((sum, ms) => sum + ms, clamp(nowMs - backups.at(-1)!.timeMs, 0, HOUR_MS));
+    const longestMs = Math.max(limitMs, longestUsualInterval(intervals));
+    const counted = intervals.map((ms) => (Math.abs(ms) <= longestMs ? ms : Math.sign(ms) * limitMs));
+    const sinceLatestMs = clamp(nowMs - backups.at(-1)!.timeMs, 0, Math.min(limitMs, HOUR_MS));
+    let ageMs = counted.reduce((sum, ms) => sum + ms, sinceLatestMs);
     let expired = 0;
     for (let at = 0; at < counted.length && ageMs > keepMs; ageMs -= counted[at++]!) {
       if (backups[at]!.timeMs < nowMs - keepMs) expired = at + 1;
@@ -32,14 +34,10 @@ export const keepFor =
     return expired;
   };
 
-/** The longest interval of any schedule that the interval at `at` is part of. */
-const usualIntervalAt = (intervals: readonly number[], at: number): number => {
-  let usualMs = 0;
-  for (let from = Math.max(0, at + 1 - SCHEDULE_INTERVALS); from <= at; from++) {
-    const run = intervals.slice(from, from + SCHEDULE_INTERVALS);
-    if (run.length === SCHEDULE_INTERVALS) usualMs = Math.max(usualMs, Math.min(...run));
-  }
-  return SCHEDULE_JITTER * usualMs;
+/** Each step back shows that one long interval was a jump. */
+const longestUsualInterval = (intervals: readonly number[]): number => {
+  const jumps = intervals.filter((ms) => ms < -CLOCK_TOLERANCE_MS).length;
+  return SCHEDULE_JITTER * (intervals.toSorted((a, b) => b - a)[jumps + SCHEDULE_INTERVALS - 1] ?? 0);
 };
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value));

@@ -156,6 +156,9 @@ const writeTables = async (
 const levelFor = ({ featureLevel }: Backup, machines: readonly GroupStateMachine[]): number =>
   Math.max(featureLevel, machines.some(({ recordsEffects }) => recordsEffects) ? TRANSACTIONS_LEVEL : 0);
 
+/** A time in 2001. A clock that was never set shows an earlier one. */
+const UNSET_CLOCK_MAX_S = 1e9;
+
 /** Flushes the memtables too. */
 const storeAppliedStates = async (
   { reader: { backup }, clock }: RestoreOptions,
@@ -163,8 +166,11 @@ const storeAppliedStates = async (
   machines: readonly GroupStateMachine[],
 ): Promise<void> => {
   // The source may have held elections after the cut, but fewer than one per second since 1970.
-  const seconds = Math.floor(Math.max(clock.now(), backup.timeMs) / 1000);
-  const term = Math.max(seconds, ...Array.from(backup.groups.values(), ({ position }) => position.term + 1));
+  // The cut's time stands in only for a clock that is evidently behind: it would give two restores the same term.
+  const termMin = Math.max(0, ...Array.from(backup.groups.values(), ({ position }) => position.term + 1));
+  const nowS = Math.floor(clock.now() / 1000);
+  const isBehind = nowS <= Math.max(termMin, UNSET_CLOCK_MAX_S);
+  const term = isBehind ? Math.max(nowS, termMin, Math.floor(backup.timeMs / 1000)) : nowS;
   const states = machines.map((machine) => {
     machine.term = term;
     // To Raft, index 0 means that a replica has no state.

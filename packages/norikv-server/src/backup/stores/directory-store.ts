@@ -5,7 +5,7 @@ import { type ObjectInfo, type ObjectStore, UnreadableError } from './object-sto
 
 const TEMPORARY = /\.\d+\.norikv-tmp$/;
 /** Errors that concern one file. */
-const UNREADABLE = /^(EIO|EBADMSG|EISDIR)$/;
+const UNREADABLE = /^(EIO|EBADMSG|EISDIR|EACCES)$/;
 /** The number of directory entries that a listing examines concurrently. */
 const STAT_BATCH = 64;
 
@@ -137,8 +137,15 @@ export class DirectoryStore implements ObjectStore {
       }
       await this.#fs.syncDir(parentOf(path));
     } catch (error) {
+      if (hasCode(error, 'IO_NOT_FOUND')) await this.#forgetDirectory(parentOf(path));
       throw await this.#explain(error);
     }
+  }
+
+  /** Lets the next write create a deleted directory again. If all are gone, the disk is unmounted, and may return. */
+  async #forgetDirectory(dir: string): Promise<void> {
+    const entries = await this.#fs.readdir(this.location).catch(() => []);
+    if (entries.some((entry) => this.#directories.has(this.#pathOf(entry)))) this.#directories.delete(dir);
   }
 
   /** Returns false if the temporary name is taken. */

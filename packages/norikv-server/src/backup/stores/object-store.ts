@@ -1,6 +1,6 @@
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 
-/** The store works, but cannot read this object: a sector is bad, or it was archived. */
+/** The store works, but cannot read this object: a sector is bad, access is denied, or it was archived. */
 export class UnreadableError extends BackupError {
   constructor(
     code: BackupErrorCode,

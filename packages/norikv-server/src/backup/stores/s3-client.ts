@@ -191,7 +191,8 @@ export class S3Client {
     }
     const region = String(headers['x-amz-bucket-region'] ?? this.#settings.region);
     const advice = region === this.#settings.region ? this.#adviceFor(code) : `Set AWS_REGION=${printable(region)}.`;
-    return { code: 'DESTINATION_DENIED', why: `${said}. ${advice}`, isTransient: false };
+    const denial = { code: 'DESTINATION_DENIED', why: `${said}. ${advice}`, isTransient: false } as const;
+    return method === 'GET' && code === 'AccessDenied' ? { ...denial, unreadable: 'access is denied' } : denial;
   }
 
   #adviceFor(code: string): string {

@@ -5,6 +5,7 @@ import type { S3Settings } from './s3-settings.js';
 import { parseListing } from './s3-xml.js';
 
 const STATUS = { partial: 206, notFound: 404, exists: 412, beyondEnd: 416, notImplemented: 501 } as const;
+const UPLOADS_MAX = 3;
 
 export interface S3StoreOptions extends S3ClientOptions {
   /** Objects per page of a listing. Default: 1,000, the most that S3 returns. */
@@ -31,7 +32,14 @@ export class S3Store implements ObjectStore {
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    await this.#client.send({ method: 'PUT', name, body: bytes });
+    for (let attempt = 1; attempt <= UPLOADS_MAX; attempt++) {
+      const { headers } = await this.#client.send({ method: 'PUT', name, body: bytes });
+      // S3 confirms an upload with an ETag. Without one, the response may be a proxy's.
+      const stored = headers.etag === undefined ? await this.get(name) : bytes;
+      if (stored !== undefined && Buffer.compare(stored, bytes) === 0) return;
+    }
+    const message = `Cannot write ${this.location}/${name}: the server accepts the upload, but does not store it.`;
+    throw new BackupError('DESTINATION_UNAVAILABLE', message);
   }
 
   async create(name: string, bytes: Uint8Array): Promise<boolean> {

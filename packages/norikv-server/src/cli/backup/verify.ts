@@ -39,6 +39,7 @@ const verify = async (store: ObjectStore, at: string | undefined): Promise<Verif
   const { verifyRepository } = await import('../../backup/repository/verify.js');
   const { describeTransfer, ProgressLine } = await import('./progress.js');
   const id = at === undefined ? undefined : (await selectBackup(await Repository.open(store), at)).id;
+  (await import('../../adapters/process/garbage-limit.js')).limitGarbage();
   const line = new ProgressLine();
   const startMs = performance.now();
   const onProgress = (bytes: number): void =>

@@ -183,3 +183,28 @@ test.each([MARKER, 'objects/'])('a file that has grown is reported without being
   expect((await verifyRepository(archive.store)).damage).toMatchObject([{ file: name }]);
   expect(totalBytes(archive.store.takeReads(''))).toBeLessThan(100_000);
 });
+
+test('one wrong read of any file during a prune breaks no kept backup', async () => {
+  const intact = await prepare();
+  await intact.backUp(await intact.open(), (model) => Promise.all(intact.groups.map((group) => model.snapshot(group))));
+  for (const { name } of await intact.store.all('')) {
+    const archive = intact.on(intact.fs.kill());
+    const writer = await archive.open();
+    const get = archive.store.get.bind(archive.store);
+    archive.store.get = async (each, part) => {
+      if (each !== name) return get(each, part);
+      archive.store.get = get;
+      return Uint8Array.of(1);
+    };
+    await writer.prune(olderThan(5000)).catch(({ code }) => expect(code).toBe('BACKUP_CORRUPT'));
+    archive.store.get = get;
+    expect((await archive.checkAll()).slice(-3), name).toEqual(['b5', 'b6', 'b7']);
+  }
+});
+
+test("a flipped bit in the marker's format is damage, and not a newer format", async () => {
+  const archive = await prepare();
+  const text = Buffer.from(await archive.store.get(MARKER)).toString();
+  await archive.store.put(MARKER, Buffer.from(text.replace('"format":1', '"format":3')));
+  await archive.check('b6');
+});

@@ -56,3 +56,12 @@ test('a time selects the closest earlier backup, also among misdated ones', () =
   const backups = [100, 200, 9000, 400, 1, 600, 600].map((timeMs, at) => ({ id: `b${at + 1}`, timeMs }));
   expect([250, 450, 650].map((timeMs) => findBackup(backups, { timeMs }).id)).toEqual(['b2', 'b4', 'b7']);
 });
+
+test('a weekly pair of backups is a schedule too', () => {
+  expect(
+    keptAfter(
+      range(60, (n) => 7 * (n >> 1) + (n % 2) / 100),
+      30,
+    ),
+  ).toHaveLength(10);
+});

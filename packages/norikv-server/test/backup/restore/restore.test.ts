@@ -102,6 +102,12 @@ describe('the restored directory', () => {
 
   test.each([
     { name: 'the clock', nowMs: START_MS + 9000, sourceTerm: 5, term: START_MS / 1000 + 9 },
+    {
+      name: 'the clock, if the cut is in the future',
+      nowMs: START_MS - 9e9,
+      sourceTerm: 5,
+      term: START_MS / 1000 - 9e6,
+    },
     { name: 'the cut, if the clock is behind', nowMs: 0, sourceTerm: 5, term: START_MS / 1000 },
     { name: 'a source that was itself restored', nowMs: START_MS, sourceTerm: 2e9, term: 2e9 + 1 },
   ])('takes the term of all groups from $name', async ({ nowMs, sourceTerm, term }) => {

@@ -56,3 +56,15 @@ test('reports a destination that it may not write to', async () => {
   fs.inject({ on: 'mkdir', code: 'IO_PERMISSION' });
   await expect(new DirectoryStore(fs, '/d').put('x', ONE)).rejects.toMatchObject({ code: 'DESTINATION_DENIED' });
 });
+
+test('creates a deleted directory again, but none below an empty mount point', async () => {
+  const fs = new MemoryFileSystem();
+  const store = new DirectoryStore(fs, '/d');
+  const remove = (dir) => store.delete(`${dir}/x`).then(() => fs.rmdir(`/d/${dir}`));
+  for (const dir of ['a', 'b']) await store.put(`${dir}/x`, ONE);
+  await remove('a');
+  await expect(store.put('a/x', ONE)).rejects.toMatchObject({ code: 'DESTINATION_UNAVAILABLE' });
+  await store.put('a/x', ONE);
+  for (const dir of ['a', 'b']) await remove(dir);
+  for (const _ of [1, 2]) await expect(store.put('a/x', ONE)).rejects.toThrow();
+});

@@ -137,6 +137,13 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     expect(await store.get('a')).toBeUndefined();
   });
 
+  test('repeats an upload that was confirmed without an ETag, and not stored', async () => {
+    const { store, proxy } = await open();
+    proxy.faults.push({ status: 200 });
+    await store.put('a', bytes('a'));
+    expect(await store.get('a')).toEqual(bytes('a'));
+  });
+
   test('notices a versioned bucket, and an archived object', async () => {
     const { store, proxy } = await open();
     await store.put('a', bytes('a'));

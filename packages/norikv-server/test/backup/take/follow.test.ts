@@ -138,7 +138,7 @@ test('reports a damaged manifest, continues with a full backup, and still prunes
   await store.flip((await store.all('backups/'))[3].name, 100);
   await runBusy(30 * MINUTE_MS);
   expect(notices).toEqual([expect.stringContaining('b5 is damaged')]);
-  expect([taken()[5].backup.kind, reports(), (await list())[0].id]).toEqual(['full', ['pruned', 'pruned'], 'b4']);
+  expect([taken()[5].backup.kind, reports(), (await list())[0].id]).toEqual(['full', ['pruned', 'pruned'], 'b3']);
   await end();
 });
 

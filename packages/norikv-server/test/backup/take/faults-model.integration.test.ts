@@ -18,7 +18,7 @@ const HOUR_MS = 3_600_000;
 const VERIFY_AGE_MS = 20 * HOUR_MS;
 const KEEP_MS = 8 * 24 * HOUR_MS;
 /** What two jumps forward may take from the retention: from a year behind to the true time, and on. */
-const SLACK_MS = 54 * HOUR_MS;
+const SLACK_MS = 51 * HOUR_MS;
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const STEPS = 120;
 

@@ -12,6 +12,7 @@ import { type Anchor, decodeAnchors, encodeAnchors } from './time-anchors.js';
 const ANCHORS_MAX = 64;
 /** A search passes at most so many of Raft's own entries in a row. */
 const EMPTY_ENTRIES_MAX = 1024;
+/** Only a lower bound: a restored group can start with a later time. */
 const LOG_START: Anchor = { term: 1, index: 1, timeMs: 0 };
 
 export interface GroupTimelinesDependencies {
@@ -101,9 +102,9 @@ export class GroupTimelines {
     if (before.timeMs === maxMs) return exactly(maxMs);
 
     const previous = await this.#findTimestamped(group, index, before.index, -1);
-    if (previous === 'none') return exactly(before.timeMs);
-    const minMs = Math.max(before.timeMs, previous === 'unknown' ? 0 : timestampOf(previous.data));
-    if (previous !== 'unknown' && previous.term === before.term) return exactly(minMs);
+    if (previous === 'none' && before !== LOG_START) return exactly(before.timeMs);
+    const minMs = Math.max(before.timeMs, typeof previous === 'string' ? 0 : timestampOf(previous.data));
+    if (typeof previous !== 'string' && previous.term === before.term) return exactly(minMs);
     if (after === undefined) return { minMs, maxMs };
 
     const next = await this.#findTimestamped(group, index + 1, after.index + 1, 1);

@@ -1,6 +1,7 @@
 import { Rng } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { replaceFile } from '../../../src/adapters/storage/atomic-file.js';
+import { GroupTimelines } from '../../../src/core/history/group-timelines.js';
 import { decodeAnchors, encodeAnchors } from '../../../src/core/history/time-anchors.js';
 import { areDisjoint, exactly } from '../../../src/domain/kv/timed-position.js';
 import { batchOf, GROUP, putOf, RecordedGroup } from './recorded-group.js';
@@ -43,4 +44,12 @@ test('reads and writes format 1 of the anchors', () => {
   const golden = Buffer.from('01070102ac02e807', 'hex');
   const anchors = new Map([[GROUP, [{ term: 2, index: 300, timeMs: 1000 }]]]);
   expect([Buffer.from(encodeAnchors(anchors)), decodeAnchors(golden)]).toEqual([golden, anchors]);
+});
+
+test('a restored group that has only held elections keeps the time that it started with', async () => {
+  const timelines = new GroupTimelines({
+    groups: { settledMachine: () => ({ term: 9, index: 3, timeMs: 5000 }) },
+    logHistory: () => ({ read: async (_, index) => [{ term: 6 + index, index, data: new Uint8Array(0) }] }),
+  });
+  expect(await timelines.timeAt(GROUP, 2)).toEqual(exactly(5000));
 });

@@ -18,23 +18,26 @@ export const isAmong = (certificates: readonly X509Certificate[], wanted: X509Ce
   certificates.some(({ raw }) => raw.equals(wanted.raw));
 
 /**
- * Follows the issuers of `leaf` through `candidates` for as long as there are any, and returns the chain, leaf first.
- * If a CA was renewed with the same key, the issuer that is valid now and for longest is taken.
+ * Follows the issuers of `leaf` for as long as there are any, and returns the chain, leaf first.
+ * If a CA was renewed with the same key, a valid issuer in `trusted` is taken, or else the longest-lived one.
  */
 export const buildChain = (
   leaf: X509Certificate,
-  candidates: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+  presented: readonly X509Certificate[],
   nowMs: number,
 ): X509Certificate[] => {
   const rank = (certificate: X509Certificate) => (notBeforeMs(certificate) <= nowMs ? notAfterMs(certificate) : 0);
-  const ranked = candidates.toSorted((a, b) => rank(b) - rank(a));
+  const ranked = [...trusted, ...presented].sort((a, b) => rank(b) - rank(a));
   const chain = [leaf];
   for (let last = leaf; !isSelfSigned(last); ) {
     const issuers = ranked.filter(
       (issuer) => issuer.subject === last.issuer && !isAmong(chain, issuer) && last.verify(issuer.publicKey),
     );
+    const valid = issuers.filter((each) => rank(each) > nowMs);
+    const anchors = valid.filter((each) => isAmong(trusted, each));
     // A root wins over a cross-signed copy of itself, whose own issuer may be unknown.
-    const issuer = issuers.find((each) => rank(each) > nowMs && isSelfSigned(each)) ?? issuers[0];
+    const issuer = anchors.find(isSelfSigned) ?? anchors[0] ?? valid.find(isSelfSigned) ?? issuers[0];
     if (issuer === undefined) break;
     chain.push(issuer);
     last = issuer;

@@ -63,7 +63,7 @@ export const checkCertificate = async (
       `${files.key.path} is not the key of ${files.cert.path}; install the certificate and its key together`,
     );
   }
-  const whole = buildChain(leaf, [...trusted, ...presented], nowMs);
+  const whole = buildChain(leaf, trusted, presented, nowMs);
   // Verification ends at the highest CA in `ca.crt`, which may be an intermediate.
   const anchorAt = whole.findLastIndex((certificate) => isAmong(trusted, certificate));
   const chain = anchorAt === -1 ? whole : whole.slice(0, anchorAt + 1);

@@ -70,7 +70,8 @@ describe.skipIf(lacking(runs('openssl', 'version'), 'install openssl'))('made by
   test('an intermediate CA alone is trusted, but not its sibling', async () => {
     const [ours, sibling] = [issue('ours', CA, root()), issue('sibling', CA, root())];
     const leaf = issue('n1', NODE, ours);
-    for (const chain of ['', ours.cert, ours.cert + root().cert]) {
+    const renewed = issue('ours', CA, root(), ours.key, 60);
+    for (const chain of ['', ours.cert, renewed.cert, ours.cert + root().cert]) {
       expect(await rejectionOf(filesOf(ours.cert, leaf, chain))).toBe('accepted');
       expect(await rejectionOf(filesOf(sibling.cert, leaf, chain))).toMatch(/not signed by a CA in/);
     }

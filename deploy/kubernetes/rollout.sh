@@ -28,7 +28,9 @@ evict_next() {
   candidates=$(echo "$pending" | grep -Fx "${unready:-$pending}") || fail "not ready: $unready"
   pod=$(echo "$candidates" | head -n 1)
   uid=$(kube get pod "$pod" --output 'jsonpath={.metadata.uid}') || return
-  safe_to_stop "$pod" "$(echo "$ready" | head -n 1)" > /dev/null || return
+  # A pod that has never joined holds no replica.
+  verdict=$(safe_to_stop "$pod" "$(echo "$ready" | head -n 1)" 2>&1 > /dev/null) ||
+    { [ -n "$unready" ] && echo "$verdict" | grep -q 'the cluster has no node'; } || fail "$verdict"
   printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' "$pod" |
     kube create --raw "/api/v1/namespaces/$NAMESPACE/pods/$pod/eviction" --filename - > /dev/null || return
   echo "$pod $uid"

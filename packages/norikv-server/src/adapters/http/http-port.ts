@@ -157,7 +157,7 @@ export class HttpPort implements Transport {
     if (this.#draining) return;
     this.#draining = true;
     this.#tcp.close();
-    this.#listener.requests.drain([...this.#listener.sockets].filter((socket) => !this.#upgraded.has(socket)));
+    this.#listener.requests.drain(this.#listener.unqueued.filter((socket) => !this.#upgraded.has(socket)));
     this.#events.close();
     this.#watches.drain();
     if (this.#listener.sockets.size > 0) await this.#listener.lastClosed(timeoutMs);
@@ -198,7 +198,13 @@ export class HttpPort implements Transport {
     }
     // Without a listener, a reset before the admission would end the process.
     socket.on('error', () => {});
-    const admit = (): void => this.#listener.admit(socket, start);
+    // A client may half-close while it waits. Reading in a microtask lets a request that needs no I/O be answered before
+    // the `end` event, on which Node.js drops the connection.
+    const startAndRead = (): void => {
+      start();
+      socket.read();
+    };
+    const admit = (): void => this.#listener.admit(socket, () => queueMicrotask(startAndRead));
     peekWithin(socket, this.#options.clock, this.#server.requestTimeout, () => true, admit);
   }
 

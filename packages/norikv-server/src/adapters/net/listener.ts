@@ -51,6 +51,7 @@ export class Listener {
   readonly #connections: Gauge;
   /** The port's own, so that a probe waits neither for TLS handshakes nor for a storm on the other port. */
   readonly #plaintextQueue: AdmissionQueue;
+  readonly #queued = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
 
   constructor(name: PortName, options: ListenerOptions, connections: Gauge) {
@@ -100,10 +101,17 @@ export class Listener {
   admit(socket: Socket, start: () => void): void {
     if (isTls(socket)) start();
     else {
+      this.#queued.add(socket);
       this.#plaintextQueue.pass(() => {
+        this.#queued.delete(socket);
         if (!socket.destroyed) start();
       });
     }
+  }
+
+  /** The sockets that do not wait for admission. One that does has sent a request, which a drain must still serve. */
+  get unqueued(): Socket[] {
+    return [...this.sockets].filter((socket) => !this.#queued.has(socket));
   }
 
   /** Call for each request other than a probe. A node with TLS counts the connections that do not use it. */

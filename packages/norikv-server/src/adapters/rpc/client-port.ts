@@ -188,7 +188,7 @@ export class ClientPort implements Transport {
     this.#draining = true;
     this.#tcp.close();
     this.#drainController.abort(goingAway());
-    const sockets = [...this.#listener.sockets].filter((socket) => this.#versions.get(socket) !== 'http2');
+    const sockets = this.#listener.unqueued.filter((socket) => this.#versions.get(socket) !== 'http2');
     this.#listener.requests.drain(sockets);
     for (const session of this.#sessions.values()) {
       session.http2.close();
@@ -284,7 +284,10 @@ export class ClientPort implements Transport {
     this.#versions.set(socket, version);
     if (version === 'http2') {
       // The server emits the session synchronously.
-      const open = (session: http2.ServerHttp2Session) => this.#openSession(session, socket);
+      const open = (session: http2.ServerHttp2Session) => {
+        this.#openSession(session, socket);
+        if (this.#draining) session.close();
+      };
       this.#http2.on('session', open).emit('connection', socket);
       this.#http2.off('session', open);
     } else {

@@ -59,12 +59,13 @@ test.each(KINDS)('%s serves a few at once, and the others in turn, also after a 
   await Promise.all(waiting().map((socket) => once(socket, 'data')));
 });
 
-test.each(KINDS)('%s closes waiting connections when it drains', async (_, Port, request) => {
-  const { transport, waiting } = await storm(Port, request);
+test.each(KINDS)('%s responds on waiting connections when it drains', async (_, Port, request) => {
+  const { transport, waiting, release } = await storm(Port, request);
   const sockets = waiting();
   void transport.drain(3_600_000);
+  release();
   await Promise.all(sockets.map((socket) => once(socket, 'close')));
-  expect(sockets.map(({ bytesRead }) => bytesRead)).toEqual(new Array(COUNT - 4).fill(0));
+  expect(sockets.filter(({ bytesRead }) => bytesRead > 0)).toHaveLength(COUNT - 4);
 });
 
 test('a large body and a half-closed request survive the wait', async () => {
@@ -74,11 +75,11 @@ test('a large body and a half-closed request survive the wait', async () => {
   large.write(`PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${value.length}\r\n\r\n`);
   await settle();
   large.write(`${value}GET /kv/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
-  halfClosed.end(HTTP1);
+  halfClosed.end(HTTP1.replace('livez', 'kv/b'));
   await settle();
   release();
   expect((await text(large)).endsWith(value)).toBe(true);
-  expect(await text(halfClosed)).toContain('200 OK');
+  expect(await text(halfClosed)).toContain('404 Not Found');
 });
 
 test('the HTTP port closes a connection that sends nothing', async () => {

@@ -176,7 +176,7 @@ test('two of five nodes are lost, and the survivors stay fenced until the cancel
     kind: 'recovery',
   });
 
-  // A recovery that builds on a damaged backup is repeated from the survivors alone.
+  // A recovery does not build on a damaged backup.
   const store = new RecordingStore(nodeFileSystem, join(dir, 'backups'));
   for (const { name } of await store.all('objects/')) await store.flip(name, 0);
   const { id } = (await eventually(() => recoverFrom('db4', 'db5'), WAIT)).backup;

@@ -1,12 +1,11 @@
 // Recovery from quorum loss: a backup from the survivors, without a cut.
 //
-// 1. Survey and plan. A refusal here changes nothing.
+// 1. Find the newest whole backup, survey and plan. A refusal here changes nothing.
 // 2. Fence all survivors. From then on no write enters their logs.
 // 3. Survey and plan again. Only now do the logs contain every write that the survivors will ever acknowledge.
 // 4. Hold each group on its most up-to-date replica, and copy its log to the end. The uncommitted tail is included,
 //    because a lost leader may have acknowledged it. If an election has changed a log meanwhile, return to step 3.
 // 5. Copy the snapshots, and commit a backup of kind `recovery`.
-// 6. Verify it, because it is about to be the only copy. If it builds on damage, return to step 3 without that backup.
 //
 // The survivors stay fenced however this ends, and the backup is invisible until its commit. So a recovery that failed
 // or was killed can be repeated.
@@ -31,7 +30,7 @@ const ATTEMPTS_MAX = 5;
 /** About as long as an election takes. */
 const ATTEMPT_PAUSE_MS = 1_000;
 const STILL_FENCED =
-  'No usable backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
+  'No backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
 
 export interface RecoverOptions {
   readonly source: BackupSource;
@@ -83,6 +82,7 @@ export const previewRecovery = async (options: PlanOptions): Promise<RecoveryPla
 /** Fences the survivors and stores their data. @throws BackupError, and the reason of `signal` */
 export const recover = async (options: RecoverOptions): Promise<Recovery> => {
   const { source, writer, lost, clock, signal } = options;
+  await abortable(writer.fallBack(), signal);
   const { survivors } = await abortable(previewRecovery({ ...options, latest: writer.latest }), signal);
   try {
     await abortable(Promise.all(survivors.map((nodeId) => source.node(nodeId).setFence({ lost }))), signal);
@@ -107,7 +107,7 @@ const checkFenced = ({ survivors }: ClusterSurvey, lost: readonly string[]): voi
   if (open !== undefined) throw new BackupError('BACKUP_FAILED', `The fence of node ${open} was lifted meanwhile.`);
 };
 
-/** Steps 4 to 6. Returns the reason instead if a replica no longer matches the plan, or the result is damaged. */
+/** Steps 4 and 5. Returns the reason instead if a replica no longer matches the plan. */
 const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup | string> => {
   const { source, writer, clock, randomBytes, onProgress, signal } = options;
   const draft = writer.begin();
@@ -149,9 +149,7 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   }
   // A cancellation during the copy has let the survivors acknowledge writes that this backup lacks.
   checkFenced(await abortable(surveyCluster(source), signal), plan.lost);
-  const backup = await draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
-  await abortable(writer.verify(), signal);
-  return writer.latest ?? `Backup ${backup.id} is damaged.`;
+  return draft.commit(headerOf(plan, latest, clock.now()), { isRecovery: true });
 };
 
 interface HeldSnapshot {

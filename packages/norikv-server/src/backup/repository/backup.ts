@@ -117,6 +117,8 @@ export interface BackupWriter {
   check(timeMs: number): Promise<boolean>;
   /** Reads all of `latest`, which is undefined afterwards if it is damaged. It may run beside drafts and commits. */
   verify(): Promise<void>;
+  /** Sets `latest` to the newest backup that it finds whole. For a recovery, which cannot copy everything again. */
+  fallBack(): Promise<void>;
   /** Whether a prune would remove a backup. */
   hasExpired(retention: Retention): Promise<boolean>;
   /** One draft at a time. The objects of a draft that is never committed are deleted by the next prune. */

@@ -8,7 +8,7 @@ import type { Lease } from './lease.js';
 import { deleteNotes, listNotes, noteDamage } from './notes.js';
 import { checkSize, listObjects } from './objects.js';
 import { resolveChains } from './piece-index.js';
-import { verifyRepository } from './verify.js';
+import { newestWholeId, verifyRepository } from './verify.js';
 
 /** Less than a day, so that every nightly backup reads what it builds on. */
 const VERIFY_AGE_MS = 20 * 3_600_000;
@@ -41,7 +41,6 @@ export class LatestBackup {
   readonly #lease: Lease;
   readonly #options: LatestBackupOptions;
   #state: BackupState | undefined;
-  #isDamaged = false;
   #verified: Verification | undefined;
   /** The latest known reading of the cluster's clock. */
   #clusterMs = 0;
@@ -115,13 +114,22 @@ export class LatestBackup {
     return this.#state !== undefined;
   }
 
+  /** Makes the newest whole backup the one to build on. */
+  async fallBack(): Promise<void> {
+    const began = this.#now();
+    const id = await newestWholeId(this.#store, { onProgress: () => this.#lease.assertHeld() });
+    const listing = await listBackups(this.#store);
+    const listed = listing.findLast((each) => each.id === id);
+    this.#state = listed && (await loadState(this.#store, listed, listing));
+    this.#verified = began;
+  }
+
   /** Continues with a backup that was just committed. @param isFull whether it shares no object with `state` */
   async advance(state: BackupState, isFull: boolean): Promise<void> {
     this.#clusterMs = state.timeMs;
-    if (isFull || !this.#isDamaged) this.#state = state;
+    if (isFull || this.#state !== undefined) this.#state = state;
     if (!isFull) return;
     this.#generation++;
-    this.#isDamaged = false;
     this.#verified = state.verified;
     await this.#settle([...this.#notes]);
   }
@@ -140,7 +148,7 @@ export class LatestBackup {
     const { clock, onVerifying } = this.#options;
     const [state, generation, notes] = [this.#state, this.#generation, [...this.#notes]];
     if (state === undefined) return;
-    const began = { writerMs: Math.floor(clock.now()), clusterMs: Math.floor(this.#clusterMs) };
+    const began = this.#now();
     const onProgress = (readBytes: number): void => {
       this.#lease.assertHeld();
       onVerifying?.(readBytes);
@@ -150,7 +158,7 @@ export class LatestBackup {
       (error: unknown) => (isNotFound(error) ? { file: state.name, problem: 'is missing' } : Promise.reject(error)),
     );
     if (damage !== undefined) return this.#reject(state, damage, generation);
-    if (generation !== this.#generation || this.#isDamaged) return;
+    if (generation !== this.#generation || this.#state === undefined) return;
     this.#verified = began;
     this.#proof = { sequence: state.sequence, untilMs: clock.monotonic() + PROOF_MS };
     await this.#settle(notes);
@@ -171,9 +179,12 @@ export class LatestBackup {
     if (!isCurrent) return;
     this.#state = undefined;
     this.#proof = undefined;
-    this.#isDamaged = true;
     const note = await noteDamage(this.#store, id);
     if (note !== undefined) this.#notes.add(note);
+  }
+
+  #now(): Verification {
+    return { writerMs: Math.floor(this.#options.clock.now()), clusterMs: Math.floor(this.#clusterMs) };
   }
 
   #settle(notes: readonly string[]): Promise<void> {

@@ -23,7 +23,7 @@ export const keepFor =
     if (keepMs === 0 || backups.length === 0) return backups.length;
     const limitMs = clamp(keepMs / 4, CLOCK_TOLERANCE_MS, UNUSUAL_STEP_MAX_MS);
     const intervals = backups.slice(1).map(({ timeMs }, at) => timeMs - backups[at]!.timeMs);
-    const longestMs = Math.max(limitMs, longestUsualInterval(intervals));
+    const longestMs = Math.max(limitMs, longestUsualInterval(intervals, keepMs));
     const counted = intervals.map((ms) => (Math.abs(ms) <= longestMs ? ms : Math.sign(ms) * limitMs));
     const sinceLatestMs = clamp(nowMs - backups.at(-1)!.timeMs, 0, Math.min(limitMs, HOUR_MS));
     let ageMs = counted.reduce((sum, ms) => sum + ms, sinceLatestMs);
@@ -34,10 +34,14 @@ export const keepFor =
     return expired;
   };
 
-/** Each step back shows that one long interval was a jump. */
-const longestUsualInterval = (intervals: readonly number[]): number => {
-  const jumps = intervals.filter((ms) => ms < -CLOCK_TOLERANCE_MS).length;
-  return SCHEDULE_JITTER * (intervals.toSorted((a, b) => b - a)[jumps + SCHEDULE_INTERVALS - 1] ?? 0);
+/** That is the median, or a longer one that recurs, such as a weekend, and is too short to empty the history. */
+const longestUsualInterval = (intervals: readonly number[], keepMs: number): number => {
+  const sorted = intervals.toSorted((a, b) => b - a);
+  // Each step back shows that one long interval was a jump.
+  const rank = intervals.filter((ms) => ms < -CLOCK_TOLERANCE_MS).length + SCHEDULE_INTERVALS - 1;
+  const medianMs = sorted[Math.max(rank, sorted.length >> 1)] ?? 0;
+  const recurringMs = sorted.filter((ms) => ms <= keepMs / 4)[rank] ?? 0;
+  return SCHEDULE_JITTER * Math.max(medianMs, recurringMs);
 };
 
 const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value));

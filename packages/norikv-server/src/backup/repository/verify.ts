@@ -65,6 +65,16 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
   return { ...verifier.report(new Set(remaining.map(({ name }) => name))), readBytes };
 };
 
+/** The ID of the newest backup that is whole. It reads the others only if the latest is not. */
+export const newestWholeId = async (
+  store: ObjectStore,
+  options: Omit<VerifyOptions, 'id'> = {},
+): Promise<string | undefined> => {
+  const id = (await listBackups(store)).at(-1)?.id;
+  if (id === undefined || (await verifyRepository(store, { ...options, id })).backups[0]?.isWhole) return id;
+  return (await verifyRepository(store, options)).backups.findLast(({ isWhole }) => isWhole)?.id;
+};
+
 /** An object, and the pieces in it that a backup adds. */
 interface ObjectStep {
   readonly kind: 'object';

@@ -112,6 +112,10 @@ class Writer implements BackupWriter {
     return this.#await(this.#latest.verify());
   }
 
+  fallBack(): Promise<void> {
+    return this.#await(this.#latest.fallBack());
+  }
+
   async hasExpired(retention: Retention): Promise<boolean> {
     return countRemovable(await listBackups(this.#dependencies.store), retention) > 0;
   }

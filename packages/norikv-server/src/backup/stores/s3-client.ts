@@ -164,7 +164,7 @@ export class S3Client {
     const isOk = status >= 200 && status < 300;
     // A server may send its status before it fails, and a proxy may send a page of its own.
     const isPage =
-      name !== undefined &&
+      (name !== undefined || this.#hasServed) &&
       headers.etag === undefined &&
       (method === 'PUT'
         ? body.length > 0

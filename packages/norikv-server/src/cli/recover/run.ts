@@ -6,6 +6,7 @@ import { groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
 import { cancelRecovery, previewRecovery, type Recovery, recover } from '../../backup/recover/recover.js';
 import type { Backup } from '../../backup/repository/backup.js';
 import { Repository } from '../../backup/repository/repository.js';
+import { newestWholeId } from '../../backup/repository/verify.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { sleep } from '../../core/time/waiting.js';
 import type { BackupSource } from '../../ports/backup.js';
@@ -18,6 +19,7 @@ import { CommandFailure } from '../failure.js';
 import { quoted, writeJson, writeOut } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
+import { formatBytes } from '../units.js';
 import { describeCancellation, describePlan, describeRecovery, planJson, restoreCommandOf } from './report.js';
 
 /** After a signal, the command waits this long for a destination that does not respond. */
@@ -58,7 +60,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
   });
 };
 
-/** The backup that a writer would continue. Writes nothing to the destination. */
+/** The newest whole backup. Writes nothing to the destination. */
 const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup | undefined> => {
   const line = new ProgressLine();
   try {
@@ -71,7 +73,10 @@ const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup
       );
     }
     const last = (await repository.list()).at(-1);
-    if (last !== undefined) return (await repository.read(last.id)).backup;
+    const onProgress = (bytes: number): void => line.update(() => `Verified ${formatBytes(bytes)}`);
+    const id = await newestWholeId(store, { onProgress }).finally(() => line.end());
+    if (id !== last?.id) line.note(`WARNING: The latest backup is damaged. The newest whole one is: ${id ?? 'none'}.`);
+    if (id !== undefined) return (await repository.read(id)).backup;
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     if (error.code === 'BACKUP_CORRUPT') line.note(`The latest backup cannot be used. ${error.message}`);

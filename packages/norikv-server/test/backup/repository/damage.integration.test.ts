@@ -208,3 +208,12 @@ test("a flipped bit in the marker's format is damage, and not a newer format", a
   await archive.store.put(MARKER, Buffer.from(text.replace('"format":1', '"format":3')));
   await archive.check('b6');
 });
+
+test('a writer can fall back to the newest whole backup, and build on it', async () => {
+  const archive = await prepare();
+  await archive.store.flip((await archive.store.all('backups/'))[4].name, 100);
+  const writer = await archive.open();
+  await writer.fallBack();
+  expect(writer.latest.id).toBe('b4');
+  await archive.check((await archive.backUp(writer, (model) => model.append(G1))).id);
+});

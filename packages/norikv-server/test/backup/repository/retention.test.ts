@@ -34,6 +34,7 @@ test.each([
   ['stays a year ahead', (n) => (n >= 30 ? 365 : 0)],
   ['is ten days ahead for three nights', (n) => (n >= 30 && n < 33 ? 10 : 0)],
   ['is decades behind once', (n) => (n === 30 ? -20_000 : 0)],
+  ['jumps ahead on three nights', (n) => 30 * Math.min(3, Math.max(0, n - 29))],
   ['flaps', (n) => (n >= 30 && n < 40 && n % 2 === 0 ? 365 : 0)],
   ['sticks at a time in the future', (n) => (n >= 30 && n < 40 ? 365 - n : 0)],
 ])('a clock that %s costs at most one nightly backup, and pruning goes on', (_, errorAt) => {

@@ -33,8 +33,8 @@ const start = async () => {
 test('a backup reads the data that it builds on every 20 hours, and once even if it prunes', async () => {
   const { run, cluster } = await start();
   const copies = [];
-  for (const hours of [1, 18, 1, 19, 24, -5, 24, 24, 24]) copies.push((await run(hours)).copies);
-  expect(copies).toEqual([0, 0, 1, 0, 1, 1, 1, 1, 1]);
+  for (const hours of [1, 18, 1, 19, 24, -5, 24, 24, 24, 24, 24]) copies.push((await run(hours)).copies);
+  expect(copies).toEqual([0, 0, 1, 0, 1, 1, 1, 1, 1, 1, 1]);
   expect(await run(24, 50 * HOUR_MS)).toMatchObject({ pruned: { keptBackups: 3 }, copies: 1 });
   cluster.write();
   cluster.compact();

@@ -198,8 +198,8 @@ export class HttpPort implements Transport {
     }
     // Without a listener, a reset before the admission would end the process.
     socket.on('error', () => {});
-    // A client may half-close while it waits. Reading in a microtask lets a request that needs no I/O be answered before
-    // the `end` event, on which Node.js drops the connection.
+    // A client may half-close while it waits. Reading in a microtask lets a request that needs no I/O be answered
+    // before the `end` event, on which Node.js drops the connection.
     const startAndRead = (): void => {
       start();
       socket.read();

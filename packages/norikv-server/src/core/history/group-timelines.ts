@@ -29,7 +29,7 @@ export interface GroupTimelinesDependencies {
  * The applied state has the time at its own position, and entries have timestamps. That leaves two gaps: the entry may
  * be truncated, and a new leader's timestamps may be behind the group's time. *Anchors* close both. They hold the time
  * before and after the first timestamped entry of each term, and of each loaded or installed state. A rollback starts a
- * new term, so an anchor separates the two histories even when the log no longer does.
+ * new term, so an anchor separates the two histories even after the log is truncated.
  *
  * Invariants:
  *
@@ -123,7 +123,7 @@ export class GroupTimelines {
     const log = this.#deps.logHistory();
     for (let index = start; index !== end; index += step) {
       const entries = await log.read(group, index, index, 1).catch((error: unknown) => {
-        // Whoever needs the entry's content reports the failure.
+        // A reader that needs the entry's content reports the failure.
         if (!(error instanceof NodeError)) throw error;
       });
       const entry = entries?.[0];

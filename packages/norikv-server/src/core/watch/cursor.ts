@@ -12,7 +12,7 @@ const FORMAT = 1;
 const CHECKSUM_BYTES = 4;
 /**
  * Takes the place of the cluster ID in a cursor with times. To an older release, such a cursor is from another cluster.
- * After a downgrade its consumer therefore gets `COMPACTED` and reloads, whereas a new format would stop it for good.
+ * After a downgrade its consumer therefore gets `COMPACTED` and reloads, whereas a new format would keep failing.
  */
 const TIMED = new TextEncoder().encode('norikv-cursor-v2');
 const WORD_BYTES = 4;

@@ -44,9 +44,9 @@ running=$(echo "$backups" | grep -Evw 'Complete|Failed') || true
 # The jobs of an interrupted run say nothing about this one.
 kube delete job norikv-verify norikv-restore --ignore-not-found --cascade=foreground
 run_job verify "$1"
-# The job also fails for damage that this backup does not need, so its log decides.
+echo "$result" | grep -qw Complete || fail "The backup could not be verified. $UNCHANGED"
 id=$(echo "$log" | sed -n 's/^Whole: \(b[0-9]*\)$/\1/p')
-[ -n "$id" ] || fail "The backup could not be verified. $UNCHANGED"
+[ -n "$id" ] || fail "The log of the job names no whole backup. $UNCHANGED"
 
 kube delete statefulset norikv --ignore-not-found --cascade=foreground
 kube delete pvc --selector "$NODES"

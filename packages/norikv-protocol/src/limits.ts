@@ -41,8 +41,10 @@ export const LIMITS = Object.freeze({
   integerMax: Number.MAX_SAFE_INTEGER,
 } as const);
 
-/** The `protocol_revision` of this release, and the first one with transactions and watch. */
+/** The first `protocol_revision` with transactions and watch. */
 export const PROTOCOL_REVISION = 1;
+/** The first `protocol_revision` with expiry events, puts that keep the expiry, and lock queues. */
+export const EXPIRY_REVISION = 2;
 
 /** Default ports of a node. */
 export const PORTS = Object.freeze({

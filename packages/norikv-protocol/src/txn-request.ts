@@ -11,7 +11,14 @@ export type TxnCheckFields =
 
 /** One write of a transaction. A `ttlMs` of 0 means no expiry. */
 export type TxnWriteFields =
-  | { readonly kind: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly ttlMs: number }
+  | {
+      readonly kind: 'put';
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly ttlMs: number;
+      /** Keeps the key's expiry. `ttlMs` must be 0. */
+      readonly keepTtl?: boolean;
+    }
   | { readonly kind: 'delete'; readonly key: Uint8Array }
   | {
       readonly kind: 'increment';
@@ -32,7 +39,8 @@ export interface TxnFields {
 
 /** In the order of their numbers, which start at 1. */
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
-const WRITE_KINDS = ['put', 'delete', 'increment', 'touch'] as const;
+const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put'] as const;
+const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 const writeTxn = ({ checks, reads, writes }: TxnFields, to: FieldWriter): void => {
@@ -46,7 +54,7 @@ const writeTxn = ({ checks, reads, writes }: TxnFields, to: FieldWriter): void =
   for (const key of reads) to.element(2, key);
   for (const write of writes) {
     const nested = to.enter(3);
-    to.integer(1, WRITE_KINDS.indexOf(write.kind) + 1);
+    to.integer(1, write.kind === 'put' && write.keepTtl ? PUT_KEEP_TTL : WRITE_KINDS.indexOf(write.kind) + 1);
     to.bytes(2, write.key);
     if (write.kind === 'put') to.bytes(3, write.value);
     if (write.kind !== 'delete') to.integer(4, write.ttlMs);
@@ -133,11 +141,18 @@ class TxnRequestDecoder extends FieldReader {
     this.leave(outerEnd);
     const kind =
       WRITE_KINDS[number - 1] ??
-      invalid(`writes[${position}].kind is ${number}: allowed are 1 (put), 2 (delete), 3 (increment), 4 (touch)`);
+      invalid(
+        `writes[${position}].kind is ${number}: allowed are 1 (put), 2 (delete), 3 (increment), 4 (touch), ` +
+          '5 (put that keeps the TTL)',
+      );
     if (kind !== 'put' && value.length > 0) invalid(`writes[${position}].value is not allowed for the kind ${kind}`);
     if (kind === 'increment') return { kind, key, by, min, max, ttlMs };
     if (by !== 0n || min !== undefined || max !== undefined) {
       invalid(`writes[${position}]: by, min and max are not allowed for the kind ${kind}`);
+    }
+    if (number === PUT_KEEP_TTL) {
+      if (ttlMs !== 0) invalid(`writes[${position}].ttl_ms is not allowed for a put that keeps the TTL`);
+      return { kind: 'put', key, value, ttlMs, keepTtl: true };
     }
     if (kind === 'put') return { kind, key, value, ttlMs };
     if (kind === 'touch') return { kind, key, ttlMs };

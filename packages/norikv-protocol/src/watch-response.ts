@@ -4,7 +4,7 @@ import { type Allocate, encodeFields, type FieldWriter } from './field-writer.js
 
 /** One change of a `WatchResponse`. */
 export interface WatchChangeFields {
-  readonly kind: 'put' | 'delete' | 'touch';
+  readonly kind: 'put' | 'delete' | 'touch' | 'expire';
   readonly key: Uint8Array;
   /** Empty except for a put. */
   readonly value: Uint8Array;
@@ -20,10 +20,12 @@ export interface WatchBatchFields {
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;
+  /** Whether the stream sends expiries. */
+  readonly expiries?: boolean;
 }
 
 /** In the order of their numbers, which start at 1. */
-const KINDS = ['put', 'delete', 'touch'] as const;
+const KINDS = ['put', 'delete', 'touch', 'expire'] as const;
 const FIELD_NAMES = ['', 'kinds', 'keys', 'values', 'terms', 'indexes', 'expiries_ms', 'cursor'];
 const utf8Encoder = /* @__PURE__ */ new TextEncoder();
 const utf8Decoder = /* @__PURE__ */ new TextDecoder();
@@ -48,6 +50,7 @@ export const encodeWatchResponse = (batch: WatchBatchFields, allocate?: Allocate
     to.integer(8, batch.synced ? 1 : 0);
     to.integer(9, batch.reset ? 1 : 0);
     to.integer(10, batch.unreachableGroups);
+    to.integer(11, batch.expiries ? 1 : 0);
   };
   return encodeFields(utf8Encoder.encode(batch.cursor), write, allocate);
 };
@@ -69,6 +72,7 @@ class WatchResponseDecoder extends FieldReader {
     let synced = false;
     let reset = false;
     let unreachableGroups = 0;
+    let expiries = false;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
@@ -76,9 +80,10 @@ class WatchResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 8) synced = this.uint32(tag & 7) !== 0;
       else if (tag >>> 3 === 9) reset = this.uint32(tag & 7) !== 0;
       else if (tag >>> 3 === 10) unreachableGroups = this.uint32(tag & 7);
+      else if (tag >>> 3 === 11) expiries = this.uint32(tag & 7) !== 0;
       else this.#readColumn(tag >>> 3, tag & 7);
     }
-    return { changes: this.#changes(), cursor, synced, reset, unreachableGroups };
+    return { changes: this.#changes(), cursor, synced, reset, unreachableGroups, ...(expiries && { expiries }) };
   }
 
   #readColumn(field: number, wire: number): void {

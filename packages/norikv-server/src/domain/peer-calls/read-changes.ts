@@ -13,7 +13,7 @@ import { readDataGroup } from './group-id.js';
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
 const STATUSES = ['ok', 'unavailable', 'missing', 'diverged'] as const;
-const CHANGE_KINDS = ['put', 'delete', 'touch'] as const;
+const CHANGE_KINDS = ['put', 'delete', 'touch', 'expire'] as const;
 const FLAG = { confirm: 1, hasPosition: 2 } as const;
 
 /** Asks which of these groups the callee leads. */

@@ -130,7 +130,8 @@ export type ClusterView = Message<"norikv.v1.ClusterView"> & {
   shardReplicas: number[];
 
   /**
-   * What the sending node understands. From 1 on: transactions and watch.
+   * What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
+   * the expiry, and lock queues.
    *
    * @generated from field: uint32 protocol_revision = 12;
    */

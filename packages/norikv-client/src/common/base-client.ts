@@ -25,7 +25,7 @@ import type {
 } from './types.js';
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
 import { toJson, toText } from './values.js';
-import type { Watch, WatchOptions } from './watch-types.js';
+import type { ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
 
 export const NO_OPTIONS = Object.freeze({});
 
@@ -162,12 +162,20 @@ export abstract class BaseClient {
   abstract scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
 
   /**
+   * A watch that also delivers one change of kind `expire` for each key that expires.
+   *
+   * The iterator throws `UNIMPLEMENTED` if a node is too old for that, or holds the feature level.
+   */
+  watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
+  /**
    * Iterates over the changes of keys and prefixes, in batches and in order per shard. The watch starts with the first
-   * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. Expiry causes no change.
+   * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. For expiry events, pass
+   * `expiries: true`.
    *
    * The iterator throws `COMPACTED` if the changes after its cursor are no longer available.
    */
-  watch(options: WatchOptions, extra?: never): Watch {
+  watch(options: WatchOptions, extra?: never): Watch;
+  watch(options: WatchOptions, extra?: never): Watch<ChangeOrExpiry> {
     return this.#recipes.watch(this.#backend.checkCall(options, WATCH, extra), {});
   }
 

@@ -156,7 +156,7 @@ export const TXN_TOUCH = strict("txn({ writes: [{ type: 'touch', key, ttlMs }] }
 export const INCREMENT = strict('increment(key, { by: 1 })', 'by min max ttlMs timeoutMs signal');
 export const WATCH = strict(
   "watch({ prefix: 'user:' })",
-  'key keys prefix prefixes initial cursor progressIntervalMs signal',
+  'key keys prefix prefixes initial expiries cursor progressIntervalMs signal',
 );
 export const LOCK = strict('lock(key, { ttlMs: 10_000 })', 'ttlMs value timeoutMs signal');
 export const LIVE_MAP = strict(

@@ -5,7 +5,7 @@ import { errorText, NoriError } from './errors.js';
 import { backoffMs, isTransient } from './retry.js';
 import { Wait } from './wait.js';
 import { toWatchRequest, type WatchRequest } from './watch-request.js';
-import type { Change, Watch, WatchBatch, WatchOptions } from './watch-types.js';
+import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchBatch } from './watch-types.js';
 
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 1_000;
@@ -42,8 +42,11 @@ export interface FeedPolicy {
   readonly isPatient?: boolean;
 }
 
+type Batch = WatchBatch<ChangeOrExpiry>;
+
 /** Copies the change out of its message, so that keeping it does not keep the others. */
-const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields): Change => {
+const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields): ChangeOrExpiry => {
+  if (kind === 'expire') return { kind, key: new Uint8Array(key), version, expiresAtMs };
   const change: Change =
     kind === 'put'
       ? { kind, key: new Uint8Array(key), value: new Uint8Array(value), version }
@@ -51,14 +54,18 @@ const toChange = ({ kind, key, value, version, expiresAtMs }: WatchChangeFields)
   return expiresAtMs === 0 ? change : { ...change, expiresAtMs };
 };
 
-const toBatch = (message: Uint8Array): WatchBatch => {
-  const { changes, cursor, synced, reset, unreachableGroups } = decodeWatchResponse(message);
+const toBatch = (message: Uint8Array, request: WatchRequest): Batch => {
+  const { changes, cursor, synced, reset, unreachableGroups, expiries } = decodeWatchResponse(message);
+  // An older node ignores the request for expiries.
+  if (request.expiries && !expiries) {
+    throw new NoriError('UNIMPLEMENTED', 'The node is too old to send expiry events; upgrade all nodes');
+  }
   return { changes: changes.map(toChange), cursor: cursor || undefined, synced, reset, unreachableGroups };
 };
 
-type Status = Pick<WatchBatch, 'cursor' | 'synced' | 'unreachableGroups'>;
+type Status = Pick<Batch, 'cursor' | 'synced' | 'unreachableGroups'>;
 
-const isNews = ({ changes, reset, cursor, synced, unreachableGroups }: WatchBatch, last: Status | undefined): boolean =>
+const isNews = ({ changes, reset, cursor, synced, unreachableGroups }: Batch, last: Status | undefined): boolean =>
   changes.length > 0 ||
   reset ||
   last === undefined ||
@@ -88,7 +95,7 @@ const DONE = Object.freeze({ done: true, value: undefined });
  *
  * This is not a generator, because a generator's `return()` waits for a pending `next()`, which may never resolve.
  */
-export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Watch {
+export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Watch<ChangeOrExpiry> {
   readonly #scope: ClientScope;
   readonly #open: StreamOpener<Stream>;
   readonly #policy: FeedPolicy;
@@ -115,7 +122,12 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #partialSinceMs: number | undefined;
 
   /** @throws NoriError `INVALID_ARGUMENT` */
-  constructor(scope: ClientScope, open: StreamOpener<Stream>, options: WatchOptions, policy: FeedPolicy = {}) {
+  constructor(
+    scope: ClientScope,
+    open: StreamOpener<Stream>,
+    options: Partial<ExpiryWatchOptions>,
+    policy: FeedPolicy = {},
+  ) {
     this.#scope = scope;
     this.#open = open;
     this.#policy = policy;
@@ -125,8 +137,8 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#wait = new Wait(scope.clock);
   }
 
-  next(): Promise<IteratorResult<WatchBatch, void>> {
-    const step = (): Promise<IteratorResult<WatchBatch, void>> => this.#step();
+  next(): Promise<IteratorResult<Batch, void>> {
+    const step = (): Promise<IteratorResult<Batch, void>> => this.#step();
     const result = this.#pending === undefined ? step() : this.#pending.then(step);
     const release = (): void => {
       if (this.#pending === settled) this.#pending = undefined;
@@ -136,7 +148,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     return result;
   }
 
-  async return(): Promise<IteratorResult<WatchBatch, void>> {
+  async return(): Promise<IteratorResult<Batch, void>> {
     this.#isDone = true;
     this.#stop(new NoriError('CANCELLED', 'The watch was closed'));
     return DONE;
@@ -146,12 +158,12 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     return this;
   }
 
-  async #step(): Promise<IteratorResult<WatchBatch, void>> {
+  async #step(): Promise<IteratorResult<Batch, void>> {
     if (this.#isDone) return DONE;
     let stopDeadline: (() => void) | undefined;
     try {
       if (this.#leave === undefined) stopDeadline = this.#start();
-      let batch: WatchBatch | undefined;
+      let batch: Batch | undefined;
       while (batch === undefined) batch = await this.#poll();
       const { cursor, synced, unreachableGroups } = batch;
       this.#status = { cursor, synced, unreachableGroups };
@@ -197,7 +209,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   }
 
   /** Reads once. Returns the batch for the consumer, if there is one. */
-  async #poll(): Promise<WatchBatch | undefined> {
+  async #poll(): Promise<Batch | undefined> {
     if (this.#stream === undefined && this.#failures > 1) {
       const { random } = this.#scope.clock;
       await this.#wait.sleep(backoffMs(this.#failures - 1, RECONNECT_MIN_MS, RECONNECT_MAX_MS, random));
@@ -206,7 +218,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     try {
       this.#stream ??= this.#open({ ...this.#request, cursor: this.#cursor }, this.#previous);
       const message = await this.#wait.for(this.#read(this.#stream));
-      return message && this.#accept(toBatch(message));
+      return message && this.#accept(toBatch(message, this.#request));
     } catch (error) {
       if (this.#wait.error !== undefined) throw this.#wait.error;
       return this.#recover(toFailure(error));
@@ -235,7 +247,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     });
   }
 
-  #accept(batch: WatchBatch): WatchBatch | undefined {
+  #accept(batch: Batch): Batch | undefined {
     // A stream that fails again before it has caught up keeps its backoff.
     if (batch.synced) this.#failures = 0;
     this.#timeouts = 0;
@@ -250,7 +262,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   }
 
   /** Returns the batch that reports the interruption, unless that is needless. Throws a permanent failure. */
-  #recover(failure: NoriError): WatchBatch | undefined {
+  #recover(failure: NoriError): Batch | undefined {
     const { code } = failure;
     this.#disconnect(failure);
     this.#failure = failure;

@@ -37,4 +37,13 @@ export type {
   Version,
 } from './types.js';
 export { compareVersions, formatVersion, parseVersion } from './version.js';
-export type { Change, Watch, WatchBatch, WatchOptions, WatchRanges } from './watch-types.js';
+export type {
+  Change,
+  ChangeOrExpiry,
+  ExpireChange,
+  ExpiryWatchOptions,
+  Watch,
+  WatchBatch,
+  WatchOptions,
+  WatchRanges,
+} from './watch-types.js';

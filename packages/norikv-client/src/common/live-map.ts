@@ -4,7 +4,7 @@ import { ExpiryTracker } from './expiry-tracker.js';
 import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
 import type { GetResult } from './types.js';
 import { toEntry, toText } from './values.js';
-import type { Change, Watch, WatchBatch, WatchRanges } from './watch-types.js';
+import type { ChangeOrExpiry, Watch, WatchBatch, WatchRanges } from './watch-types.js';
 
 /** Options of `liveMap`. */
 export interface LiveMapOptions extends WatchRanges {
@@ -36,7 +36,7 @@ type Entries = Map<string, GetResult>;
 export class WatchedMap implements LiveMap {
   readonly #client: RecipeClient;
   readonly #options: LiveMapOptions;
-  readonly #feed: Watch;
+  readonly #feed: Watch<ChangeOrExpiry>;
   readonly #expiries: ExpiryTracker;
   readonly #leave: () => void;
   #entries: Entries = new Map();
@@ -147,7 +147,7 @@ export class WatchedMap implements LiveMap {
   }
 
   /** Returns whether readers can see a difference. */
-  #apply({ changes, cursor, synced, reset }: WatchBatch): boolean {
+  #apply({ changes, cursor, synced, reset }: WatchBatch<ChangeOrExpiry>): boolean {
     if (reset) this.#loading = new Map();
     let hasChanged = false;
     for (const change of changes) hasChanged = this.#applyChange(change) || hasChanged;
@@ -167,7 +167,7 @@ export class WatchedMap implements LiveMap {
     for (const [key, { expiresAtMs }] of loaded) this.#expiries.set(key, expiresAtMs);
   }
 
-  #applyChange(change: Change): boolean {
+  #applyChange(change: ChangeOrExpiry): boolean {
     const entries = this.#loading ?? this.#entries;
     const key = this.#toName(change.key);
     // A delete or touch may concern a key that has been dropped as expired.

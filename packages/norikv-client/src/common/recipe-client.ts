@@ -2,7 +2,7 @@ import type { FeedPolicy } from './change-feed.js';
 import type { ClientScope } from './client-scope.js';
 import type { Txn, TxnResult } from './txn-types.js';
 import type { Bytes, DeleteOptions, DeleteResult, GetResult, OperationOptions } from './types.js';
-import type { Watch, WatchOptions } from './watch-types.js';
+import type { ChangeOrExpiry, ExpiryWatchOptions, Watch } from './watch-types.js';
 
 /** A client, as its locks and live maps see it. */
 export interface RecipeClient {
@@ -10,7 +10,7 @@ export interface RecipeClient {
   get(key: Bytes, options: OperationOptions): Promise<GetResult | undefined>;
   delete(key: Bytes, options: DeleteOptions): Promise<DeleteResult>;
   txn(txn: Txn, options: OperationOptions): Promise<TxnResult>;
-  watch(options: WatchOptions, policy: FeedPolicy): Watch;
+  watch(options: Partial<ExpiryWatchOptions>, policy: FeedPolicy): Watch<ChangeOrExpiry>;
 }
 
 /** Locks and live maps notice a lost stream after three of these. */

@@ -4,13 +4,14 @@ import { checkArray, checkInteger } from './checks.js';
 import { invalidArgument } from './errors.js';
 import { unpooledRows } from './rows.js';
 import type { Bytes } from './types.js';
-import type { WatchOptions } from './watch-types.js';
+import type { ExpiryWatchOptions } from './watch-types.js';
 
 /** The fields of a `WatchRequest`. */
 export interface WatchRequest {
   readonly keys: Uint8Array[];
   readonly prefixes: Uint8Array[];
   readonly initial: boolean;
+  readonly expiries: boolean;
   /** Empty for none. */
   readonly cursor: string;
   readonly progressIntervalMs: number;
@@ -37,8 +38,8 @@ const toCursor = (cursor: unknown, initial: boolean): string => {
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
-export const toWatchRequest = (options: WatchOptions): WatchRequest => {
-  const { initial = false, progressIntervalMs = LIMITS.watchProgressMsDefault } = options;
+export const toWatchRequest = (options: Partial<ExpiryWatchOptions>): WatchRequest => {
+  const { initial = false, expiries = false, progressIntervalMs = LIMITS.watchProgressMsDefault } = options;
   const keys = listOf('keys', options.key, options.keys);
   const prefixes = listOf('prefixes', options.prefix, options.prefixes);
   const count = keys.length + prefixes.length;
@@ -48,11 +49,13 @@ export const toWatchRequest = (options: WatchOptions): WatchRequest => {
     throw invalidArgument(`The watch has ${count} keys and prefixes; the limit is ${LIMITS.watchRangesMax}`);
   }
   if (typeof initial !== 'boolean') throw invalidArgument('initial must be true or false');
+  if (typeof expiries !== 'boolean') throw invalidArgument('expiries must be true or false');
   checkInteger('progressIntervalMs', progressIntervalMs, LIMITS.watchProgressMsMin, LIMITS.watchProgressMsMax);
   return {
     keys: keys.map(unpooledRows.toKey),
     prefixes: prefixes.map(toPrefix),
     initial,
+    expiries,
     cursor: toCursor(options.cursor, initial),
     progressIntervalMs,
   };

@@ -21,21 +21,39 @@ export interface WatchOptions extends WatchRanges {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of a `watch` that may deliver expiries. */
+export interface ExpiryWatchOptions extends WatchOptions {
+  /** Also deliver a change of kind `expire` when a key expires. Fails with `UNIMPLEMENTED` below feature level 8. */
+  readonly expiries: boolean | undefined;
+}
+
 /** A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. */
 export type Change = {
   readonly key: Uint8Array;
   readonly version: Version;
-  /** When the key expires, in Unix milliseconds. Absent if it does not. The expiry itself causes no change. */
+  /** When the key expires, in Unix milliseconds. Absent if it does not. */
   readonly expiresAtMs?: number;
 } & (
   | { readonly kind: 'put'; readonly value: Uint8Array }
   | { readonly kind: 'delete' | 'touch'; readonly value?: never }
 );
 
+/** A key has expired. Only a watch with `expiries` has these. The version and expiry are those of the expired value. */
+export interface ExpireChange {
+  readonly kind: 'expire';
+  readonly key: Uint8Array;
+  readonly version: Version;
+  readonly expiresAtMs: number;
+  readonly value?: never;
+}
+
+/** A change of a watch with `expiries`. */
+export type ChangeOrExpiry = Change | ExpireChange;
+
 /** One step of a watch. */
-export interface WatchBatch {
+export interface WatchBatch<C extends ChangeOrExpiry = Change> {
   /** Possibly none. The changes of one transaction or atomic batch are always in one batch. */
-  readonly changes: Change[];
+  readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
   readonly cursor: string | undefined;
   /** The watch has caught up and is connected. */
@@ -47,9 +65,9 @@ export interface WatchBatch {
 }
 
 /** The batches of a watch. It can be consumed once. */
-export interface Watch {
-  next(): Promise<IteratorResult<WatchBatch, void>>;
+export interface Watch<C extends ChangeOrExpiry = Change> {
+  next(): Promise<IteratorResult<WatchBatch<C>, void>>;
   /** Ends the watch, and any pending `next()`. Leaving a `for await` loop calls it. */
-  return(): Promise<IteratorResult<WatchBatch, void>>;
-  [Symbol.asyncIterator](): Watch;
+  return(): Promise<IteratorResult<WatchBatch<C>, void>>;
+  [Symbol.asyncIterator](): Watch<C>;
 }

@@ -100,6 +100,7 @@ export const watchRequest = (request: WatchRequest) =>
     ...scalar(3, request.initial),
     ...bytes(4, new TextEncoder().encode(request.cursor)),
     ...scalar(5, request.progressIntervalMs),
+    ...scalar(6, request.expiries),
   ]);
 
 /** The fields of an `ErrorDetail` that callers see. */

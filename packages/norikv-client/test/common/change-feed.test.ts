@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import type { WatchBatch, WatchOptions } from '../../src/index.js';
-import { change, ScriptedClient } from '../support/scripted-client.js';
+import type { ChangeOrExpiry, ExpiryWatchOptions, WatchBatch } from '../../src/index.js';
+import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
 const INTERRUPTED = { changes: [], synced: false, reset: false, unreachableGroups: 0 };
 
 /** Consumes a watch in the background. */
-const consume = (options: WatchOptions = {}) => {
+const consume = (options: Partial<ExpiryWatchOptions> = {}) => {
   const client = new ScriptedClient();
   const feed = client.watch({ prefix: '', progressIntervalMs: 1_000, ...options });
-  const batches: WatchBatch[] = [];
+  const batches: WatchBatch<ChangeOrExpiry>[] = [];
   const ended = (async () => {
     for await (const batch of feed) batches.push(batch);
   })().catch((error: unknown) => error);
@@ -40,6 +40,17 @@ test('requests the initial state again if it was incomplete', async () => {
   await client.fail('UNAVAILABLE');
   expect(batches[1]).toEqual({ ...INTERRUPTED, cursor: undefined });
   expect(client.streams[1]!.request).toMatchObject({ initial: true, cursor: '' });
+});
+
+test('delivers expiries, and nothing from a stream that does not confirm them', async () => {
+  const { client, batches, ended } = consume({ expiries: true });
+  await client.send({ changes: [change('expire', 'a', 5)], expiries: true });
+  await client.fail('UNAVAILABLE');
+  await client.send({ changes: [change('put', 'b')], expiries: false });
+  expect(await ended).toMatchObject({ code: 'UNIMPLEMENTED' });
+  expect(batches.flatMap(({ changes }) => changes)).toStrictEqual([
+    { kind: 'expire', key: utf8('a'), version: VERSION, expiresAtMs: 5 },
+  ]);
 });
 
 test('a silent stream is lost after three intervals, and the next one after six', async () => {
@@ -116,6 +127,7 @@ test.each<[object, RegExp]>([
   [{ prefixes: new Array(1025).fill('a') }, /limit is 1024/],
   [{ key: 'a', cursor: '' }, /cursor is empty/],
   [{ key: 'a', initial: 'false' }, /initial must be/],
+  [{ key: 'a', expiries: 'false' }, /expiries must be/],
   [{ key: 'a', progressIntervalMs: 199 }, /progressIntervalMs is 199/],
 ])('rejects invalid options at once: %#', (options, message) => {
   expect(() => new ScriptedClient().watch(options)).toThrow(message);

@@ -7,7 +7,7 @@ import { ClientScope } from '../../src/common/client-scope.js';
 import { NoriError, type NoriErrorCode } from '../../src/common/errors.js';
 import type { RecipeClient } from '../../src/common/recipe-client.js';
 import type { WatchRequest } from '../../src/common/watch-request.js';
-import type { WatchOptions } from '../../src/common/watch-types.js';
+import type { ExpiryWatchOptions } from '../../src/common/watch-types.js';
 
 export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const VERSION = { term: 1, index: 1 };
@@ -74,7 +74,7 @@ export class ScriptedClient implements RecipeClient {
   readonly delete = vi.fn<RecipeClient['delete']>(async () => ({ deleted: true, version: VERSION }));
   readonly txn = vi.fn<RecipeClient['txn']>();
 
-  watch(options: WatchOptions, policy?: FeedPolicy): ChangeFeed {
+  watch(options: Partial<ExpiryWatchOptions>, policy?: FeedPolicy): ChangeFeed {
     const open = (request: WatchRequest) => this.streams[this.streams.push(new ScriptedStream(request)) - 1]!;
     return new ChangeFeed<WatchStream>(this.scope, open, options, policy);
   }

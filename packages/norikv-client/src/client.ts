@@ -7,6 +7,8 @@ import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
+import { putKeepingTtl } from './common/keep-ttl.js';
+import type { WriteRow } from './common/rows.js';
 import type {
   BatchOperation,
   BatchOptions,
@@ -26,7 +28,7 @@ import type {
 } from './common/types.js';
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
-import { Operation, type OperationRow } from './operation.js';
+import { Operation } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
@@ -135,7 +137,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     return this.#submit(operation, shard, options) as Promise<BatchResult[]>;
   }
 
-  async #batchSeparately(rows: readonly OperationRow[], options: OperationOptions): Promise<BatchResult[]> {
+  async #batchSeparately(rows: readonly WriteRow[], options: OperationOptions): Promise<BatchResult[]> {
     const settled = await Promise.allSettled(
       rows.map((row) => this.#write(() => row, options) as Promise<BatchResult>),
     );
@@ -190,10 +192,12 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     }
   }
 
-  #write(makeRow: () => OperationRow, options: OperationOptions, traceparent?: string): Promise<unknown> {
+  #write(makeRow: () => WriteRow, options: OperationOptions, traceparent?: string): Promise<unknown> {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
-      const operation = new Operation(makeRow(), true, 0);
+      const row = makeRow();
+      if (row.keepTtl) return putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent));
+      const operation = new Operation(row, true, 0);
       return this.#submit(operation, this.#shardOf(operation.key), options, traceparent);
     } catch (error) {
       return Promise.reject(asNoriError(error));
@@ -213,9 +217,10 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     request: Uint8Array,
     isWrite: boolean,
     options: OperationOptions,
+    traceparent?: string,
   ): Promise<TxnResultFields> {
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
-    return this.#submit(operation, this.#shardOf(key), options) as Promise<TxnResultFields>;
+    return this.#submit(operation, this.#shardOf(key), options, traceparent) as Promise<TxnResultFields>;
   }
 
   #submit(

@@ -2,7 +2,7 @@
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import { BATCH_DELETE, BATCH_PUT } from './common/call-options.js';
 import { invalidArgument, NoriError } from './common/errors.js';
-import { rowBuilders } from './common/rows.js';
+import { rowBuilders, type WriteRow } from './common/rows.js';
 import type { BatchOperation } from './common/types.js';
 import type { OperationRow } from './operation.js';
 import { Slab } from './slab.js';
@@ -21,7 +21,7 @@ export const txnRow = (key: Uint8Array, request: Uint8Array, isWrite: boolean): 
   ifVersion: undefined,
 });
 
-export const batchRows = (operations: readonly BatchOperation[]): OperationRow[] => {
+export const batchRows = (operations: readonly BatchOperation[]): WriteRow[] => {
   if (!Array.isArray(operations)) throw invalidArgument('batch takes an array of operations');
   // `Array.from` visits the holes of a sparse array, which `map` would skip.
   return Array.from(operations, (operation: BatchOperation, at) => {
@@ -32,7 +32,7 @@ export const batchRows = (operations: readonly BatchOperation[]): OperationRow[]
 };
 
 /** Checks that the rows fit in one atomic request. Returns their common shard. */
-export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8Array) => number): number => {
+export const checkAtomic = (rows: readonly WriteRow[], shardOf: (key: Uint8Array) => number): number => {
   if (rows.length > LIMITS.frameRowsMax) {
     throw invalidArgument(
       `The batch has ${rows.length} operations; the limit for an atomic batch is ${LIMITS.frameRowsMax}`,
@@ -40,7 +40,10 @@ export const checkAtomic = (rows: readonly OperationRow[], shardOf: (key: Uint8A
   }
   let bytes = 0;
   const shard = shardOf(rows[0]!.key);
-  rows.forEach(({ key, value }, at) => {
+  rows.forEach(({ key, value, keepTtl }, at) => {
+    if (keepTtl) {
+      throw invalidArgument(`operations[${at}] has keepTtl, which an atomic batch lacks. Use txn, or atomic: false`);
+    }
     bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
     const other = shardOf(key);
     if (other === shard) return;

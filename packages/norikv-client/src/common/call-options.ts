@@ -9,9 +9,10 @@ const anyOf = (...forms: string[]): RegExp => new RegExp(`^(${forms.join('|')})$
 /** The options whose loss changes a result, with their other names in lower case and without punctuation. */
 const NAMES = {
   ttlMs: anyOf(
-    '(with|cache|key)?ttl.*|keepttl|timetolive.*|lifetime.*|lease(id|ms)?|maxage(ms)?',
+    '(with|cache|key)?ttl.*|timetolive.*|lifetime.*|lease(id|ms)?|maxage(ms)?',
     'p?expir[eya].*|exp|[ep]x(at)?|validuntil',
   ),
+  keepTtl: /^(keep|preserve|retain)(ttl|expir).*$/,
   ifAbsent: anyOf(
     '(only|put|set|create)?if(absent|not?exists?|missing|new|nonematch)',
     '(set)?nx|absent|create(only)?|(no)?overwrite|(mustnot|unless|prev)exists?',
@@ -76,7 +77,7 @@ export interface CallShape {
 }
 
 const CONDITIONS: readonly Meaning[] = ['ifAbsent', 'ifVersion', 'ifExists'];
-const WRITE: readonly Meaning[] = ['ttlMs', ...CONDITIONS];
+const WRITE: readonly Meaning[] = ['ttlMs', 'keepTtl', ...CONDITIONS];
 const RANGE: readonly Meaning[] = ['prefix', 'gte', 'lt'];
 
 const shape = (
@@ -95,14 +96,18 @@ const shape = (
 
 const strict = (form: string, names: string): CallShape => ({ ...shape(form, names, []), isStrict: true });
 
-export const PUT = shape('put(key, value, { ttlMs: 60_000 })', 'ttlMs ifAbsent ifVersion timeoutMs signal', WRITE);
+export const PUT = shape(
+  'put(key, value, { ttlMs: 60_000 })',
+  'ttlMs keepTtl ifAbsent ifVersion timeoutMs signal',
+  WRITE,
+);
 export const GET = shape(
   "get(key, { consistency: 'stale' })",
   'consistency maxStalenessMs timeoutMs signal',
   ['maxStalenessMs', ...WRITE, ...RANGE],
   'Conditions and TTLs belong to put, and ranges to scan',
   // Programs pass one object to get and put. Common words such as `from` mean a range only in a scan or delete.
-  /^(ttlMs|ifAbsent|ifVersion|from|to|min|max)$/,
+  /^(ttlMs|keepTtl|ifAbsent|ifVersion|from|to|min|max)$/,
 );
 export const DELETE = shape(
   'delete(key, { ifVersion: version })',
@@ -112,7 +117,7 @@ export const DELETE = shape(
 );
 export const UPDATE = shape(
   'update(key, (entry) => value, { ttlMs: 60_000 })',
-  'ttlMs timeoutMs signal',
+  'ttlMs keepTtl timeoutMs signal',
   WRITE,
   'It sets its own condition; check the entry in the function',
 );
@@ -129,7 +134,7 @@ export const BATCH = /* @__PURE__ */ shape(
 );
 export const BATCH_PUT = /* @__PURE__ */ shape(
   "batch([{ type: 'put', key, value, ttlMs: 60_000 }])",
-  'type key value ttlMs ifAbsent ifVersion',
+  'type key value ttlMs keepTtl ifAbsent ifVersion',
   WRITE,
 );
 export const BATCH_DELETE = /* @__PURE__ */ shape(
@@ -146,7 +151,7 @@ export const TXN_OPTIONS = shape(TXN.form, 'timeoutMs signal', WRITE, USE_CHECKS
 export const TXN_CHECK = strict('txn({ checks: [{ key, version }] })', 'key version absent present');
 export const TXN_PUT = shape(
   "txn({ writes: [{ type: 'put', key, value }] })",
-  'type key value ttlMs',
+  'type key value ttlMs keepTtl',
   WRITE,
   USE_CHECKS,
 );

@@ -72,6 +72,13 @@ export const toMaxStaleness = ({ consistency, maxStalenessMs }: FreshnessOptions
 export const toTtl = (ttlMs: number | undefined): number =>
   ttlMs === undefined ? 0 : checkInteger('ttlMs', ttlMs, 1, LIMITS.integerMax);
 
+/** Returns whether a put keeps the key's expiry. */
+export const toKeepTtl = (keepTtl: boolean | null | undefined, ttlMs: number | undefined): boolean => {
+  if (typeof (keepTtl ?? false) !== 'boolean') throw invalidArgument('keepTtl must be true or false');
+  if (keepTtl && ttlMs !== undefined) throw invalidArgument('keepTtl and ttlMs are mutually exclusive');
+  return keepTtl === true;
+};
+
 /** Returns the `clusterId` option in lower case and without surrounding white space. */
 export const toClusterId = (clusterId: string | undefined): string | undefined => {
   if (clusterId === undefined) return undefined;

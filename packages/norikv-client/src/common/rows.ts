@@ -2,7 +2,7 @@
 // here, with an error that names the field, the limit and the value.
 import { LIMITS, OPERATION_KIND } from 'norikv-protocol';
 import type { OperationRow } from '../operation.js';
-import { toTtl, toVersion } from './checks.js';
+import { toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
 import type { Bytes, Version } from './types.js';
 
@@ -19,8 +19,14 @@ export interface Memory {
 /** Conditions and expiry of a put. */
 export interface PutConditions {
   readonly ttlMs?: number | undefined;
+  readonly keepTtl?: boolean | undefined;
   readonly ifAbsent?: boolean | undefined;
   readonly ifVersion?: Version | undefined;
+}
+
+/** A put or delete. One with `keepTtl` must be sent as a transaction. */
+export interface WriteRow extends OperationRow {
+  readonly keepTtl?: true;
 }
 
 /** Also accepts arrays from another realm, as in jest. */
@@ -90,11 +96,11 @@ export const rowBuilders = (memory: Memory) => {
     ifVersion: undefined,
   });
 
-  const putRow = (key: Bytes, value: Bytes, { ttlMs, ifAbsent, ifVersion }: PutConditions): OperationRow => {
+  const putRow = (key: Bytes, value: Bytes, { ttlMs, keepTtl, ifAbsent, ifVersion }: PutConditions): WriteRow => {
     if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
       throw invalidArgument('ifAbsent must be true or false');
     if (ifAbsent && ifVersion !== undefined) throw invalidArgument('ifAbsent and ifVersion are mutually exclusive');
-    return {
+    const row: OperationRow = {
       kind: OPERATION_KIND.put,
       key: toKey(key),
       value: toValue(value),
@@ -102,6 +108,7 @@ export const rowBuilders = (memory: Memory) => {
       ifAbsent: ifAbsent ?? false,
       ifVersion: toVersion(ifVersion),
     };
+    return toKeepTtl(keepTtl, ttlMs) ? { ...row, keepTtl: true } : row;
   };
 
   const deleteRow = (key: Bytes, ifVersion: Version | undefined): OperationRow => ({

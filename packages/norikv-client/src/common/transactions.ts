@@ -2,6 +2,7 @@ import { encodeTxnRequest, LIMITS, type TxnFields, type TxnResultFields, type Tx
 import { type CallChecker, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
 import { checkSignal, checkTimeout, toVersion } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
+import { explainOldNode } from './keep-ttl.js';
 import type { RowBuilders } from './rows.js';
 import { txnConverter } from './txn-request.js';
 import type { IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite, TxnWriteResult } from './txn-types.js';
@@ -44,6 +45,7 @@ const toWriteResult = (
 };
 
 const keyOf = ({ key }: { readonly key: Bytes }): Bytes => key;
+const keepsTtl = (write: TxnWriteFields): boolean => write.kind === 'put' && write.keepTtl === true;
 const hasBigint = (write: TxnWrite): boolean => write.type === 'increment' && typeof write.by === 'bigint';
 
 /** Implements `txn`, `increment` and `touch` for both clients. */
@@ -117,6 +119,7 @@ export class Transactions {
       const limit = LIMITS.requestBytesMax;
       throw invalidArgument(`The transaction has ${bytes} bytes including overhead; the request limit is ${limit}`);
     }
-    return this.#send(key, request, fields.writes.length > 0, options);
+    const response = this.#send(key, request, fields.writes.length > 0, options);
+    return fields.writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
   }
 }

@@ -1,7 +1,7 @@
 // Validates a transaction and converts it to the fields of a `TxnRequest`.
 import { LIMITS, type TxnCheckFields, type TxnFields, type TxnWriteFields } from 'norikv-protocol';
 import { type CallChecker, TXN, TXN_CHECK, TXN_DELETE, TXN_INCREMENT, TXN_PUT, TXN_TOUCH } from './call-options.js';
-import { checkArray, toTtl, toVersion } from './checks.js';
+import { checkArray, toKeepTtl, toTtl, toVersion } from './checks.js';
 import { invalidArgument, valueText } from './errors.js';
 import type { RowBuilders } from './rows.js';
 import type { Increment, Txn, TxnCheck, TxnWrite } from './txn-types.js';
@@ -51,8 +51,14 @@ export const txnConverter = ({ toKey, toValue }: RowBuilders, checkCall: CallChe
   const toWrite = (write: TxnWrite, at: number): TxnWriteFields => {
     switch (write?.type) {
       case 'put': {
-        const { key, value, ttlMs } = checkCall(write, TXN_PUT);
-        return { kind: 'put', key: toKey(key), value: toValue(value), ttlMs: toTtl(ttlMs) };
+        const { key, value, ttlMs, keepTtl } = checkCall(write, TXN_PUT);
+        return {
+          kind: 'put',
+          key: toKey(key),
+          value: toValue(value),
+          ttlMs: toTtl(ttlMs),
+          keepTtl: toKeepTtl(keepTtl, ttlMs),
+        };
       }
       case 'delete':
         return { kind: 'delete', key: toKey(checkCall(write, TXN_DELETE).key) };

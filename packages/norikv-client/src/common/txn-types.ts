@@ -20,7 +20,14 @@ export interface Increment<By extends number | bigint = number | bigint> {
 
 /** One write of a transaction. A touch with `ttlMs: null` removes the expiry. */
 export type TxnWrite =
-  | { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes; readonly ttlMs?: number | undefined }
+  | {
+      readonly type: 'put';
+      readonly key: Bytes;
+      readonly value: Bytes;
+      readonly ttlMs?: number | undefined;
+      /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. */
+      readonly keepTtl?: boolean | undefined;
+    }
   | { readonly type: 'delete'; readonly key: Bytes }
   | ({ readonly type: 'increment'; readonly key: Bytes } & Increment)
   | { readonly type: 'touch'; readonly key: Bytes; readonly ttlMs: number | null };

@@ -44,6 +44,8 @@ export interface OperationOptions {
 export interface PutOptions extends OperationOptions {
   /** The time to live in milliseconds, a positive integer. Default: no expiry. */
   readonly ttlMs?: number | undefined;
+  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
+  readonly keepTtl?: boolean | undefined;
   /** Write only if the key does not exist; otherwise `ALREADY_EXISTS`. */
   readonly ifAbsent?: boolean | undefined;
   /** Write only if the key has this version; otherwise `VERSION_MISMATCH`. */
@@ -61,8 +63,10 @@ export interface DeleteOptions extends OperationOptions {
 
 /** Options of `update` and `updateJson`. The deadline covers all rounds, including the time spent in the function. */
 export interface UpdateOptions extends OperationOptions {
-  /** The time to live of the new value in milliseconds. Default: no expiry, even if the former value had one. */
+  /** The time to live of the new value in milliseconds. Default: no expiry, unless `keepTtl` is set. */
   readonly ttlMs?: number | undefined;
+  /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
+  readonly keepTtl?: boolean | undefined;
 }
 
 /** Computes a key's new value from its entry, which is undefined if the key does not exist. May run several times. */
@@ -94,6 +98,8 @@ export type BatchOperation =
       readonly key: Bytes;
       readonly value: Bytes;
       readonly ttlMs?: number | undefined;
+      /** Only with `atomic: false`. For an atomic write, use `txn`. */
+      readonly keepTtl?: boolean | undefined;
       readonly ifAbsent?: boolean | undefined;
       readonly ifVersion?: Version | undefined;
     }

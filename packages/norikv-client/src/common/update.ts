@@ -1,6 +1,6 @@
 // The read-modify-write loop behind `update` and `updateJson`.
 import { AbortRegistry } from './abort-registry.js';
-import { checkSignal, checkTimeout, toTtl } from './checks.js';
+import { checkSignal, checkTimeout, toKeepTtl, toTtl } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { errorText, invalidArgument, NoriError } from './errors.js';
 import { backoffMs } from './retry.js';
@@ -38,11 +38,12 @@ export const runUpdate = async (
   host: UpdateHost,
   givenKey: Bytes,
   updater: Updater,
-  { ttlMs, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
+  { ttlMs, keepTtl, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
 ): Promise<GetResult> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
   toTtl(ttlMs);
+  toKeepTtl(keepTtl, ttlMs);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   let conflicts = 0;
@@ -85,7 +86,7 @@ export const runUpdate = async (
     const value = unpooledRows.toValue(result);
     const sentMs = clock.now();
     try {
-      const { version } = await host.put(key, value, { ...condition, ttlMs, timeoutMs: timeLeft(), signal });
+      const { version } = await host.put(key, value, { ...condition, ttlMs, keepTtl, timeoutMs: timeLeft(), signal });
       return { value, version };
     } catch (error) {
       const { code } = error as NoriError;

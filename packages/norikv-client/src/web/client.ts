@@ -8,6 +8,7 @@ import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
+import { putKeepingTtl } from '../common/keep-ttl.js';
 import { unpooledRows } from '../common/rows.js';
 import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../common/scan-pages.js';
 import { withOwnValues } from '../common/transactions.js';
@@ -146,6 +147,7 @@ export class NoriClient extends BaseClient {
 
   async #put(key: Bytes, value: Bytes, options: PutOptions, traceparent: string): Promise<PutResult> {
     const row = putRow(key, value, options);
+    if (row.keepTtl) return putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent));
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     return this.#call({ method: 'Put', key: row.key, value: row.value, request, decode }, options, traceparent);
@@ -157,10 +159,16 @@ export class NoriClient extends BaseClient {
     return { get: (...args) => this.#get(...args, traceparent), put: (...args) => this.#put(...args, traceparent) };
   }
 
-  #sendTxn(key: Uint8Array, value: Uint8Array, isWrite: boolean, options: OperationOptions): Promise<TxnResultFields> {
+  #sendTxn(
+    key: Uint8Array,
+    value: Uint8Array,
+    isWrite: boolean,
+    options: OperationOptions,
+    traceparent: string = activeTraceparent(),
+  ): Promise<TxnResultFields> {
     const request = isWrite ? (identity: Identity) => txnRequest(value, identity) : txnRequest(value, undefined);
     const decode = (response: Uint8Array) => withOwnValues(decodeTxnResponse(response));
-    return this.#call({ method: 'Txn', key, value, request, decode }, options, activeTraceparent());
+    return this.#call({ method: 'Txn', key, value, request, decode }, options, traceparent);
   }
 
   #pages(range: ScanRange, timeoutMs: number | undefined): ScanSource {

@@ -112,7 +112,7 @@ test('unrelated properties cause one warning, with their names escaped', () => {
   const { check, warnings } = checker();
   for (let call = 0; call < 3; call++) check({ ttlMs: 1, user: 1, '\n\x1b\x9b': 1, unset: undefined }, PUT);
   expect(warnings).toEqual([
-    'NoriKV: put ignores "user", "\\n\\u001b\\u009b"; it takes ttlMs, ifAbsent, ifVersion, timeoutMs, signal',
+    'NoriKV: put ignores "user", "\\n\\u001b\\u009b"; it takes ttlMs, keepTtl, ifAbsent, ifVersion, timeoutMs, signal',
   ]);
 });
 

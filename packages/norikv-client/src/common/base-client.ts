@@ -182,6 +182,8 @@ export abstract class BaseClient {
   /**
    * Keeps a copy of the watched keys in memory, and drops those that expire. Resolves when it has the initial state.
    * Close it when you no longer need it.
+   *
+   * @throws NoriError `DEADLINE_EXCEEDED` if the load makes no progress for the client's timeout
    */
   async liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap> {
     return WatchedMap.open(this.#recipes, this.#backend.checkCall(options, LIVE_MAP, extra));

@@ -1,6 +1,7 @@
 import { decodeWatchResponse, type WatchChangeFields } from 'norikv-protocol';
 import { checkSignal } from './checks.js';
 import type { ClientScope } from './client-scope.js';
+import { ConsumerLag } from './consumer-lag.js';
 import { errorText, NoriError } from './errors.js';
 import { backoffMs, isTransient } from './retry.js';
 import { Wait } from './wait.js';
@@ -14,11 +15,17 @@ const SILENT_INTERVALS = 3;
 const DOUBLINGS_MAX = 6;
 /** After a pause of the process, timers run before the sockets are read. A timeout waits this long for the latter. */
 const POLL_MS = 10;
+/** A response that nothing follows for this long was the last one that waited for the consumer. */
+const QUIET_MS = 50;
+/** How long only nodes of another cluster must respond before a watch ends. Its own may just be restarting. */
+const CLUSTER_GONE_MS = 15_000;
 
 /** One `Kv.Watch` call. */
 export interface WatchStream {
   /** A shorter limit on silence before the feed's first batch, if nothing else would detect a frozen node in time. */
   readonly startTimeoutMs?: number | undefined;
+  /** After a failure: the `CLUSTER_MISMATCH` of a foreign node, if no node of the client's own cluster responds. */
+  mismatch(): NoriError | undefined;
   /**
    * Resolves to the next response, or to undefined when only a part of it has arrived. The stream reads ahead by a
    * bounded amount. It ends only by rejecting.
@@ -83,7 +90,8 @@ const DONE = Object.freeze({ done: true, value: undefined });
  * The batches of one watch, across any number of streams. Each `next()` does this until it has a batch:
  *
  * 1. Open a stream unless there is one, from the cursor of the last batch that was returned.
- * 2. Read one response, and drop it if it says nothing new.
+ * 2. Read one response, and drop it if it says nothing new. If the consumer may be behind, look ahead: a response that
+ *    others already follow is not synced, whatever it was when the node sent it.
  * 3. If the stream fails with a transient error or is silent for too long, close it, return one empty batch that is not
  *    synced, and continue on another node after a backoff.
  *
@@ -102,11 +110,14 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal | undefined;
   readonly #wait: Wait;
+  readonly #lag: ConsumerLag;
   #leave: (() => void) | undefined;
   #isDone = false;
   /** The latest `next()`, while it is pending. Concurrent calls are served in order. */
   #pending: Promise<unknown> | undefined;
   #stream: Stream | undefined;
+  /** The read that was started to look ahead. */
+  #ahead: Promise<Uint8Array | undefined> | undefined;
   #previous: Stream | undefined;
   #stopSilenceTimer: (() => void) | undefined;
   #cursor: string;
@@ -120,6 +131,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #wasRefused = false;
   /** Since when the stream has reported unreachable groups. */
   #partialSinceMs: number | undefined;
+  /** How often the feed has abandoned the current initial state because of them. */
+  #restarts = 0;
+  /** Since when only nodes of another cluster have responded. */
+  #foreignSinceMs: number | undefined;
 
   /** @throws NoriError `INVALID_ARGUMENT` */
   constructor(
@@ -135,6 +150,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#signal = checkSignal(options.signal);
     this.#cursor = this.#request.cursor;
     this.#wait = new Wait(scope.clock);
+    this.#lag = new ConsumerLag(scope.clock);
   }
 
   next(): Promise<IteratorResult<Batch, void>> {
@@ -204,7 +220,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   #disconnect(failure?: NoriError): void {
     this.#stream?.close(failure);
     this.#previous = this.#stream ?? this.#previous;
-    this.#stream = undefined;
+    this.#stream = this.#ahead = undefined;
     this.#partialSinceMs = undefined;
   }
 
@@ -216,15 +232,40 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     }
     if (this.#wait.error !== undefined) throw this.#wait.error;
     try {
+      if (this.#stream === undefined) this.#lag.reset();
       this.#stream ??= this.#open({ ...this.#request, cursor: this.#cursor }, this.#previous);
-      const message = await this.#wait.for(this.#read(this.#stream));
-      return message && this.#accept(toBatch(message, this.#request));
+      const message = await this.#wait.for(this.#lag.wait(this.#read(this.#stream)));
+      if (message === undefined) return undefined;
+      const batch = this.#accept(toBatch(message, this.#request));
+      if (!batch?.synced || !this.#lag.mayBeBehind || !(await this.#hasMore(this.#stream))) return batch;
+      return batch.changes.length > 0 || batch.reset ? { ...batch, synced: false } : undefined;
     } catch (error) {
       if (this.#wait.error !== undefined) throw this.#wait.error;
       return this.#recover(toFailure(error));
     } finally {
       this.#stopSilenceTimer?.();
     }
+  }
+
+  /** Whether more data or the end of the stream follows at once. */
+  async #hasMore(stream: Stream): Promise<boolean> {
+    this.#stopSilenceTimer?.();
+    const hasMore = await this.#wait.for(
+      this.#lag.wait(
+        new Promise<boolean>((resolve) => {
+          const onMore = (): void => resolve(true);
+          (this.#ahead = stream.read()).then(onMore, onMore);
+          this.#afterSilence(QUIET_MS, () => resolve(false));
+        }),
+      ),
+    );
+    if (!hasMore) this.#lag.reset();
+    return hasMore;
+  }
+
+  #afterSilence(silenceMs: number, callback: () => void): void {
+    const { clock } = this.#scope;
+    this.#stopSilenceTimer = clock.after(silenceMs, () => (this.#stopSilenceTimer = clock.after(POLL_MS, callback)));
   }
 
   get #silenceMs(): number {
@@ -234,15 +275,13 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   }
 
   #read(stream: Stream): Promise<Uint8Array | undefined> {
-    const { clock } = this.#scope;
     const silenceMs = this.#silenceMs;
     return new Promise((resolve, reject) => {
-      stream.read().then(resolve, reject);
-      this.#stopSilenceTimer = clock.after(silenceMs, () => {
-        this.#stopSilenceTimer = clock.after(POLL_MS, () => {
-          this.#timeouts++;
-          reject(new NoriError('DEADLINE_EXCEEDED', `The node was silent for ${silenceMs} ms`));
-        });
+      (this.#ahead ?? stream.read()).then(resolve, reject);
+      this.#ahead = undefined;
+      this.#afterSilence(silenceMs, () => {
+        this.#timeouts++;
+        reject(new NoriError('DEADLINE_EXCEEDED', `The node was silent for ${silenceMs} ms`));
       });
     });
   }
@@ -252,11 +291,15 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     if (batch.synced) this.#failures = 0;
     this.#timeouts = 0;
     this.#isInterrupted = this.#wasRefused = false;
-    // The node may be isolated, while another one reaches all groups.
-    if (batch.unreachableGroups === 0 || batch.cursor === undefined) this.#partialSinceMs = undefined;
-    else {
-      const nowMs = this.#scope.clock.now();
-      if (nowMs - (this.#partialSinceMs ??= nowMs) > this.#silenceMs) this.#disconnect();
+    this.#foreignSinceMs = undefined;
+    if (batch.cursor !== undefined) this.#restarts = 0;
+    // The node may be isolated, while another one reaches all groups. An initial state starts over there, so the feed
+    // waits twice as long each time.
+    const nowMs = this.#scope.clock.now();
+    if (batch.unreachableGroups === 0) this.#partialSinceMs = undefined;
+    else if (nowMs - (this.#partialSinceMs ??= nowMs) > this.#silenceMs * 2 ** this.#restarts) {
+      this.#restarts = Math.min(this.#restarts + 1, DOUBLINGS_MAX);
+      this.#disconnect();
     }
     return isNews(batch, this.#status) ? batch : undefined;
   }
@@ -264,6 +307,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   /** Returns the batch that reports the interruption, unless that is needless. Throws a permanent failure. */
   #recover(failure: NoriError): Batch | undefined {
     const { code } = failure;
+    const mismatch = this.#stream?.mismatch();
     this.#disconnect(failure);
     this.#failure = failure;
     // The token may have been replaced since the stream was opened.
@@ -273,6 +317,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     }
     if (code === 'COMPACTED' && this.#policy.reloads) this.#cursor = '';
     else if (!isTransient(code) && code !== 'CLUSTER_MISMATCH') throw failure;
+    const nowMs = this.#scope.clock.now();
+    if (mismatch === undefined) this.#foreignSinceMs = undefined;
+    // The first failure may be followed by a pause of the consumer, during which the feed tries no other node.
+    else if (this.#failures > 0 && nowMs - (this.#foreignSinceMs ??= nowMs) >= CLUSTER_GONE_MS) throw mismatch;
     this.#failures++;
     if (this.#status === undefined || this.#isInterrupted) return undefined;
     this.#isInterrupted = true;

@@ -1,10 +1,13 @@
 import { checkSignal } from './checks.js';
 import { errorText, invalidArgument, type NoriError } from './errors.js';
+import { probeExpiries } from './expiry-probe.js';
 import { ExpiryTracker } from './expiry-tracker.js';
+import { LoadDeadline } from './load-deadline.js';
 import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
 import type { GetResult } from './types.js';
 import { toEntry, toText } from './values.js';
-import type { ChangeOrExpiry, Watch, WatchBatch, WatchRanges } from './watch-types.js';
+import { toWatchRequest } from './watch-request.js';
+import type { ChangeOrExpiry, Watch, WatchBatch, WatchOptions, WatchRanges } from './watch-types.js';
 
 /** Options of `liveMap`. */
 export interface LiveMapOptions extends WatchRanges {
@@ -18,7 +21,7 @@ export interface LiveMapOptions extends WatchRanges {
 
 /** A copy of the watched keys in memory, by their whole key. Keys that are not UTF-8 are left out. */
 export interface LiveMap extends ReadonlyMap<string, GetResult> {
-  /** The contents may be out of date: the watch is not synced, or has ended. */
+  /** The contents may be out of date: the watch is not synced or has ended, or expired keys have yet to be dropped. */
   readonly stale: boolean;
   /** The error that ended the updates, such as a revoked token. */
   readonly error: NoriError | undefined;
@@ -27,39 +30,58 @@ export interface LiveMap extends ReadonlyMap<string, GetResult> {
 }
 
 type Entries = Map<string, GetResult>;
+type Batch = WatchBatch<ChangeOrExpiry>;
+
+/** What a map needs while its cluster has no expiry events. */
+interface Fallback {
+  readonly tracker: ExpiryTracker;
+  readonly stopProbe: () => void;
+  isLate: boolean;
+  /** Set while the tracker waits for the map to catch up. */
+  onSynced?: (() => void) | undefined;
+}
 
 /**
  * Applies a watch to a map. The initial state is collected aside, at the start and after each `reset`, and replaces the
  * contents with the first batch that has a cursor. Each batch is applied in one synchronous step, so readers never see
  * a part of a transaction or of a reload. Entries are replaced, never modified.
+ *
+ * The watch asks for expiry events. While the cluster has none, an {@link ExpiryTracker} finds the expired keys.
  */
 export class WatchedMap implements LiveMap {
   readonly #client: RecipeClient;
   readonly #options: LiveMapOptions;
-  readonly #feed: Watch<ChangeOrExpiry>;
-  readonly #expiries: ExpiryTracker;
+  readonly #watched: WatchOptions;
   readonly #leave: () => void;
+  #feed: Watch<ChangeOrExpiry>;
+  #fallback: Fallback | undefined;
+  /** The position of the contents. Undefined during the first load. */
+  #cursor: string | undefined;
   #entries: Entries = new Map();
   #loading: Entries | undefined = new Map();
   #isSynced = false;
   #error: NoriError | undefined;
   /** Why the map was closed. */
   #closed: NoriError | true | undefined;
-  #isNotifying = false;
   #hasWarned = false;
 
   /** Resolves when the map has the initial state. */
   static async open(client: RecipeClient, options: LiveMapOptions): Promise<LiveMap> {
     const map = new WatchedMap(client, options);
+    const deadline = new LoadDeadline(client.scope, (error) => map.#abort(error));
     try {
       while (map.#loading !== undefined) {
-        const { value } = await map.#feed.next();
+        await map.#read((batch) => {
+          deadline.record(batch);
+          map.#apply(batch);
+        });
         if (map.#closed !== undefined) throw map.#closed;
-        map.#apply(value!);
       }
     } catch (error) {
       map.close();
       throw error;
+    } finally {
+      deadline.stop();
     }
     // The callbacks may refer to the variable that the caller has yet to assign.
     client.scope.clock.after(0, () => void map.#follow());
@@ -73,17 +95,15 @@ export class WatchedMap implements LiveMap {
     }
     this.#client = client;
     this.#options = { onChange, onError };
-    const watch = { key, keys, prefix, prefixes, initial: true, progressIntervalMs: RECIPE_PROGRESS_MS };
-    this.#feed = client.watch(watch, { reloads: true });
-    this.#expiries = new ExpiryTracker(client, (expired) => this.#drop(expired));
-    this.#leave = client.scope.join('live map', checkSignal(signal), (error) => {
-      this.#closed ??= error;
-      this.close();
-    });
+    // The caller may reuse its arrays, and later watches need the same ranges.
+    const request = toWatchRequest({ key, keys, prefix, prefixes });
+    this.#watched = { keys: request.keys, prefixes: request.prefixes, progressIntervalMs: RECIPE_PROGRESS_MS };
+    this.#feed = this.#watch(undefined);
+    this.#leave = client.scope.join('live map', checkSignal(signal), (error) => this.#abort(error));
   }
 
   get stale(): boolean {
-    return !this.#isSynced;
+    return !this.#isSynced || this.#fallback?.isLate === true;
   }
 
   get error(): NoriError | undefined {
@@ -127,27 +147,94 @@ export class WatchedMap implements LiveMap {
     for (const [key, entry] of this.#entries) callback.call(thisArg, entry, key, this);
   }
 
+  #watch(cursor: string | undefined): Watch<ChangeOrExpiry> {
+    const options = { ...this.#watched, initial: true, expiries: this.#fallback === undefined, cursor };
+    return this.#client.watch(options, { reloads: true, isPatient: this.#cursor !== undefined });
+  }
+
+  /** Continues with a new watch, after `cursor` or with the initial state. */
+  #replaceFeed(cursor?: string): void {
+    void this.#feed.return();
+    this.#feed = this.#watch(cursor);
+  }
+
+  /** Waits for one batch, and passes it on unless its watch has been replaced or closed. */
+  async #read(onBatch: (batch: Batch) => void): Promise<void> {
+    const feed = this.#feed;
+    try {
+      const { value } = await feed.next();
+      if (value && feed === this.#feed && this.#closed === undefined) onBatch(value);
+    } catch (error) {
+      if (feed !== this.#feed || this.#closed !== undefined) return;
+      if ((error as NoriError).code !== 'UNIMPLEMENTED' || this.#fallback !== undefined) throw error;
+      this.#reload(this.#createFallback());
+    }
+  }
+
+  #createFallback(): Fallback {
+    const catchUp = (): Promise<void> =>
+      new Promise((resolve) => {
+        fallback.onSynced = resolve;
+        // A new stream is synced only when it has the writes before its start. A reload replaces all keys anyway.
+        if (this.#loading === undefined) this.#replaceFeed(this.#cursor);
+      });
+    const update = (expired: readonly string[], isLate: boolean): void => {
+      const wasStale = this.stale;
+      fallback.isLate = isLate;
+      for (const key of expired) this.#entries.delete(key);
+      if (expired.length > 0 || this.stale !== wasStale) this.#notify();
+    };
+    const fallback: Fallback = {
+      tracker: new ExpiryTracker(this.#client, { catchUp, update }),
+      stopProbe: probeExpiries(this.#client, this.#watched, () => this.#reload(undefined)),
+      isLate: false,
+    };
+    return fallback;
+  }
+
+  /** Changes how the map learns of expiries. It loads the keys again, because earlier expiries have no event. */
+  #reload(fallback: Fallback | undefined): void {
+    const wasStale = this.stale;
+    this.#setFallback(fallback);
+    this.#isSynced = false;
+    this.#loading = new Map();
+    this.#replaceFeed();
+    if (!wasStale) this.#notify();
+  }
+
+  #setFallback(fallback: Fallback | undefined): void {
+    this.#fallback?.tracker.close();
+    this.#fallback?.stopProbe();
+    this.#fallback = fallback;
+  }
+
   async #follow(): Promise<void> {
     try {
-      for await (const batch of this.#feed) if (this.#closed === undefined && this.#apply(batch)) this.#notify();
+      while (this.#closed === undefined) await this.#read((batch) => this.#apply(batch) && this.#notify());
     } catch (error) {
-      const wasSynced = this.#isSynced;
+      const wasStale = this.stale;
       this.#error = error as NoriError;
       this.#stop();
       this.#report('A live map is no longer updated', error);
-      if (wasSynced) this.#notify();
+      if (!wasStale) this.#notify();
     }
+  }
+
+  #abort(error: NoriError): void {
+    this.#closed ??= error;
+    this.#stop();
   }
 
   #stop(): void {
     this.#isSynced = false;
     this.#leave();
-    this.#expiries.close();
+    this.#setFallback(undefined);
     void this.#feed.return();
   }
 
   /** Returns whether readers can see a difference. */
-  #apply({ changes, cursor, synced, reset }: WatchBatch<ChangeOrExpiry>): boolean {
+  #apply({ changes, cursor, synced, reset }: Batch): boolean {
+    const wasStale = this.stale;
     if (reset) this.#loading = new Map();
     let hasChanged = false;
     for (const change of changes) hasChanged = this.#applyChange(change) || hasChanged;
@@ -155,27 +242,33 @@ export class WatchedMap implements LiveMap {
       hasChanged = cursor !== undefined;
       if (hasChanged) this.#swap(this.#loading);
     }
-    hasChanged ||= synced !== this.#isSynced;
-    this.#isSynced = synced;
-    return hasChanged;
+    this.#cursor = cursor ?? this.#cursor;
+    const fallback = this.#fallback;
+    // A catch-up for the tracker makes the map stale only if it is late.
+    if (synced || cursor === undefined || fallback?.onSynced === undefined) this.#isSynced = synced;
+    if (synced && fallback?.onSynced !== undefined) {
+      fallback.onSynced();
+      fallback.onSynced = undefined;
+    }
+    return hasChanged || this.stale !== wasStale;
   }
 
   #swap(loaded: Entries): void {
     this.#entries = loaded;
     this.#loading = undefined;
-    this.#expiries.clear();
-    for (const [key, { expiresAtMs }] of loaded) this.#expiries.set(key, expiresAtMs);
+    this.#fallback?.tracker.clear();
+    for (const [key, { expiresAtMs }] of loaded) this.#fallback?.tracker.set(key, expiresAtMs);
   }
 
   #applyChange(change: ChangeOrExpiry): boolean {
     const entries = this.#loading ?? this.#entries;
     const key = this.#toName(change.key);
-    // A delete or touch may concern a key that has been dropped as expired.
+    // The key may have been dropped as expired, or left out of the initial state.
     const value = key === undefined ? undefined : (change.value ?? entries.get(key)?.value);
     if (key === undefined || value === undefined) return false;
-    if (change.kind === 'delete') entries.delete(key);
+    if (change.kind === 'delete' || change.kind === 'expire') entries.delete(key);
     else entries.set(key, toEntry(value, change.version, change.expiresAtMs ?? 0));
-    if (this.#loading === undefined) this.#expiries.set(key, entries.get(key)?.expiresAtMs);
+    if (this.#loading === undefined) this.#fallback?.tracker.set(key, entries.get(key)?.expiresAtMs);
     return true;
   }
 
@@ -187,17 +280,6 @@ export class WatchedMap implements LiveMap {
       this.#hasWarned = true;
       return undefined;
     }
-  }
-
-  /** Keys that are confirmed by one response cause one call of `onChange`. */
-  #drop(key: string): void {
-    this.#entries.delete(key);
-    if (this.#isNotifying) return;
-    this.#isNotifying = true;
-    void Promise.resolve().then(() => {
-      this.#isNotifying = false;
-      this.#notify();
-    });
   }
 
   #notify(): void {

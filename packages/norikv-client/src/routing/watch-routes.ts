@@ -1,6 +1,7 @@
 import { hashTagOf, type KeyHasher } from 'norikv-protocol';
 import type { ClusterLink } from '../cluster-link.js';
 import type { StreamOpener } from '../common/change-feed.js';
+import type { NoriError } from '../common/errors.js';
 import type { WatchRequest } from '../common/watch-request.js';
 import { ANY_SHARD } from '../operation.js';
 import type { ResolvedOptions } from '../options.js';
@@ -31,7 +32,18 @@ export class WatchRoutes {
   }
 
   readonly open: StreamOpener<GrpcWatchStream> = (request, previous) =>
-    new GrpcWatchStream(this.#options.clock, this.#connections, this.#target(request, previous?.address), request);
+    new GrpcWatchStream(
+      this.#options.clock,
+      this.#connections,
+      this.#target(request, previous?.address),
+      request,
+      this.#mismatch,
+    );
+
+  readonly #mismatch = (): NoriError | undefined => {
+    const error = this.#link.blockingError;
+    return isMismatch(error) ? error : undefined;
+  };
 
   close(): void {
     this.#isClosed = true;

@@ -22,6 +22,7 @@ export interface WatchTarget {
 export class GrpcWatchStream implements WatchStream {
   /** Empty until the node is chosen. */
   address = '';
+  readonly mismatch: WatchStream['mismatch'];
   readonly #clock: ClientClock;
   readonly #messages: Uint8Array[] = [];
   #connection: WatchConnection | undefined;
@@ -31,7 +32,14 @@ export class GrpcWatchStream implements WatchStream {
   #error: unknown;
   #reader: { resolve(message: Uint8Array | undefined): void; reject(error: unknown): void } | undefined;
 
-  constructor(clock: ClientClock, connections: WatchConnections, target: Promise<WatchTarget>, request: WatchRequest) {
+  constructor(
+    clock: ClientClock,
+    connections: WatchConnections,
+    target: Promise<WatchTarget>,
+    request: WatchRequest,
+    mismatch: WatchStream['mismatch'],
+  ) {
+    this.mismatch = mismatch;
     this.#clock = clock;
     this.#open(connections, target, request).catch((error) => this.#end(error));
   }

@@ -34,6 +34,13 @@ export class ClusterGuard {
     return { code: 'CLUSTER_MISMATCH', message };
   }
 
+  /** Returns the failure of a foreign endpoint, unless another one last responded as the client's own cluster. */
+  mismatch(endpoints: readonly Endpoint[]): Failure | undefined {
+    if (this.id === undefined || endpoints.some(({ clusterId }) => this.accepts(clusterId))) return undefined;
+    const foreign = endpoints.find(({ clusterId }) => clusterId);
+    return foreign && this.admit(foreign, foreign.clusterId!);
+  }
+
   /** Adopts the cluster of the endpoints that have reported one. Returns the failure if they disagree. */
   choose(endpoints: readonly Endpoint[]): Failure | undefined {
     const known = endpoints.filter(({ clusterId }) => clusterId);

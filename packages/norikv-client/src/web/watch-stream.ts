@@ -50,6 +50,11 @@ export class FetchWatchStream implements WatchStream {
     return this.#take();
   }
 
+  mismatch(): NoriError | undefined {
+    const failure = this.#context.cluster.mismatch(this.#context.endpoints.all);
+    return failure && toError(failure);
+  }
+
   close(failure?: NoriError): void {
     if (failure !== undefined && isTransient(failure.code)) this.#context.endpoints.demote(this.#endpoint);
     this.#isClosed = true;
@@ -75,6 +80,7 @@ export class FetchWatchStream implements WatchStream {
       body = response.body;
       return new Uint8Array(0);
     });
+    endpoint.clusterId = clusterId ?? endpoint.clusterId;
     const mismatch = clusterId === undefined ? undefined : context.cluster.admit(endpoint, clusterId);
     if (mismatch !== undefined) throw toError(mismatch);
     if (!(result instanceof Uint8Array)) throw toError(result);

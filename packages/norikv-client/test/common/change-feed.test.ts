@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NoriError } from '../../src/common/errors.js';
 import type { ChangeOrExpiry, ExpiryWatchOptions, WatchBatch } from '../../src/index.js';
 import { change, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
@@ -79,6 +80,56 @@ test('moves on from a node that keeps reporting unreachable groups', async () =>
   }
   expect(client.streams.map(({ request }) => request.cursor)).toEqual(['', 'c']);
   expect(batches).toHaveLength(1);
+});
+
+test('also moves on during the initial state, and waits longer before each new start', async () => {
+  const { client } = consume({ initial: true });
+  const streams: number[] = [];
+  for (let i = 0; i < 13; i++) {
+    await client.send({ cursor: '', synced: false, unreachableGroups: 1 });
+    await client.advance(1_000);
+    streams.push(client.streams.length);
+  }
+  expect(streams.join('')).toBe('1111222222223');
+});
+
+test.each([
+  ['keeps up', 0, 0, false, '++++++'],
+  ['has paused', 5_000, 0, false, '-----+'],
+  ['has paused while the stream was lost', 5_000, 0, true, '------'],
+  ['is slow', 0, 200, false, '+++--+'],
+])('judges whether buffered batches are synced for a consumer that %s', async (_, pauseMs, workMs, isLost, flags) => {
+  const client = new ScriptedClient();
+  const feed = client.watch({ prefix: '' });
+  await Promise.all([feed.next(), client.send()]);
+  for (const key of 'abcdef') await client.send({ changes: [change('put', key)], cursor: key });
+  if (isLost) await client.fail('UNAVAILABLE');
+  await client.advance(pauseMs);
+  let seen = '';
+  for (const key of 'abcdef') {
+    const [{ value }] = await Promise.all([feed.next(), client.advance(key === 'f' ? 100 : workMs)]);
+    expect(value!.cursor).toBe(key);
+    seen += value!.synced ? '+' : '-';
+  }
+  expect([seen, client.clock.pending]).toEqual([flags, 0]);
+});
+
+test('ends when only another cluster has responded for 15 seconds without a break', async () => {
+  const { client, ended } = consume();
+  const mismatch = new NoriError('CLUSTER_MISMATCH', 'another cluster');
+  const failFor = async (seconds: number, state: NoriError | undefined): Promise<unknown> => {
+    client.mismatch = state;
+    for (let i = 0; i < seconds; i++) await client.fail('CLUSTER_MISMATCH').then(() => client.advance(1_000));
+    return Promise.race([ended, 'running']);
+  };
+  await client.send();
+  expect(await failFor(14, mismatch)).toBe('running');
+  expect(await failFor(20, undefined)).toBe('running');
+  expect(await failFor(14, mismatch)).toBe('running');
+  await client.send();
+  expect(await failFor(14, mismatch)).toBe('running');
+  expect(await failFor(3, mismatch)).toBe(mismatch);
+  expect(client.clock.pending).toBe(0);
 });
 
 test('only the first batch has a deadline', async () => {

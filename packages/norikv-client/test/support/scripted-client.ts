@@ -31,7 +31,10 @@ class ScriptedStream implements WatchStream {
   #wake: (() => void) | undefined;
   isClosed = false;
 
-  constructor(readonly request: WatchRequest) {}
+  constructor(
+    readonly request: WatchRequest,
+    readonly mismatch: WatchStream['mismatch'],
+  ) {}
 
   async read(): Promise<Uint8Array> {
     if (this.#queue.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
@@ -69,13 +72,16 @@ export class ScriptedClient implements RecipeClient {
     10_000,
     this.warn,
   );
+  /** Set while only nodes of another cluster respond. */
+  mismatch: NoriError | undefined;
   readonly streams: ScriptedStream[] = [];
   readonly get = vi.fn<RecipeClient['get']>();
   readonly delete = vi.fn<RecipeClient['delete']>(async () => ({ deleted: true, version: VERSION }));
   readonly txn = vi.fn<RecipeClient['txn']>();
 
   watch(options: Partial<ExpiryWatchOptions>, policy?: FeedPolicy): ChangeFeed {
-    const open = (request: WatchRequest) => this.streams[this.streams.push(new ScriptedStream(request)) - 1]!;
+    const open = (request: WatchRequest) =>
+      this.streams[this.streams.push(new ScriptedStream(request, () => this.mismatch)) - 1]!;
     return new ChangeFeed<WatchStream>(this.scope, open, options, policy);
   }
 
@@ -83,10 +89,12 @@ export class ScriptedClient implements RecipeClient {
     return this.clock.advanceAsync(ms);
   }
 
-  /** Sends a response on the latest stream. By default it is empty and synced. */
+  /** Sends a response on the latest stream. By default it is empty and synced, and confirms any expiries. */
   async send(batch: Partial<WatchBatchFields> = {}): Promise<void> {
     const defaults = { changes: [], cursor: 'c', synced: true, reset: false, unreachableGroups: 0 };
-    await this.#push(encodeWatchResponse({ ...defaults, ...batch }));
+    await this.advance();
+    const { expiries } = this.#latest.request;
+    await this.#push(encodeWatchResponse({ ...defaults, expiries, ...batch }));
   }
 
   /** Ends the latest stream. */
@@ -94,9 +102,13 @@ export class ScriptedClient implements RecipeClient {
     await this.#push(new NoriError(code, `scripted ${code}`));
   }
 
+  get #latest(): ScriptedStream {
+    return this.streams.filter(({ isClosed }) => !isClosed).at(-1) ?? this.streams.at(-1)!;
+  }
+
   async #push(item: Uint8Array | NoriError): Promise<void> {
     await this.advance();
-    this.streams.at(-1)!.push(item);
+    this.#latest.push(item);
     await this.advance();
   }
 }

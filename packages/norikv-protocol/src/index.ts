@@ -35,6 +35,7 @@ export {
 export {
   decodeTxnRequest,
   encodeTxnRequest,
+  type LockWaitFields,
   type TxnCheckFields,
   type TxnFields,
   type TxnWriteFields,

@@ -30,11 +30,20 @@ export type TxnWriteFields =
     }
   | { readonly kind: 'touch'; readonly key: Uint8Array; readonly ttlMs: number };
 
+/** A `LockWait` whose ticket is a number. */
+export interface LockWaitFields {
+  readonly waiter: Uint8Array;
+  readonly ticket: number;
+  readonly waitMs: number;
+  readonly leave: boolean;
+}
+
 /** A `TxnRequest` without its identity. */
 export interface TxnFields {
   readonly checks: readonly TxnCheckFields[];
   readonly reads: readonly Uint8Array[];
   readonly writes: readonly TxnWriteFields[];
+  readonly lock?: LockWaitFields | undefined;
 }
 
 /** In the order of their numbers, which start at 1. */
@@ -43,7 +52,7 @@ const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put'] as const;
 const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
-const writeTxn = ({ checks, reads, writes }: TxnFields, to: FieldWriter): void => {
+const writeTxn = ({ checks, reads, writes, lock }: TxnFields, to: FieldWriter): void => {
   for (const check of checks) {
     const nested = to.enter(1);
     to.integer(1, CHECK_KINDS.indexOf(check.kind) + 1);
@@ -65,6 +74,13 @@ const writeTxn = ({ checks, reads, writes }: TxnFields, to: FieldWriter): void =
     }
     to.leave(nested);
   }
+  if (lock === undefined) return;
+  const nested = to.enter(5);
+  to.bytes(1, lock.waiter);
+  to.integer(2, lock.ticket);
+  to.integer(3, lock.waitMs);
+  to.integer(4, lock.leave ? 1 : 0);
+  to.leave(nested);
 };
 
 /** Encodes a transaction to the same bytes as protobuf-es. The caller must have checked the ranges of its numbers. */
@@ -83,18 +99,36 @@ class TxnRequestDecoder extends FieldReader {
     const checks: TxnCheckFields[] = [];
     const reads: Uint8Array[] = [];
     const writes: TxnWriteFields[] = [];
+    let lock: LockWaitFields | undefined;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) checks.push(this.#check(tag & 7, checks.length));
       else if (tag >>> 3 === 2) reads.push(this.bytes(tag & 7));
       else if (tag >>> 3 === 3) writes.push(this.#write(tag & 7, writes.length));
+      else if (tag >>> 3 === 5) lock = this.#lock(tag & 7, lock);
       else this.skip(tag & 7);
       if (checks.length + reads.length + writes.length > LIMITS.txnOperationsMax) {
         invalid(`The transaction has over ${LIMITS.txnOperationsMax} checks, reads and writes, which is the limit`);
       }
     }
-    return { checks, reads, writes };
+    return lock === undefined ? { checks, reads, writes } : { checks, reads, writes, lock };
+  }
+
+  /** @param earlier a previous occurrence of the field, which protobuf merges with this one */
+  #lock(wire: number, earlier: LockWaitFields | undefined): LockWaitFields {
+    const outerEnd = this.enter(wire);
+    const lock = { waiter: NO_BYTES as Uint8Array, ticket: 0, waitMs: 0, leave: false, ...earlier };
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) lock.waiter = this.bytes(tag & 7);
+      else if (tag >>> 3 === 2) lock.ticket = this.integer(tag & 7, 'ticket');
+      else if (tag >>> 3 === 3) lock.waitMs = this.uint32(tag & 7);
+      else if (tag >>> 3 === 4) lock.leave = this.uint32(tag & 7) !== 0;
+      else this.skip(tag & 7);
+    }
+    this.leave(outerEnd);
+    return lock;
   }
 
   #check(wire: number, position: number): TxnCheckFields {

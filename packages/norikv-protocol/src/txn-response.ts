@@ -32,6 +32,8 @@ export type TxnResultFields =
       readonly reason: 'check' | 'bounds' | 'absent';
       readonly index: number;
       readonly current: VersionFields | undefined;
+      /** The place of a waiter in a lock's queue. */
+      readonly ticket?: number;
     };
 
 /** In the order of their numbers, which start at 1. */
@@ -44,6 +46,7 @@ const writeResult = (result: TxnResultFields, to: FieldWriter): void => {
     to.integer(1, REASONS.indexOf(result.reason) + 1);
     to.integer(2, result.index);
     if (result.current !== undefined) to.version(3, result.current);
+    to.integer(4, result.ticket ?? 0);
     to.leave(nested);
     return;
   }
@@ -95,16 +98,19 @@ class TxnResponseDecoder extends FieldReader {
     const outerEnd = this.enter(wire);
     let number = 0;
     let index = 0;
+    let ticket = 0;
     let current: VersionFields | undefined;
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) number = this.uint32(tag & 7);
       else if (tag >>> 3 === 2) index = this.uint32(tag & 7);
       else if (tag >>> 3 === 3) current = this.version(tag & 7, current);
+      else if (tag >>> 3 === 4) ticket = this.integer(tag & 7);
       else this.skip(tag & 7);
     }
     this.leave(outerEnd);
-    return { ok: false, reason: REASONS[number - 1] ?? this.fail(`is ${number}`, 'the reason'), index, current };
+    const reason = REASONS[number - 1] ?? this.fail(`is ${number}`, 'the reason');
+    return ticket === 0 ? { ok: false, reason, index, current } : { ok: false, reason, index, current, ticket };
   }
 
   #read(wire: number): TxnReadFields | undefined {

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/kv.proto.
  */
 export const file_norikv_v1_kv: GenFile = /*@__PURE__*/
-  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSKfAQoKUHV0UmVxdWVzdBILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDgoGdHRsX21zGAMgASgEEhEKCWlmX2Fic2VudBgEIAEoCBImCgppZl92ZXJzaW9uGAUgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYBiABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSIyCgtQdXRSZXNwb25zZRIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iYAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSKwoLY29uc2lzdGVuY3kYAiABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSGAoQbWF4X3N0YWxlbmVzc19tcxgDIAEoDSJnCgtHZXRSZXNwb25zZRINCgVmb3VuZBgBIAEoCBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SFQoNZXhwaXJlc19hdF9tcxgEIAEoBCJwCg1EZWxldGVSZXF1ZXN0EgsKA2tleRgBIAEoDBImCgppZl92ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYAyABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSJGCg5EZWxldGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIEiMKB3ZlcnNpb24YAiABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbiKQAgoLU2NhblJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhIKBXN0YXJ0GAIgASgMSACIAQESFwoPc3RhcnRfZXhjbHVzaXZlGAMgASgIEhAKA2VuZBgEIAEoDEgBiAEBEhUKDWVuZF9pbmNsdXNpdmUYBSABKAgSDwoHcmV2ZXJzZRgGIAEoCBINCgVsaW1pdBgHIAEoDRIrCgtjb25zaXN0ZW5jeRgIIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeRINCgV0b2tlbhgJIAEoDBIYChBtYXhfc3RhbGVuZXNzX21zGAogASgNEhMKC3dpdGhfZXhwaXJ5GAsgASgIQggKBl9zdGFydEIGCgRfZW5kInoKCVNjYW5FbnRyeRILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEhoKDWV4cGlyZXNfYXRfbXMYBCABKARIAIgBAUIQCg5fZXhwaXJlc19hdF9tcyJJCgxTY2FuUmVzcG9uc2USJQoHZW50cmllcxgBIAMoCzIULm5vcmlrdi52MS5TY2FuRW50cnkSEgoKbmV4dF90b2tlbhgCIAEoDCKRAQoKVHhuUmVxdWVzdBIjCgZjaGVja3MYASADKAsyEy5ub3Jpa3YudjEuVHhuQ2hlY2sSDQoFcmVhZHMYAiADKAwSIwoGd3JpdGVzGAMgAygLMhMubm9yaWt2LnYxLlR4bldyaXRlEioKCGlkZW50aXR5GAQgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkitwEKCFR4bkNoZWNrEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuQ2hlY2suS2luZBILCgNrZXkYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uIlEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhAKDEtJTkRfVkVSU0lPThABEg8KC0tJTkRfQUJTRU5UEAISEAoMS0lORF9QUkVTRU5UEAMilgIKCFR4bldyaXRlEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuV3JpdGUuS2luZBILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSDgoGdHRsX21zGAQgASgEEgoKAmJ5GAUgASgSEhAKA21pbhgGIAEoEkgAiAEBEhAKA21heBgHIAEoEkgBiAEBInYKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEgwKCEtJTkRfUFVUEAESDwoLS0lORF9ERUxFVEUQAhISCg5LSU5EX0lOQ1JFTUVOVBADEg4KCktJTkRfVE9VQ0gQBBIVChFLSU5EX1BVVF9LRUVQX1RUTBAFQgYKBF9taW5CBgoEX21heCKHAQoLVHhuUmVzcG9uc2USJgoHZmFpbHVyZRgBIAEoCzIVLm5vcmlrdi52MS5UeG5GYWlsdXJlEiUKBXJlYWRzGAIgAygLMhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEikKBndyaXRlcxgDIAMoCzIZLm5vcmlrdi52MS5UeG5Xcml0ZVJlc3VsdCLIAQoKVHhuRmFpbHVyZRIsCgZyZWFzb24YASABKA4yHC5ub3Jpa3YudjEuVHhuRmFpbHVyZS5SZWFzb24SDQoFaW5kZXgYAiABKA0SIwoHY3VycmVudBgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uIlgKBlJlYXNvbhIWChJSRUFTT05fVU5TUEVDSUZJRUQQABIQCgxSRUFTT05fQ0hFQ0sQARIRCg1SRUFTT05fQk9VTkRTEAISEQoNUkVBU09OX0FCU0VOVBADImwKDlR4bldyaXRlUmVzdWx0EiMKB3ZlcnNpb24YASABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbhIPCgdkZWxldGVkGAIgASgIEg0KBXZhbHVlGAMgASgSEhUKDWV4cGlyZXNfYXRfbXMYBCABKAQifwoMV2F0Y2hSZXF1ZXN0EgwKBGtleXMYASADKAwSEAoIcHJlZml4ZXMYAiADKAwSDwoHaW5pdGlhbBgDIAEoCBIOCgZjdXJzb3IYBCABKAkSHAoUcHJvZ3Jlc3NfaW50ZXJ2YWxfbXMYBSABKA0SEAoIZXhwaXJpZXMYBiABKAgizgEKDVdhdGNoUmVzcG9uc2USDQoFa2luZHMYASABKAwSDAoEa2V5cxgCIAMoDBIOCgZ2YWx1ZXMYAyADKAwSDQoFdGVybXMYBCADKAESDwoHaW5kZXhlcxgFIAMoARITCgtleHBpcmllc19tcxgGIAMoARIOCgZjdXJzb3IYByABKAkSDgoGc3luY2VkGAggASgIEg0KBXJlc2V0GAkgASgIEhoKEnVucmVhY2hhYmxlX2dyb3VwcxgKIAEoDRIQCghleHBpcmllcxgLIAEoCCL5AwoOT3BlcmF0aW9uRnJhbWUSEAoIZmlyc3RfaWQYASABKA0SDQoFa2luZHMYAiABKAwSDAoEa2V5cxgDIAMoDBIOCgZ2YWx1ZXMYBCADKAwSFQoNY29uc2lzdGVuY2llcxgFIAEoDBITCgt0aW1lb3V0c19tcxgGIAMoDRIRCgljbGllbnRfaWQYByABKAwSEQoJc2VxdWVuY2VzGAggAygBEg0KBWZsb29yGAkgASgBEg8KB2FnZXNfbXMYCiADKA0SEAoIdHRsX3Jvd3MYCyADKA0SDwoHdHRsc19tcxgMIAMoARIWCg5pZl9hYnNlbnRfcm93cxgNIAMoDRIXCg9pZl92ZXJzaW9uX3Jvd3MYDiADKA0SGAoQaWZfdmVyc2lvbl90ZXJtcxgPIAMoARIaChJpZl92ZXJzaW9uX2luZGV4ZXMYECADKAESFQoNYXRvbWljX3N0YXJ0cxgRIAMoDRIVCg1hdG9taWNfY291bnRzGBIgAygNEg8KB2NhbmNlbHMYEyADKA0SGgoSbWF4X3N0YWxlbmVzc2VzX21zGBYgAygNEg0KBXNjYW5zGBcgAygMEhIKCnRyYWNlX3Jvd3MYGCADKA0SFAoMdHJhY2VwYXJlbnRzGBkgAygJEgwKBHR4bnMYGiADKAxKBAgUEBVKBAgVEBYivAEKC1Jlc3VsdEZyYW1lEgsKA2lkcxgBIAMoDRIQCghzdGF0dXNlcxgCIAEoDBIOCgZ2YWx1ZXMYAyADKAwSDAoEdGVybRgEIAEoDRINCgV0ZXJtcxgFIAMoARIPCgdpbmRleGVzGAYgAygBEiYKBmVycm9ycxgHIAMoCzIWLm5vcmlrdi52MS5FcnJvckRldGFpbBITCgtleHBpcnlfcm93cxgIIAMoDRITCgtleHBpcmllc19tcxgJIAMoATLbAwoCS3YSNAoDUHV0EhUubm9yaWt2LnYxLlB1dFJlcXVlc3QaFi5ub3Jpa3YudjEuUHV0UmVzcG9uc2USNAoDR2V0EhUubm9yaWt2LnYxLkdldFJlcXVlc3QaFi5ub3Jpa3YudjEuR2V0UmVzcG9uc2USPQoGRGVsZXRlEhgubm9yaWt2LnYxLkRlbGV0ZVJlcXVlc3QaGS5ub3Jpa3YudjEuRGVsZXRlUmVzcG9uc2USNwoEU2NhbhIWLm5vcmlrdi52MS5TY2FuUmVxdWVzdBoXLm5vcmlrdi52MS5TY2FuUmVzcG9uc2USNAoDVHhuEhUubm9yaWt2LnYxLlR4blJlcXVlc3QaFi5ub3Jpa3YudjEuVHhuUmVzcG9uc2USPAoFV2F0Y2gSFy5ub3Jpa3YudjEuV2F0Y2hSZXF1ZXN0Ghgubm9yaWt2LnYxLldhdGNoUmVzcG9uc2UwARI6CgVCYXRjaBIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZRJBCghQaXBlbGluZRIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZSgBMAFCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z", [file_norikv_v1_types]);
+  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSKfAQoKUHV0UmVxdWVzdBILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDgoGdHRsX21zGAMgASgEEhEKCWlmX2Fic2VudBgEIAEoCBImCgppZl92ZXJzaW9uGAUgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYBiABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSIyCgtQdXRSZXNwb25zZRIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iYAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSKwoLY29uc2lzdGVuY3kYAiABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSGAoQbWF4X3N0YWxlbmVzc19tcxgDIAEoDSJnCgtHZXRSZXNwb25zZRINCgVmb3VuZBgBIAEoCBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SFQoNZXhwaXJlc19hdF9tcxgEIAEoBCJwCg1EZWxldGVSZXF1ZXN0EgsKA2tleRgBIAEoDBImCgppZl92ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYAyABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSJGCg5EZWxldGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIEiMKB3ZlcnNpb24YAiABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbiKQAgoLU2NhblJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhIKBXN0YXJ0GAIgASgMSACIAQESFwoPc3RhcnRfZXhjbHVzaXZlGAMgASgIEhAKA2VuZBgEIAEoDEgBiAEBEhUKDWVuZF9pbmNsdXNpdmUYBSABKAgSDwoHcmV2ZXJzZRgGIAEoCBINCgVsaW1pdBgHIAEoDRIrCgtjb25zaXN0ZW5jeRgIIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeRINCgV0b2tlbhgJIAEoDBIYChBtYXhfc3RhbGVuZXNzX21zGAogASgNEhMKC3dpdGhfZXhwaXJ5GAsgASgIQggKBl9zdGFydEIGCgRfZW5kInoKCVNjYW5FbnRyeRILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEhoKDWV4cGlyZXNfYXRfbXMYBCABKARIAIgBAUIQCg5fZXhwaXJlc19hdF9tcyJJCgxTY2FuUmVzcG9uc2USJQoHZW50cmllcxgBIAMoCzIULm5vcmlrdi52MS5TY2FuRW50cnkSEgoKbmV4dF90b2tlbhgCIAEoDCK0AQoKVHhuUmVxdWVzdBIjCgZjaGVja3MYASADKAsyEy5ub3Jpa3YudjEuVHhuQ2hlY2sSDQoFcmVhZHMYAiADKAwSIwoGd3JpdGVzGAMgAygLMhMubm9yaWt2LnYxLlR4bldyaXRlEioKCGlkZW50aXR5GAQgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkSIQoEbG9jaxgFIAEoCzITLm5vcmlrdi52MS5Mb2NrV2FpdCJKCghMb2NrV2FpdBIOCgZ3YWl0ZXIYASABKAwSDgoGdGlja2V0GAIgASgEEg8KB3dhaXRfbXMYAyABKA0SDQoFbGVhdmUYBCABKAgitwEKCFR4bkNoZWNrEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuQ2hlY2suS2luZBILCgNrZXkYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uIlEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhAKDEtJTkRfVkVSU0lPThABEg8KC0tJTkRfQUJTRU5UEAISEAoMS0lORF9QUkVTRU5UEAMilgIKCFR4bldyaXRlEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuV3JpdGUuS2luZBILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSDgoGdHRsX21zGAQgASgEEgoKAmJ5GAUgASgSEhAKA21pbhgGIAEoEkgAiAEBEhAKA21heBgHIAEoEkgBiAEBInYKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEgwKCEtJTkRfUFVUEAESDwoLS0lORF9ERUxFVEUQAhISCg5LSU5EX0lOQ1JFTUVOVBADEg4KCktJTkRfVE9VQ0gQBBIVChFLSU5EX1BVVF9LRUVQX1RUTBAFQgYKBF9taW5CBgoEX21heCKHAQoLVHhuUmVzcG9uc2USJgoHZmFpbHVyZRgBIAEoCzIVLm5vcmlrdi52MS5UeG5GYWlsdXJlEiUKBXJlYWRzGAIgAygLMhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEikKBndyaXRlcxgDIAMoCzIZLm5vcmlrdi52MS5UeG5Xcml0ZVJlc3VsdCLYAQoKVHhuRmFpbHVyZRIsCgZyZWFzb24YASABKA4yHC5ub3Jpa3YudjEuVHhuRmFpbHVyZS5SZWFzb24SDQoFaW5kZXgYAiABKA0SIwoHY3VycmVudBgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uEg4KBnRpY2tldBgEIAEoBCJYCgZSZWFzb24SFgoSUkVBU09OX1VOU1BFQ0lGSUVEEAASEAoMUkVBU09OX0NIRUNLEAESEQoNUkVBU09OX0JPVU5EUxACEhEKDVJFQVNPTl9BQlNFTlQQAyJsCg5UeG5Xcml0ZVJlc3VsdBIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDwoHZGVsZXRlZBgCIAEoCBINCgV2YWx1ZRgDIAEoEhIVCg1leHBpcmVzX2F0X21zGAQgASgEIn8KDFdhdGNoUmVxdWVzdBIMCgRrZXlzGAEgAygMEhAKCHByZWZpeGVzGAIgAygMEg8KB2luaXRpYWwYAyABKAgSDgoGY3Vyc29yGAQgASgJEhwKFHByb2dyZXNzX2ludGVydmFsX21zGAUgASgNEhAKCGV4cGlyaWVzGAYgASgIIs4BCg1XYXRjaFJlc3BvbnNlEg0KBWtpbmRzGAEgASgMEgwKBGtleXMYAiADKAwSDgoGdmFsdWVzGAMgAygMEg0KBXRlcm1zGAQgAygBEg8KB2luZGV4ZXMYBSADKAESEwoLZXhwaXJpZXNfbXMYBiADKAESDgoGY3Vyc29yGAcgASgJEg4KBnN5bmNlZBgIIAEoCBINCgVyZXNldBgJIAEoCBIaChJ1bnJlYWNoYWJsZV9ncm91cHMYCiABKA0SEAoIZXhwaXJpZXMYCyABKAgi+QMKDk9wZXJhdGlvbkZyYW1lEhAKCGZpcnN0X2lkGAEgASgNEg0KBWtpbmRzGAIgASgMEgwKBGtleXMYAyADKAwSDgoGdmFsdWVzGAQgAygMEhUKDWNvbnNpc3RlbmNpZXMYBSABKAwSEwoLdGltZW91dHNfbXMYBiADKA0SEQoJY2xpZW50X2lkGAcgASgMEhEKCXNlcXVlbmNlcxgIIAMoARINCgVmbG9vchgJIAEoARIPCgdhZ2VzX21zGAogAygNEhAKCHR0bF9yb3dzGAsgAygNEg8KB3R0bHNfbXMYDCADKAESFgoOaWZfYWJzZW50X3Jvd3MYDSADKA0SFwoPaWZfdmVyc2lvbl9yb3dzGA4gAygNEhgKEGlmX3ZlcnNpb25fdGVybXMYDyADKAESGgoSaWZfdmVyc2lvbl9pbmRleGVzGBAgAygBEhUKDWF0b21pY19zdGFydHMYESADKA0SFQoNYXRvbWljX2NvdW50cxgSIAMoDRIPCgdjYW5jZWxzGBMgAygNEhoKEm1heF9zdGFsZW5lc3Nlc19tcxgWIAMoDRINCgVzY2FucxgXIAMoDBISCgp0cmFjZV9yb3dzGBggAygNEhQKDHRyYWNlcGFyZW50cxgZIAMoCRIMCgR0eG5zGBogAygMSgQIFBAVSgQIFRAWIrwBCgtSZXN1bHRGcmFtZRILCgNpZHMYASADKA0SEAoIc3RhdHVzZXMYAiABKAwSDgoGdmFsdWVzGAMgAygMEgwKBHRlcm0YBCABKA0SDQoFdGVybXMYBSADKAESDwoHaW5kZXhlcxgGIAMoARImCgZlcnJvcnMYByADKAsyFi5ub3Jpa3YudjEuRXJyb3JEZXRhaWwSEwoLZXhwaXJ5X3Jvd3MYCCADKA0SEwoLZXhwaXJpZXNfbXMYCSADKAEy2wMKAkt2EjQKA1B1dBIVLm5vcmlrdi52MS5QdXRSZXF1ZXN0GhYubm9yaWt2LnYxLlB1dFJlc3BvbnNlEjQKA0dldBIVLm5vcmlrdi52MS5HZXRSZXF1ZXN0GhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEj0KBkRlbGV0ZRIYLm5vcmlrdi52MS5EZWxldGVSZXF1ZXN0Ghkubm9yaWt2LnYxLkRlbGV0ZVJlc3BvbnNlEjcKBFNjYW4SFi5ub3Jpa3YudjEuU2NhblJlcXVlc3QaFy5ub3Jpa3YudjEuU2NhblJlc3BvbnNlEjQKA1R4bhIVLm5vcmlrdi52MS5UeG5SZXF1ZXN0GhYubm9yaWt2LnYxLlR4blJlc3BvbnNlEjwKBVdhdGNoEhcubm9yaWt2LnYxLldhdGNoUmVxdWVzdBoYLm5vcmlrdi52MS5XYXRjaFJlc3BvbnNlMAESOgoFQmF0Y2gSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUSQQoIUGlwZWxpbmUSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUoATABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw", [file_norikv_v1_types]);
 
 /**
  * @generated from message norikv.v1.PutRequest
@@ -381,6 +381,14 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
    * @generated from field: norikv.v1.WriteIdentity identity = 4;
    */
   identity?: WriteIdentity | undefined;
+
+  /**
+   * Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
+   * that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
+   *
+   * @generated from field: norikv.v1.LockWait lock = 5;
+   */
+  lock?: LockWait | undefined;
 };
 
 /**
@@ -389,6 +397,48 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
  */
 export const TxnRequestSchema: GenMessage<TxnRequest> = /*@__PURE__*/
   messageDesc(file_norikv_v1_kv, 9);
+
+/**
+ * One poll of a lock's queue. docs/locks.md has the protocol.
+ *
+ * @generated from message norikv.v1.LockWait
+ */
+export type LockWait = Message<"norikv.v1.LockWait"> & {
+  /**
+   * 16 random bytes, the same in all polls of one wait. Empty: do not join the queue, and fail if it has waiters.
+   *
+   * @generated from field: bytes waiter = 1;
+   */
+  waiter: Uint8Array;
+
+  /**
+   * The waiter's place, from `TxnFailure.ticket`. With 0 it joins at the end, and `wait_ms` is ignored.
+   *
+   * @generated from field: uint64 ticket = 2;
+   */
+  ticket: bigint;
+
+  /**
+   * How long the leader may hold the request until it is the waiter's turn. At most 2,000 ms are used.
+   *
+   * @generated from field: uint32 wait_ms = 3;
+   */
+  waitMs: number;
+
+  /**
+   * Leaves the queue, and releases the lock if this waiter was given it. The waiter must not use the lock afterwards.
+   *
+   * @generated from field: bool leave = 4;
+   */
+  leave: boolean;
+};
+
+/**
+ * Describes the message norikv.v1.LockWait.
+ * Use `create(LockWaitSchema)` to create a new message.
+ */
+export const LockWaitSchema: GenMessage<LockWait> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 10);
 
 /**
  * @generated from message norikv.v1.TxnCheck
@@ -415,7 +465,7 @@ export type TxnCheck = Message<"norikv.v1.TxnCheck"> & {
  * Use `create(TxnCheckSchema)` to create a new message.
  */
 export const TxnCheckSchema: GenMessage<TxnCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 10);
+  messageDesc(file_norikv_v1_kv, 11);
 
 /**
  * @generated from enum norikv.v1.TxnCheck.Kind
@@ -448,7 +498,7 @@ export enum TxnCheck_Kind {
  * Describes the enum norikv.v1.TxnCheck.Kind.
  */
 export const TxnCheck_KindSchema: GenEnum<TxnCheck_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 10, 0);
+  enumDesc(file_norikv_v1_kv, 11, 0);
 
 /**
  * A field that does not belong to the kind must be absent.
@@ -504,7 +554,7 @@ export type TxnWrite = Message<"norikv.v1.TxnWrite"> & {
  * Use `create(TxnWriteSchema)` to create a new message.
  */
 export const TxnWriteSchema: GenMessage<TxnWrite> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 11);
+  messageDesc(file_norikv_v1_kv, 12);
 
 /**
  * @generated from enum norikv.v1.TxnWrite.Kind
@@ -552,7 +602,7 @@ export enum TxnWrite_Kind {
  * Describes the enum norikv.v1.TxnWrite.Kind.
  */
 export const TxnWrite_KindSchema: GenEnum<TxnWrite_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 11, 0);
+  enumDesc(file_norikv_v1_kv, 12, 0);
 
 /**
  * @generated from message norikv.v1.TxnResponse
@@ -585,7 +635,7 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
  * Use `create(TxnResponseSchema)` to create a new message.
  */
 export const TxnResponseSchema: GenMessage<TxnResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 12);
+  messageDesc(file_norikv_v1_kv, 13);
 
 /**
  * The first condition that did not hold. Checks are evaluated before writes.
@@ -609,6 +659,13 @@ export type TxnFailure = Message<"norikv.v1.TxnFailure"> & {
    * @generated from field: norikv.v1.Version current = 3;
    */
   current?: Version | undefined;
+
+  /**
+   * For a request with `lock`: the waiter's place in the queue, below 2^53. 0: it is not queued.
+   *
+   * @generated from field: uint64 ticket = 4;
+   */
+  ticket: bigint;
 };
 
 /**
@@ -616,7 +673,7 @@ export type TxnFailure = Message<"norikv.v1.TxnFailure"> & {
  * Use `create(TxnFailureSchema)` to create a new message.
  */
 export const TxnFailureSchema: GenMessage<TxnFailure> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 13);
+  messageDesc(file_norikv_v1_kv, 14);
 
 /**
  * @generated from enum norikv.v1.TxnFailure.Reason
@@ -653,7 +710,7 @@ export enum TxnFailure_Reason {
  * Describes the enum norikv.v1.TxnFailure.Reason.
  */
 export const TxnFailure_ReasonSchema: GenEnum<TxnFailure_Reason> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 13, 0);
+  enumDesc(file_norikv_v1_kv, 14, 0);
 
 /**
  * @generated from message norikv.v1.TxnWriteResult
@@ -693,7 +750,7 @@ export type TxnWriteResult = Message<"norikv.v1.TxnWriteResult"> & {
  * Use `create(TxnWriteResultSchema)` to create a new message.
  */
 export const TxnWriteResultSchema: GenMessage<TxnWriteResult> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 14);
+  messageDesc(file_norikv_v1_kv, 15);
 
 /**
  * Names 1 to 1,024 keys and prefixes in all. They may overlap; a change is still sent once.
@@ -747,7 +804,7 @@ export type WatchRequest = Message<"norikv.v1.WatchRequest"> & {
  * Use `create(WatchRequestSchema)` to create a new message.
  */
 export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 15);
+  messageDesc(file_norikv_v1_kv, 16);
 
 /**
  * Changes, encoded as columns with one element per change. A response may have none. The changes of one transaction or
@@ -836,7 +893,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 16);
+  messageDesc(file_norikv_v1_kv, 17);
 
 /**
  * Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
@@ -1014,7 +1071,7 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
  * Use `create(OperationFrameSchema)` to create a new message.
  */
 export const OperationFrameSchema: GenMessage<OperationFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 17);
+  messageDesc(file_norikv_v1_kv, 18);
 
 /**
  * Results in any order, encoded as columns. Row i is the result of operation `ids[i]`.
@@ -1084,7 +1141,7 @@ export type ResultFrame = Message<"norikv.v1.ResultFrame"> & {
  * Use `create(ResultFrameSchema)` to create a new message.
  */
 export const ResultFrameSchema: GenMessage<ResultFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 18);
+  messageDesc(file_norikv_v1_kv, 19);
 
 /**
  * The key-value service. Keys are 1 to 1024 bytes, values up to 1 MiB, requests up to 2 MiB.

@@ -10,6 +10,7 @@ import { sessionOptions, withClient } from './session.js';
 
 interface PutFlags {
   readonly ttl?: string;
+  readonly keepTtl?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: string;
 }
@@ -20,6 +21,7 @@ export const putCommand = (): Command =>
     .argument('<key>', 'key, 1 to 1024 bytes', takeText('key'))
     .argument('<value>', 'value, or - to read it from stdin', takeText('value'))
     .option('--ttl <TIME>', 'expire the key after 500ms, 30s, 5m, 2h, 1d, ...; milliseconds if there is no unit')
+    .option('--keep-ttl', 'keep the expiry of an existing key')
     .option('--if-absent', 'write only if the key does not exist')
     .option('--if-version <TERM.INDEX>', 'write only if the key has this version')
     .action(async (key: string, value: string, flags: PutFlags, command: Command) => {
@@ -27,7 +29,9 @@ export const putCommand = (): Command =>
       if (flags.ifAbsent && flags.ifVersion !== undefined) {
         throw usageFailure('--if-absent and --if-version are mutually exclusive');
       }
+      if (flags.keepTtl && flags.ttl !== undefined) throw usageFailure('--keep-ttl and --ttl are mutually exclusive');
       const conditions = {
+        keepTtl: flags.keepTtl,
         ...(flags.ttl === undefined ? {} : { ttlMs: parseDurationMs('--ttl', flags.ttl) }),
         ...(flags.ifAbsent ? { ifAbsent: true } : {}),
         ...(flags.ifVersion === undefined ? {} : { ifVersion: parseVersion('--if-version', flags.ifVersion) }),

@@ -22,7 +22,8 @@ Example:
   norikv txn '{"checks": [{"key": "{a}:lock", "absent": true}], "reads": ["{a}:name"],
     "writes": [{"type": "put", "key": "{a}:lock", "value": "me", "ttlMs": 5000}]}'
 
-A check has "version", "absent" or "present". The type of a write is put, delete, increment or touch.`;
+A check has "version", "absent" or "present". The type of a write is put, delete, increment or touch.
+A put with "keepTtl": true keeps the expiry of its key.`;
 
 export const txnCommand = (): Command =>
   new Command('txn')
@@ -81,7 +82,7 @@ const toClientWrite = (write: TxnWrite): ClientWrite => {
   const { key } = write;
   switch (write.kind) {
     case 'put':
-      return { type: 'put', key, value: write.value, ttlMs: write.ttlMs || undefined };
+      return { type: 'put', key, value: write.value, ttlMs: write.ttlMs || undefined, keepTtl: write.keepTtl };
     case 'delete':
       return { type: 'delete', key };
     case 'increment':

@@ -1,5 +1,5 @@
 // Parses a YAML configuration file, keeping the line of each key for error messages.
-import { isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type Scalar } from 'yaml';
+import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type Scalar } from 'yaml';
 import { ConfigError } from './config-error.js';
 import { asWord } from './text.js';
 import { aliasProblem, structureProblem, type YamlProblem } from './yaml-limits.js';
@@ -67,8 +67,11 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
   refuse(aliasProblem(document));
   const lines = new Map<string, number>();
   const values: Record<string, unknown> = Object.create(null);
-  for (const { key, value } of root.items) {
+  const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
+  for (const { key, value: given } of root.items) {
     if (!isScalar(key)) continue;
+    const value = resolved(given);
+    const items = isSeq(value) ? value.items.map(resolved) : undefined;
     const name = asWord(String(key.value));
     if (lines.has(name)) {
       const { line, col } = lineCounter.linePos(key.range?.[0] ?? 0);
@@ -78,11 +81,9 @@ export const parseConfigFile = (path: string, text: string): ConfigFile => {
     if (isScalar(value) && typeof value.value === 'number' && String(value.value) !== value.source) {
       // Keep the source text: a node may be named 007.
       values[name] = value.source;
-    } else if (isSeq(value) && value.items.every(isScalar)) {
-      values[name] = (value.items as Scalar[]).map((item) =>
-        typeof item.value === 'number' ? item.source : item.value,
-      );
-    } else values[name] = value === null ? null : (value as Node).toJS(document, { maxAliasCount: -1 });
+    } else if (items?.every(isScalar)) {
+      values[name] = (items as Scalar[]).map((item) => (typeof item.value === 'number' ? item.source : item.value));
+    } else values[name] = given === null ? null : (given as Node).toJS(document, { maxAliasCount: -1 });
   }
   return { path, values, lines };
 };

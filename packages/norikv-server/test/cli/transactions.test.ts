@@ -65,6 +65,54 @@ test('counters keep all 64 bits, take negative amounts and respect their bounds'
   expect(await run('increment', 'text')).toMatch(/^1 norikv: NOT_A_NUMBER/);
 });
 
+test('the client port keeps all digits of an amount that is a JSON number', async () => {
+  const amounts = '"by": 9007199254740993,"min":9007199254740993,"max":9007199254740993';
+  const body = `{"writes":[{"kind":"KIND_INCREMENT","key":"${btoa('long')}",${amounts}}]}`;
+  const headers = { 'content-type': 'application/json' };
+  await (await fetch(`http://${node.rpcAddress}/norikv.v1.Kv/Txn`, { method: 'POST', headers, body })).text();
+  expect(await run('get', 'long')).toBe('9007199254740993\n');
+});
+
+test('every way to put can keep the expiry, with the conditions of a put', async () => {
+  const put = async (search: string, body = 'x', headers: Record<string, string> = {}) => {
+    const response = await fetch(`${url}/kv/kept?keep_ttl=true${search}`, { method: 'PUT', body, headers });
+    return `${response.status} ${await response.text()}`;
+  };
+  const state = async () => {
+    const response = await fetch(`${url}/kv/kept`);
+    return [await response.text(), response.headers.get('norikv-expires-at-ms')];
+  };
+  const txn = (value: string, more = {}) =>
+    JSON.stringify({ writes: [{ type: 'put', key: 'kept', value, keepTtl: true, ...more }] });
+  const batch = (value: string) => JSON.stringify([{ op: 'put', key: 'kept', value, keepTtl: true }]);
+  expect(await put('&if_absent=true')).toMatch(/^200 {"version"/);
+  expect(await state()).toEqual(['x', null]);
+  await run('touch', 'kept', '--ttl', '1h');
+  const [, expiry] = await state();
+  expect(expiry).not.toBeNull();
+  const ways: ((value: string) => Promise<unknown>)[] = [
+    (value) => put('', value),
+    (value) => put('', value, { 'if-match': '*' }),
+    (value) => post('/kv/', batch(value)),
+    (value) => post('/txn', txn(value)),
+    (value) => run('put', 'kept', value, '--keep-ttl'),
+    (value) => run('txn', txn(value)),
+  ];
+  for (const [at, write] of ways.entries()) {
+    await write(`way ${at}`);
+    expect(await state()).toEqual([`way ${at}`, expiry]);
+  }
+  expect(await put('&if_absent=true')).toMatch(/^409 .*ALREADY_EXISTS.*current/);
+  expect(await put('&if_version=1.1')).toMatch(/^412 .*VERSION_MISMATCH/);
+  expect(await put('&if_absent=true&if_version=1.1')).toMatch(/^400/);
+  expect(await put('&ttl_ms=5')).toMatch(/^400 .*mutually exclusive/);
+  expect(await post('/kv/?atomic=true', batch('x'))).toMatchObject({ message: expect.stringMatching('use /txn') });
+  expect(await run('txn', txn('x', { ttlMs: 5 }))).toMatch(/mutually exclusive/);
+  expect(await run('txn', txn('x', { keepTtl: 'false' }))).toMatch(/must be true or false/);
+  expect(await run('put', 'kept', 'x', '--keep-ttl', '--ttl', '1s')).toMatch(/mutually exclusive/);
+  expect(await state()).toEqual(['way 5', expiry]);
+});
+
 test('gets return the expiry that a touch sets and removes', async () => {
   await run('put', 't', 'x');
   const expiries = async () => [

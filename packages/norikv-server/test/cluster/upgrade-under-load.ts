@@ -26,7 +26,7 @@ const LEVEL = 'cluster_feature_level';
 const HOLD = 'norikv_cluster_feature_level_hold';
 const EPOCH = 'cluster_epoch';
 
-const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
+export const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
   for (;;) {
     const levels = await Promise.all(one.numbers.map((number) => one.metric(number, LEVEL)));
     if (levels.every((each) => each === level)) return;
@@ -35,7 +35,7 @@ const untilLevel = async (one: ServerCluster, level: number): Promise<void> => {
 };
 
 // Building a release needs the git history.
-const testWith = (commit: string) =>
+export const testWith = (commit: string) =>
   test.skipIf(lacking(hasReleased(commit), 'fetch the full git history (git fetch --unshallow)'));
 
 /** Declares the upgrade test of one release. */
@@ -55,14 +55,14 @@ export const testRollback = ({ commit, level }: Release): void =>
     },
   );
 
-interface ReleasedCluster {
+export interface ReleasedCluster {
   readonly binary: string;
   readonly one: ServerCluster;
   readonly released: ReleasedClient;
   readonly features: UpgradeFeatures;
 }
 
-const startReleased = async (commit: string): Promise<ReleasedCluster> => {
+export const startReleased = async (commit: string): Promise<ReleasedCluster> => {
   const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
   onTestFinished(() => rm(dir, { recursive: true, force: true }));
   const binary = await buildReleased(commit, dir);
@@ -209,7 +209,7 @@ const rollBack = async (one: ServerCluster, number: number): Promise<void> => {
   while ((await one.metric(number, EPOCH)) <= before) await sleep(100);
 };
 
-const untilReady = async (one: ServerCluster, number: number): Promise<void> => {
+export const untilReady = async (one: ServerCluster, number: number): Promise<void> => {
   while (!(await fetch(`${one.http(number)}/readyz`)).ok) await sleep(100);
 };
 

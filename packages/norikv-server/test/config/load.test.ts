@@ -269,6 +269,8 @@ describe('rejects', () => {
     expect((await load({ flags: { join: 'all.example:7449', expect: '3' } })).config.expect).toBe(3);
     const { config } = await load({ yaml: 'join: all.example:7449\ninitial-members: [007, b]\nbootstrap: false\n' });
     expect(config).toMatchObject({ initialMembers: ['007', 'b'], bootstrap: 'never' });
+    const yaml = 'join: all.example:7449\nnode-id: &id 1.10\ndata-dir: *id\ninitial-members: [*id, 007]\n';
+    expect((await load({ yaml })).config).toMatchObject({ dataDir: '1.10', initialMembers: ['1.10', '007'] });
   });
 
   test('joining an existing cluster does not need expect', async () => {

@@ -165,6 +165,47 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     expect(await writer.get(key)).toMatchObject({ version: second.token });
   });
 
+  test('keepTtl keeps the expiry, with the results and errors of a put', async () => {
+    const db = await connect(kind);
+    const [key, keepTtl] = [at('kept'), true];
+    const created = await db.put(key, '0', { keepTtl, ifAbsent: true });
+    expect(await db.get(key)).toStrictEqual({ value: expect.anything(), ...created });
+    await db.touch(key, { ttlMs: HOUR_MS });
+    const { expiresAtMs } = (await db.get(key))!;
+    const write = { type: 'put', key, value: '2', keepTtl } as const;
+    await db.put(key, '1', { keepTtl, ifVersion: created.version });
+    expect(await db.txn({ writes: [write] })).toMatchObject({ writes: [{ expiresAtMs }] });
+    await writer.batch([write], { atomic: false });
+    await Promise.all([1, 2].map((by) => db.updateJson<number>(key, (value) => value! + by, { keepTtl })));
+    const entry = (await db.get(key))!;
+    expect([text(entry.value), entry.expiresAtMs]).toEqual(['5', expiresAtMs]);
+
+    const details = { current: entry.version };
+    const put = (options: object) => expect(db.put(key, 'x', { keepTtl, ...options })).rejects;
+    await put({ ifAbsent: true }).toMatchObject({ code: 'ALREADY_EXISTS', details });
+    await put({ ifVersion: created.version }).toMatchObject({ code: 'VERSION_MISMATCH', details });
+    await put({ ttlMs: 1 }).toThrow('mutually exclusive');
+    await put({ keepTtl: 'no' }).toThrow('true or false');
+    await put({ keepTtl: undefined, KEEPTTL: true }).toThrow('Use { keepTtl: true }');
+    await expect(writer.batch([write])).rejects.toThrow('Use txn');
+  });
+
+  test('only a watch that asks has expiry events, in its batches and in its type', async () => {
+    const db = await connect(kind);
+    const key = at('brief');
+    const [asking, plain] = [db.watch({ key, expiries: true }), db.watch({ key })];
+    await asking.next();
+    expectTypeOf((await plain.next()).value!.changes)
+      .items.toHaveProperty('kind')
+      .toEqualTypeOf<'put' | 'delete' | 'touch'>();
+    const { version } = await db.put(key, 'x', { ttlMs: 1 });
+    const seen = [];
+    while (seen.length < 2) seen.push(...(await asking.next()).value!.changes);
+    expect(seen[1]).toStrictEqual({ kind: 'expire', key: seen[0]!.key, version, expiresAtMs: seen[0]!.expiresAtMs });
+    await db.put(key, 'y');
+    expect((await read(plain, 2)).changes.map((change) => change.kind)).toEqual(['put', 'put']);
+  });
+
   test('a live map follows puts, deletes and expiries', async () => {
     const db = await connect(kind);
     await db.put(at('m:a'), '1');

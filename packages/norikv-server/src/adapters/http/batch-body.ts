@@ -9,7 +9,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ReadFreshness } from '../../ports/kv.js';
 import type { SingleWrite } from '../requests/single-operation.js';
 import { bytesOf, decodeBody, fieldsOf, jsonName, parseJson, shown } from './json-body.js';
-import { freshnessOf, nodeConditionOf, ttlOf } from './operation-parameters.js';
+import { expiryOf, freshnessOf, nodeConditionOf } from './operation-parameters.js';
 import { choiceParameter } from './query.js';
 import { KEY_ROUTE } from './routes.js';
 
@@ -28,6 +28,11 @@ const isScalar = (value: unknown): value is string | number | boolean =>
 
 /** Converts a field to its form as a URL parameter. */
 const parameterText = (name: string, value: unknown): string => {
+  if (name === 'ifVersion' && typeof value === 'number') {
+    throw invalid(
+      'ifVersion is a number, which cannot tell 2.1 from 2.10: write it in quotes, or as {"term":2,"index":1}',
+    );
+  }
   if (isScalar(value)) return String(value);
   // Accept a version in the form that responses use.
   const { term, index } = (value ?? {}) as { readonly term?: unknown; readonly index?: unknown };
@@ -56,7 +61,7 @@ const toOperation = (given: unknown): BatchOperation => {
   const key = bytesOf(fields, 'key');
   if (kind === 'get') return { kind, key, freshness: freshnessOf(parameters) };
   const write = { kind, key, ...nodeConditionOf(parameters) };
-  return kind === 'delete' ? write : { ...write, value: bytesOf(fields, 'value'), ttlMs: ttlOf(parameters) };
+  return kind === 'delete' ? write : { ...write, value: bytesOf(fields, 'value'), ...expiryOf(parameters) };
 };
 
 /** Parses a batch. @throws NodeError `INVALID_ARGUMENT`, with the operation's 0-based index */

@@ -12,7 +12,7 @@ import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
 import { decodeKey } from './key-path.js';
-import { freshnessOf, type NodeCondition, nodeConditionOf, ttlOf } from './operation-parameters.js';
+import { expiryOf, freshnessOf, type NodeCondition, nodeConditionOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
 import { choiceParameter, parseQuery } from './query.js';
 import { disconnectSignal, JSON_TYPE, NOT_FOUND, sendBytes, sendJson, setExpiry, setVersion } from './reply.js';
@@ -134,10 +134,10 @@ export class KvRoutes {
     const query = parseQuery(search, KEY_ROUTE.PUT);
     if (request.headers['content-range'] !== undefined)
       throw invalid('Content-Range is not supported: a value is written whole');
-    const ttlMs = ttlOf(query);
+    const expiry = expiryOf(query);
     const condition = conditionOf(query, request);
     const value = await readRouteBody(response, 'The value', LIMITS.valueBytesMax, this.#context);
-    const written = (await this.#write({ kind: 'put', key, value, ttlMs }, condition, response))!;
+    const written = (await this.#write({ kind: 'put', key, value, ...expiry }, condition, response))!;
     setVersion(response, written.version);
     sendJson(response, writtenStatus(written), writtenBody('put', written));
   }

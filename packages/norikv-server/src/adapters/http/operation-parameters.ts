@@ -27,6 +27,14 @@ export const freshnessOf = (parameters: ReadonlyMap<string, string>): ReadFreshn
 export const ttlOf = (parameters: ReadonlyMap<string, string>): number =>
   durationParameter('ttl_ms', parameters.get('ttl_ms'), FOR_EVER);
 
+/** `ttl_ms` and `keep_ttl` of a put. @throws NodeError `INVALID_ARGUMENT` */
+export const expiryOf = (parameters: ReadonlyMap<string, string>): { ttlMs: number; keepTtl: boolean } => {
+  const ttlMs = ttlOf(parameters);
+  const keepTtl = choiceParameter('keep_ttl', parameters.get('keep_ttl'), ['true', 'false'], 'false') === 'true';
+  if (keepTtl && ttlMs !== 0) throw new NodeError('INVALID_ARGUMENT', 'keep_ttl and ttl_ms are mutually exclusive');
+  return { ttlMs, keepTtl };
+};
+
 /** `if_absent` and `if_version`. @throws NodeError `INVALID_ARGUMENT` */
 export const nodeConditionOf = (parameters: ReadonlyMap<string, string>): NodeCondition => ({
   ifAbsent: choiceParameter('if_absent', parameters.get('if_absent'), ['true', 'false'], 'false') === 'true',

@@ -15,7 +15,7 @@ export const KEYS_ROUTE = {
 /** `/kv/{key}`. */
 export const KEY_ROUTE = {
   GET: FRESHNESS,
-  PUT: ['ttl_ms', 'if_absent', 'if_version'],
+  PUT: ['ttl_ms', 'if_absent', 'if_version', 'keep_ttl'],
   DELETE: ['if_version'],
 } as const satisfies Methods;
 

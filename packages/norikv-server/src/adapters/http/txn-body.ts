@@ -25,7 +25,7 @@ import { parseVersion } from './version-text.js';
 const KEY = ['key', 'keyBase64'] as const;
 const CONDITIONS = ['version', 'absent', 'present'] as const;
 const WRITE_FIELDS = {
-  put: ['value', 'valueBase64', 'ttlMs'],
+  put: ['value', 'valueBase64', 'ttlMs', 'keepTtl'],
   delete: [],
   increment: ['by', 'min', 'max', 'ttlMs'],
   touch: ['ttlMs'],
@@ -67,6 +67,14 @@ const toCheck = (given: unknown): TxnCheck => {
   throw invalid(`${kind} is ${shown(value)}: write "absent":true or "present":true`);
 };
 
+const expiryOf = (fields: Fields): { ttlMs: number; keepTtl?: true } => {
+  const keepTtl = fields.get('keepTtl') ?? false;
+  if (typeof keepTtl !== 'boolean')
+    throw invalid(`keepTtl is ${shown(keepTtl)}: must be true or false, without quotes`);
+  if (keepTtl && fields.has('ttlMs')) throw invalid('keepTtl and ttlMs are mutually exclusive');
+  return { ttlMs: durationOf(fields, 'ttlMs'), ...(keepTtl && { keepTtl }) };
+};
+
 const toWrite = (given: unknown): TxnWrite => {
   if (!isObject(given)) throw invalid(`${shown(given)} must be an object, such as {"type":"delete","key":"a"}`);
   if (!('type' in given)) throw invalid(`type is missing: allowed are ${WRITE_TYPES.join(', ')}`);
@@ -80,7 +88,7 @@ const toWrite = (given: unknown): TxnWrite => {
   const key = bytesOf(fields, 'key');
   switch (kind) {
     case 'put':
-      return { kind, key, value: bytesOf(fields, 'value'), ttlMs: durationOf(fields, 'ttlMs') };
+      return { kind, key, value: bytesOf(fields, 'value'), ...expiryOf(fields) };
     case 'delete':
       return { kind, key };
     case 'increment': {

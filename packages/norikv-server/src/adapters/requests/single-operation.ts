@@ -1,7 +1,8 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND } from 'norikv-protocol';
-import type { Txn, TxnResult } from '../../domain/kv/txn.js';
+import { operationProblem } from '../../core/service/validation.js';
+import type { Txn, TxnCheck, TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
@@ -53,6 +54,8 @@ export interface SingleWrite {
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
   readonly ttlMs?: number;
+  /** For a put outside an atomic batch: keeps the key's expiry. */
+  readonly keepTtl?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifVersion?: Version | undefined;
   readonly identity?: WriteIdentity | undefined;
@@ -159,6 +162,7 @@ export class SingleOperations {
    * @throws NodeError
    */
   write(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
+    if (write.keepTtl) return this.#putKeepingTtl(write, deadlineMs, disconnect);
     const { identity } = write;
     return this.#writing(write, (sink, trace) =>
       this.#start({ operations: [toOperation(write, 0)], identity, deadlineMs, sink, trace }, disconnect),
@@ -212,6 +216,23 @@ export class SingleOperations {
       return this.#node.txn(request);
     };
     return this.measure(OPERATION_KIND.txn, run, () => true, txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key);
+  }
+
+  /** Runs the put as a transaction with one write, and gives it the result and errors of a put. */
+  async #putKeepingTtl(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
+    const operation = toOperation(write, 0);
+    const problem = operationProblem(operation);
+    if (problem !== undefined) throw problem;
+    const { key, value, ifAbsent, ifVersion } = operation;
+    const checks: TxnCheck[] = ifAbsent ? [{ kind: 'absent', key }] : [];
+    if (ifVersion !== undefined) checks.push({ kind: 'version', key, version: ifVersion });
+    const txn: Txn = { checks, reads: [], writes: [{ kind: 'put', key, value, ttlMs: 0, keepTtl: true }] };
+    const result = await this.txn(txn, write.identity, deadlineMs, disconnect);
+    if (result.ok) return { version: result.writes[0]!.version, existed: true };
+    const { current } = result;
+    if (ifAbsent) throw new NodeError('ALREADY_EXISTS', 'The key exists.', { current });
+    const state = current === undefined ? 'does not exist' : 'has a different version';
+    throw new NodeError('VERSION_MISMATCH', `The key ${state}.`, { current });
   }
 
   #writing({ kind, key }: SingleWrite, start: (sink: ResultSink, trace: Trace | undefined) => void): Promise<Written> {

@@ -51,6 +51,7 @@ import { connectError, toConnectError } from './error-details.js';
 import { grpcTrailers } from './grpc-status.js';
 import { readAsText } from './grpc-web-text.js';
 import { healthService } from './health-service.js';
+import { JSON_OPTIONS } from './json-options.js';
 import { kvService, WATCH_CALL } from './kv-handlers.js';
 import { metaService } from './meta-service.js';
 import { methodEndpoint } from './method-needs.js';
@@ -200,7 +201,7 @@ export const createRpcHandler = (context: RpcContext): RpcHandler => {
     readMaxBytes: LIMITS.requestBytesMax,
     // The services enforce the limit themselves. The same response is larger in JSON.
     writeMaxBytes: 2 * LIMITS.responseBytesMax,
-    jsonOptions: { ignoreUnknownFields: false },
+    jsonOptions: JSON_OPTIONS,
     shutdownSignal: context.shutdownSignal,
     interceptors: [errorInterceptor(logger), refusalInterceptor],
   });

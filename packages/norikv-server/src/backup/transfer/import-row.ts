@@ -66,7 +66,9 @@ const readBytes = (
     throw new InputError(`the row has both ${name} and ${base64Name}`, at);
   if (typeof given !== 'string') {
     if (text === undefined) throw new InputError(`${base64Name} is ${kindOf(given)}, but must be a string`, at);
-    const hint = `convert it, for example with \`jq -c '.${name} |= tostring'\``;
+    // jq may round a long integer, or turn 2.10 into 2.1.
+    const isExact = typeof given !== 'number' || Number.isSafeInteger(given);
+    const hint = isExact ? `convert it, for example with \`jq -c '.${name} |= tostring'\`` : 'put it in quotes';
     throw new InputError(`${name} is ${kindOf(given)}, but must be a string; ${hint}`, at);
   }
   const bytes = text === undefined ? fromBase64(given) : given;

@@ -142,6 +142,7 @@ const VALID: Readonly<Record<string, { readonly body?: string; readonly search?:
 /** A node error for each status. CANCELLED has none, because the client has disconnected. */
 const FAILURES: readonly ErrorCodeName[] = ['RESOURCE_EXHAUSTED', 'INTERNAL', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'];
 const FAILURES_OF_PATH: Readonly<Record<string, readonly ErrorCodeName[]>> = {
+  'PUT /kv/{key}': ['UNIMPLEMENTED'],
   '/txn': ['UNIMPLEMENTED', 'NOT_A_NUMBER'],
   '/increment/{key}': ['UNIMPLEMENTED', 'NOT_A_NUMBER', 'OUT_OF_RANGE'],
   '/touch/{key}': ['UNIMPLEMENTED'],
@@ -168,7 +169,7 @@ test.each(operations.filter(({ name }) => name !== 'GET /ws/events'))(
     for (const occasion of OCCASIONS[name] ?? [{}]) await ask(occasion);
     await ask();
     server.node.ready = false;
-    for (const code of [...FAILURES, ...(FAILURES_OF_PATH[path] ?? [])]) {
+    for (const code of [...FAILURES, ...(FAILURES_OF_PATH[name] ?? FAILURES_OF_PATH[path] ?? [])]) {
       server.node.failure = new NodeError(code, 'It fails');
       await ask();
     }

@@ -231,6 +231,11 @@ export interface CursorOptions extends RangeOptions {
    * against their own fixed read time. Default false.
    */
   readonly showExpired?: boolean | undefined;
+  /**
+   * Skip the tables in which no entry has an expiry, to find the expiring keys of a large database quickly. The cursor
+   * then omits some keys without an expiry, and can return versions that a skipped table replaces. Default false.
+   */
+  readonly expiringTablesOnly?: boolean | undefined;
   /** Do not position the cursor when opening it. Saves reading the first blocks if you seek at once. Default false. */
   readonly unpositioned?: boolean | undefined;
   /**

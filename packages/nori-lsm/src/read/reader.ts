@@ -180,7 +180,10 @@ export class Reader {
     version.retain();
     for (const memtable of memtables) memtable.retain();
     const ranges = this.#ranges.set;
-    const isHidden = ranges.isEmpty ? undefined : (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
+    const isDeleted = ranges.isEmpty ? undefined : (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
+    const isHidden = options.expiringTablesOnly
+      ? (table: Table): boolean => table.meta.expiring === 0 || isDeleted?.(table) === true
+      : isDeleted;
     const disk = this.#disk;
     const loader = options.asyncReads ? new BlockLoader(disk) : undefined;
     const how = {

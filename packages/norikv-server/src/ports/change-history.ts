@@ -30,9 +30,15 @@ export interface ChangeHistory {
   /**
    * On the leader: resolves with an applied position that covers every write acknowledged before the call, and after
    * which all replicas record their effects. The cluster must have the feature level.
+   * @param withExpiries the group must also have expiry events from there on. The position then covers the keys that
+   *   were due at the call, unless {@link ChangeHistory.areExpiriesLate}
    * @throws NodeError such as `NOT_LEADER`
    */
-  barrier(group: GroupId, deadlineMs: number): Promise<TimedPosition>;
+  barrier(group: GroupId, deadlineMs: number, withExpiries?: boolean): Promise<TimedPosition>;
+  /** The index of the entry after which the group has expiry events. Undefined: the replica has applied none such. */
+  expiriesSince(group: GroupId): number | undefined;
+  /** On the leader: whether a key that expired over a second ago may still lack its event. */
+  areExpiriesLate(group: GroupId): boolean;
   /**
    * The consecutive applied entries after a position that is not beyond the applied one: about `bytesMax` of them, but
    * at least one unless `after` is the applied position.

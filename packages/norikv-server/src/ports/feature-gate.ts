@@ -9,6 +9,8 @@ export interface FeatureGate {
   requireTransactions(): Promise<void> | undefined;
   /** The same without raising the level. A read-only transaction stores nothing, so the members need only allow it. */
   allowReadOnlyTransactions(): Promise<void> | undefined;
+  /** Like {@link FeatureGate.requireTransactions}, for expiry events and puts that keep the expiry. */
+  requireExpiries(): Promise<void> | undefined;
 }
 
 /** The cluster's feature level, as one node knows it. */

@@ -4,6 +4,7 @@
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { EffectStorage } from './effect-storage.js';
+import type { ExpiryIndex } from './expiry-index.js';
 import type { StorageCursor } from './storage-cursor.js';
 import type { StorageIntegrity } from './storage-integrity.js';
 import type { StoredValue } from './stored-value.js';
@@ -12,7 +13,7 @@ import type { StoredValue } from './stored-value.js';
 export interface StorageHooks {
   /** The group's applied time. Reads hide the keys that have expired by then. */
   groupTimeMs(group: GroupId): number;
-  /** The durable applied times, indexed by group. Compaction drops the keys that have expired by then. */
+  /** The durable expiry horizons, indexed by group. Compaction drops the keys that have expired by then. */
   durableGroupTimesMs(): Float64Array;
   /** The applied states of the groups changed since the last call. They describe exactly what is committed now. */
   collectAppliedStates(seal: number): Iterable<readonly [group: GroupId, state: Uint8Array]>;
@@ -103,15 +104,20 @@ export interface Storage {
   /**
    * The value of a key. Undefined if it is missing, or has expired by its group's applied time. A cache miss blocks the
    * event loop, however slow the disk is.
+   * @param showsExpired also returns an expired value that compaction has not dropped yet
    */
-  get(group: GroupId, key: Uint8Array): StoredValue | undefined;
+  get(group: GroupId, key: Uint8Array, showsExpired?: boolean): StoredValue | undefined;
   /**
    * Like `get`, but a cache miss on a slow disk returns a promise. It resolves with what `get` would have returned at
    * the moment of the call, whatever is written, deleted or expires meanwhile. `key` may be reused at once.
    */
-  read(group: GroupId, key: Uint8Array): StoredValue | undefined | Promise<StoredValue | undefined>;
+  read(
+    group: GroupId,
+    key: Uint8Array,
+    showsExpired?: boolean,
+  ): StoredValue | undefined | Promise<StoredValue | undefined>;
   /** Like `get`, but never reads from the disk. */
-  getCached(group: GroupId, key: Uint8Array): StoredValue | undefined | typeof NOT_CACHED;
+  getCached(group: GroupId, key: Uint8Array, showsExpired?: boolean): StoredValue | undefined | typeof NOT_CACHED;
   /** Whether recent disk reads were so slow that `read` returns a promise for a cache miss. */
   readonly hasSlowReads: boolean;
   /** Whether the tables are too large to stay cached. May be a second out of date. */
@@ -137,6 +143,7 @@ export interface Storage {
   readonly snapshots: StorageSnapshots;
   readonly integrity: StorageIntegrity;
   readonly effects: EffectStorage;
+  readonly expiryIndex: ExpiryIndex;
   /** Makes everything committed durable, including the applied states. Resolves after `onDurable`. */
   flush(): Promise<void>;
   /** The tables in which at least one key has expired. Reads a few blocks of each, the first time only. */

@@ -259,4 +259,8 @@ export const scanAll = async (node: KvNode, options: Partial<ScanQuery> = {}): P
 };
 
 /** The gate of a cluster that already has the highest feature level. */
-export const ALL_FEATURES = { requireTransactions: () => undefined, allowReadOnlyTransactions: () => undefined };
+export const ALL_FEATURES = {
+  requireExpiries: () => undefined,
+  requireTransactions: () => undefined,
+  allowReadOnlyTransactions: () => undefined,
+};

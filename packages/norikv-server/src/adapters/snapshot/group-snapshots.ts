@@ -5,6 +5,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupExport, ReceivedGroup, StorageSnapshots } from '../../ports/storage.js';
 import { effectRangeOf, type LsmEffects } from '../storage/lsm-effects.js';
+import { indexRangeOf, type LsmExpiryIndex } from '../storage/lsm-expiry-index.js';
 import type { LsmIntegrity } from '../storage/lsm-integrity.js';
 import { prefixOf, rangeOf } from '../storage/stored-entry.js';
 import { receiveTables, verifyReceived } from './receive-tables.js';
@@ -19,6 +20,7 @@ export interface GroupSnapshotsDependencies {
   readonly lsm: Lsm;
   readonly integrity: LsmIntegrity;
   readonly effects: LsmEffects;
+  readonly expiryIndex: LsmExpiryIndex;
   readonly fs: FileSystem;
   readonly clock: Clock;
   /** Holds the temporary tables. */
@@ -33,7 +35,7 @@ export interface GroupSnapshotsDependencies {
  *  2. The receiver checks its free space, writes the tables to a temporary directory, fsyncs them and verifies
  *     their checksums.
  *  3. Installing ingests the tables in place of the group's key range, together with the group's applied state.
- *     It also deletes the group's effect records, which a snapshot does not carry.
+ *     It also deletes the group's effect records and expiry index, which a snapshot does not carry.
  *
  * The group is unchanged until step 3, which is atomic. A crash earlier leaves only temporary files, and the next start
  * deletes them.
@@ -42,16 +44,18 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   readonly #lsm: Lsm;
   readonly #integrity: LsmIntegrity;
   readonly #effects: LsmEffects;
+  readonly #expiryIndex: LsmExpiryIndex;
   readonly #fs: FileSystem;
   readonly #clock: Clock;
   readonly #dir: string;
   /** The numbers of the temporary directories in use. An emptied directory is reused. */
   readonly #used = new Set<number>();
 
-  private constructor({ lsm, integrity, effects, fs, clock, dir }: GroupSnapshotsDependencies) {
+  private constructor({ lsm, integrity, effects, expiryIndex, fs, clock, dir }: GroupSnapshotsDependencies) {
     this.#lsm = lsm;
     this.#integrity = integrity;
     this.#effects = effects;
+    this.#expiryIndex = expiryIndex;
     this.#fs = fs;
     this.#clock = clock;
     this.#dir = dir;
@@ -103,6 +107,7 @@ export class GroupSnapshots implements StorageSnapshots, Directories {
   async #replace(group: GroupId, paths: readonly string[], appliedState: Uint8Array): Promise<void> {
     this.#effects.forget(group);
     const replace = [rangeOf(group), effectRangeOf(group)];
+    if (this.#expiryIndex.forget(group)) replace.push(indexRangeOf(group));
     for (;;) {
       try {
         await this.#lsm.ingest(paths, { replace, marks: [[group, appliedState]] });

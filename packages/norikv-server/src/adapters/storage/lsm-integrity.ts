@@ -3,6 +3,7 @@ import { type DamagedRange, type Lsm, LsmError, WriteBatch } from 'nori-lsm';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { ScrubPace, StorageIntegrity, TableDamage } from '../../ports/storage-integrity.js';
 import type { LsmEffects } from './lsm-effects.js';
+import type { LsmExpiryIndex } from './lsm-expiry-index.js';
 import { describeDamage, GROUP_BYTES, groupOfStored, prefixOf } from './stored-entry.js';
 
 /** How soon a deletion is tried again that an ingestion has refused. */
@@ -13,12 +14,13 @@ const RETRY_AFTER_MS = 100;
  *
  * A range can span groups that have no keys on this node, because they were never here or were dropped. No repair will
  * replace those, so this class deletes their prefixes. The tree can then remove the table once the others are repaired.
- * Unreadable effect records belong to no group's state, so they are deleted too and need no repair.
+ * Unreadable effect records and index entries are no group's state, so they are deleted too and need no repair.
  */
 export class LsmIntegrity implements StorageIntegrity {
   readonly #lsm: Lsm;
   readonly #clock: Clock;
   readonly #effects: LsmEffects;
+  readonly #expiryIndex: LsmExpiryIndex;
   /** By group: 1 if it may have keys. A flush stores a group's keys together with its applied state. */
   readonly #mayHaveKeys = new Uint8Array(GROUP_COUNT_MAX);
   readonly #listeners: (() => void)[] = [];
@@ -27,7 +29,8 @@ export class LsmIntegrity implements StorageIntegrity {
   #final: readonly TableDamage[] | undefined;
 
   /** @param stored the groups that have a durable applied state */
-  constructor(lsm: Lsm, clock: Clock, stored: Iterable<GroupId>, effects: LsmEffects) {
+  constructor(lsm: Lsm, clock: Clock, stored: Iterable<GroupId>, effects: LsmEffects, expiryIndex: LsmExpiryIndex) {
+    this.#expiryIndex = expiryIndex;
     this.#effects = effects;
     this.#lsm = lsm;
     this.#clock = clock;
@@ -88,6 +91,7 @@ export class LsmIntegrity implements StorageIntegrity {
     }
     try {
       if (batch.count > 0) this.#lsm.apply(batch);
+      this.#expiryIndex.onDiscard(damaged);
       this.#effects.discard(damaged);
     } catch (error) {
       if (!(error instanceof LsmError)) throw error;

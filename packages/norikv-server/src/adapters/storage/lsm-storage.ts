@@ -17,6 +17,7 @@ import type { StoredValue } from '../../ports/stored-value.js';
 import { GroupSnapshots } from '../snapshot/group-snapshots.js';
 import { openGroupCursor } from './group-cursor.js';
 import { EFFECTS_START, LsmEffects } from './lsm-effects.js';
+import { LsmExpiryIndex } from './lsm-expiry-index.js';
 import { LsmIntegrity } from './lsm-integrity.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 import {
@@ -59,6 +60,8 @@ interface Opened {
   readonly snapshots: GroupSnapshots;
   readonly integrity: LsmIntegrity;
   readonly effects: LsmEffects;
+  readonly expiryIndex: LsmExpiryIndex;
+  readonly hooks: StorageHooks;
   readonly memtableExpiries: MemtableExpiries;
 }
 
@@ -67,15 +70,18 @@ interface Opened {
  *
  *  - A stored key is the group ID (2 bytes, big-endian) followed by the user key.
  *  - A stored value is the term and index of its write (two varints) followed by the user's bytes.
- *  - Expiry is nori-lsm's, evaluated against each group's own time.
+ *  - Expiry is nori-lsm's. Reads compare it with the group's time here, and compaction with the group's horizon.
  *  - Applied states are nori-lsm's marks, and a seal has the number of the memtable that it closes.
  *  - Effect records have keys and marks above those of all groups, and tables of their own: see {@link LsmEffects}.
+ *    The {@link LsmExpiryIndex} follows them.
  */
 export class LsmStorage implements Storage {
   readonly #lsm: Lsm;
   readonly snapshots: GroupSnapshots;
   readonly integrity: LsmIntegrity;
   readonly effects: LsmEffects;
+  readonly expiryIndex: LsmExpiryIndex;
+  readonly #hooks: StorageHooks;
   readonly #memtableExpiries: MemtableExpiries;
   readonly #batch: WriteBatch;
   /** Keys and values of the staged batch. */
@@ -86,7 +92,7 @@ export class LsmStorage implements Storage {
   #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
 
   private constructor(
-    { lsm, batch, snapshots, integrity, effects, memtableExpiries }: Opened,
+    { lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries }: Opened,
     options: LsmStorageOptions,
   ) {
     this.#options = options;
@@ -95,6 +101,8 @@ export class LsmStorage implements Storage {
     this.snapshots = snapshots;
     this.integrity = integrity;
     this.effects = effects;
+    this.expiryIndex = expiryIndex;
+    this.#hooks = hooks;
     this.#batch = batch;
   }
 
@@ -103,6 +111,7 @@ export class LsmStorage implements Storage {
     let opened: Lsm | undefined;
     let integrity: LsmIntegrity | undefined;
     let effects: LsmEffects | undefined;
+    let expiryIndex: LsmExpiryIndex | undefined;
     const memtableExpiries = new MemtableExpiries();
     const lsm = await Lsm.open({
       dir: options.dir,
@@ -124,55 +133,69 @@ export class LsmStorage implements Storage {
       onDamageChange: () => integrity?.changed(),
       collectMarks: () => {
         memtableExpiries.clear();
-        if (opened === undefined || effects === undefined) return [];
-        return [...hooks.collectAppliedStates(opened.sealSequence), ...effects.collectMarks()];
+        if (opened === undefined || effects === undefined || expiryIndex === undefined) return [];
+        return [
+          ...hooks.collectAppliedStates(opened.sealSequence),
+          ...effects.collectMarks(),
+          ...expiryIndex.collectMarks(),
+        ];
       },
       onDurable: (seal) => hooks.onDurable(seal),
       expiry: {
-        readNowMs: (key) => hooks.groupTimeMs(groupOfStored(key)),
+        readNowMs: () => 0,
         durableNowMs: () => ({ prefixBytes: 2, nowMs: hooks.durableGroupTimesMs() }),
       },
     });
     opened = lsm;
     const batch = new WriteBatch();
     effects = new LsmEffects(lsm, batch);
-    integrity = new LsmIntegrity(lsm, options.clock, appliedStatesOf(lsm).keys(), effects);
+    expiryIndex = new LsmExpiryIndex(lsm, batch, options.clock);
+    integrity = new LsmIntegrity(lsm, options.clock, appliedStatesOf(lsm).keys(), effects, expiryIndex);
     const { fs, clock, snapshotsDir } = options;
-    const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, fs, clock, dir: snapshotsDir });
-    return new LsmStorage({ lsm, batch, snapshots, integrity, effects, memtableExpiries }, options);
+    const snapshots = await GroupSnapshots.open({ lsm, integrity, effects, expiryIndex, fs, clock, dir: snapshotsDir });
+    return new LsmStorage({ lsm, batch, snapshots, integrity, effects, expiryIndex, hooks, memtableExpiries }, options);
   }
 
   appliedStates(): ReadonlyMap<GroupId, Uint8Array> {
     return appliedStatesOf(this.#lsm);
   }
 
-  get(group: GroupId, key: Uint8Array): StoredValue | undefined {
+  get(group: GroupId, key: Uint8Array, showsExpired = false): StoredValue | undefined {
     if (key.length > KEY_BYTES_MAX) return undefined;
     try {
-      return decodeFound(this.#lsm.getEntry(this.#lookupKey(group, key)));
+      return decodeFound(this.#lsm.getEntry(this.#lookupKey(group, key)), this.#readTimeMs(group, showsExpired));
     } catch (error) {
       throw readFailure(error);
     }
   }
 
-  read(group: GroupId, key: Uint8Array): StoredValue | undefined | Promise<StoredValue | undefined> {
+  read(
+    group: GroupId,
+    key: Uint8Array,
+    showsExpired = false,
+  ): StoredValue | undefined | Promise<StoredValue | undefined> {
     if (key.length > KEY_BYTES_MAX) return undefined;
     try {
       const found = this.#lsm.readEntry(this.#lookupKey(group, key));
-      return found instanceof Promise ? found.then(decodeFound, throwReadFailure) : decodeFound(found);
+      const timeMs = this.#readTimeMs(group, showsExpired);
+      return found instanceof Promise ? decodeLater(found, timeMs) : decodeFound(found, timeMs);
     } catch (error) {
       throw readFailure(error);
     }
   }
 
-  getCached(group: GroupId, key: Uint8Array): StoredValue | undefined | typeof NOT_CACHED {
+  getCached(group: GroupId, key: Uint8Array, showsExpired = false): StoredValue | undefined | typeof NOT_CACHED {
     if (key.length > KEY_BYTES_MAX) return undefined;
     try {
       const found = this.#lsm.getCachedEntry(this.#lookupKey(group, key));
-      return typeof found === 'symbol' ? NOT_CACHED : decodeFound(found);
+      return typeof found === 'symbol' ? NOT_CACHED : decodeFound(found, this.#readTimeMs(group, showsExpired));
     } catch (error) {
       throw readFailure(error);
     }
+  }
+
+  #readTimeMs(group: GroupId, showsExpired: boolean): number {
+    return showsExpired ? 0 : this.#hooks.groupTimeMs(group);
   }
 
   get hasSlowReads(): boolean {
@@ -206,8 +229,9 @@ export class LsmStorage implements Storage {
     to.varint(index);
     to.bytes(value);
     this.#batch.put(storedKey, to.view(start), expiresAtMs);
-    if (expiresAtMs !== 0)
-      this.#memtableExpiries.add(group, expiresAtMs, key.length + value.length + ENTRY_OVERHEAD_BYTES);
+    if (expiresAtMs === 0) return;
+    this.expiryIndex.stage(group, key, expiresAtMs, to);
+    this.#memtableExpiries.add(group, expiresAtMs, key.length + value.length + ENTRY_OVERHEAD_BYTES);
   }
 
   stageDelete(group: GroupId, key: Uint8Array): void {
@@ -328,6 +352,7 @@ export class LsmStorage implements Storage {
 
   close(): Promise<void> {
     this.integrity.close();
+    this.expiryIndex.close();
     return this.#lsm.close();
   }
 }
@@ -340,8 +365,13 @@ const appliedStatesOf = (lsm: Lsm): Map<GroupId, Uint8Array> => {
   return states;
 };
 
-const decodeFound = (found: FoundEntry | undefined): StoredValue | undefined =>
-  found === undefined ? undefined : decodeStored(found.value, found.expiresAtMs);
+const decodeFound = (found: FoundEntry | undefined, timeMs: number): StoredValue | undefined =>
+  found === undefined || (found.expiresAtMs !== 0 && found.expiresAtMs <= timeMs)
+    ? undefined
+    : decodeStored(found.value, found.expiresAtMs);
+
+const decodeLater = (read: Promise<FoundEntry | undefined>, timeMs: number): Promise<StoredValue | undefined> =>
+  read.then((found) => decodeFound(found, timeMs), throwReadFailure);
 
 const throwReadFailure = (error: unknown): never => {
   throw readFailure(error);

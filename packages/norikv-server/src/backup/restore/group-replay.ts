@@ -1,5 +1,6 @@
 import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
+import type { PendingFilter } from '../../core/store/entry-expiries.js';
 import { GroupStateMachine } from '../../core/store/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -18,6 +19,8 @@ import { moveTablesInto, openScratchStorage, type RestoreEnvironment, type Stora
 const CONCURRENT_SNAPSHOTS = 2;
 /** Small groups share an ingestion, because each one syncs the directory and the manifest. */
 const INGESTION_BYTES = 16 * 1024 * 1024;
+/** No watch survives a restore, so puts need not look for the expired values that they replace. */
+const NO_EVENTS: PendingFilter = { mayBePending: () => false };
 
 export interface ReplayOptions extends RestoreEnvironment {
   readonly reader: BackupReader;
@@ -147,7 +150,8 @@ export class GroupReplay {
     }
     const { timeMs, format, commands } = this.#decode(group, index, data);
     // The state machine of a group without other replicas reports a read error as a result, and continues.
-    for (const result of machine.apply({ group, term, index }, timeMs, format, commands, this.storage)) {
+    const position = { group, term, index };
+    for (const result of machine.apply(position, timeMs, format, commands, this.storage, undefined, NO_EVENTS)) {
       if (result instanceof NodeError) throw result;
     }
   }

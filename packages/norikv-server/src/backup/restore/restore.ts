@@ -5,7 +5,7 @@ import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
-import { registeredVersion, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { MetaState } from '../../domain/cluster/meta-state.js';
@@ -154,7 +154,11 @@ const writeTables = async (
 
 /** A recovery takes its level from a survivor's meta state, which can lag behind the entries of the data groups. */
 const levelFor = ({ featureLevel }: Backup, machines: readonly GroupStateMachine[]): number =>
-  Math.max(featureLevel, machines.some(({ recordsEffects }) => recordsEffects) ? TRANSACTIONS_LEVEL : 0);
+  Math.max(
+    featureLevel,
+    machines.some(({ recordsEffects }) => recordsEffects) ? TRANSACTIONS_LEVEL : 0,
+    machines.some(({ expiriesSince }) => expiriesSince !== undefined) ? EXPIRY_LEVEL : 0,
+  );
 
 /** A time in 2001. A clock that was never set shows an earlier one. */
 const UNSET_CLOCK_MAX_S = 1e9;

@@ -1,4 +1,4 @@
-import { TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { countGroups, type GroupId } from '../../domain/cluster/groups.js';
 import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -10,6 +10,7 @@ import type { EffectStorage } from '../../ports/effect-storage.js';
 import type { LogHistory, LogPin } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
+import type { Expiries } from '../expiry/expiries.js';
 import { type DecodedEntry, decodeEntry } from '../store/decoded-entry.js';
 import type { EffectSink, GroupStateMachine } from '../store/group-state-machine.js';
 
@@ -28,6 +29,7 @@ export interface RecordedGroups {
 export interface ReplicaChangesDependencies {
   readonly groups: RecordedGroups;
   readonly effects: EffectStorage;
+  readonly expiries: Pick<Expiries, 'isLate' | 'untilSwept'>;
   readonly logHistory: () => LogHistory;
   readonly level: () => number;
   readonly logger: Logger;
@@ -71,17 +73,27 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     return machine && positionOf(machine);
   }
 
-  async barrier(group: GroupId, deadlineMs: number): Promise<TimedPosition> {
-    const { groups, level } = this.#deps;
+  async barrier(group: GroupId, deadlineMs: number, withExpiries = false): Promise<TimedPosition> {
+    const { groups, level, expiries } = this.#deps;
+    const isActive = (): boolean =>
+      withExpiries ? this.expiriesSince(group) !== undefined : groups.settledMachine(group)?.recordsEffects === true;
     await groups.reads.barrier(group);
-    if (!groups.settledMachine(group)?.recordsEffects && level() >= TRANSACTIONS_LEVEL) {
+    if (!isActive() && level() >= (withExpiries ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL)) {
       const error = await new Promise((settled) => groups.commitTime(group, 0, deadlineMs, settled));
       if (error !== undefined) throw error;
     }
-    const machine = groups.settledMachine(group);
-    if (machine?.recordsEffects) return positionOf(machine);
+    if (withExpiries) await expiries.untilSwept(group);
+    if (isActive()) return this.applied(group)!;
     const message = `The leader of Raft group ${group} does not record changes yet. Retry shortly.`;
     throw new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
+  }
+
+  expiriesSince(group: GroupId): number | undefined {
+    return this.#deps.groups.settledMachine(group)?.expiriesSince;
+  }
+
+  areExpiriesLate(group: GroupId): boolean {
+    return this.#deps.expiries.isLate(group);
   }
 
   async read(group: GroupId, after: TimedPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined> {

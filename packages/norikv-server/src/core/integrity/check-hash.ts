@@ -7,6 +7,7 @@ import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
 import type { GroupStateMachine } from '../store/group-state-machine.js';
+import { live } from '../store/txn-evaluation.js';
 import { sleepUnref } from '../time/waiting.js';
 
 /** Entries are hashed in batches of this size, because each call of the hash function has a fixed cost. */
@@ -46,12 +47,12 @@ export interface Capture {
 }
 
 /**
- * The cursor pins the memtables and tables of this moment. They hold every key that is live at the group's time, since
- * compaction drops only the keys that had expired by the group's durable time. Which of the expired keys they still
- * hold differs between replicas, so the hash leaves those out.
+ * The cursor pins the memtables and tables of this moment. They hold every key that is live or pending, since
+ * compaction drops only the keys up to the group's durable expiry horizon. Which of the other keys they still hold
+ * differs between replicas, so the hash leaves those out.
  */
 export const captureGroup = (machine: GroupStateMachine, storage: Storage): Capture => {
-  const { group, index, timeMs } = machine;
+  const { group, index, timeMs, horizonMs } = machine;
   const state = new ByteWriter(256);
   machine.encodeComparableState(state);
   const cursor = storage.cursor(false, { fillCache: false });
@@ -69,12 +70,14 @@ export const captureGroup = (machine: GroupStateMachine, storage: Storage): Capt
         const entry = cursor.entry();
         const bytes = key.length + entry.value.length;
         costBytes = bytes + ENTRY_COST_BYTES;
-        if (entry.expiresAtMs === 0 || entry.expiresAtMs > timeMs) {
+        if (entry.expiresAtMs === 0 || entry.expiresAtMs > horizonMs) {
           batch.blob(key);
           batch.blob(entry.value);
           batch.varint(entry.term);
           batch.varint(entry.index);
           batch.varint(entry.expiresAtMs);
+        }
+        if (live(entry, timeMs) !== undefined) {
           totals.keys++;
           totals.bytes += bytes;
         }

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
@@ -20,38 +20,53 @@ export interface LevelRaiserDependencies {
   readonly self: () => NodeVersion;
 }
 
-const notEnabled = (why: string): NodeError =>
-  new NodeError('UNAVAILABLE', `Transactions and watch are not enabled yet, and nothing was written. ${why}`, {
+interface Feature {
+  readonly level: number;
+  readonly name: string;
+}
+
+const TRANSACTIONS: Feature = { level: TRANSACTIONS_LEVEL, name: 'Transactions and watch' };
+const EXPIRIES: Feature = { level: EXPIRY_LEVEL, name: 'Expiry events and puts that keep the TTL' };
+
+const notEnabled = ({ name }: Feature, why: string): NodeError =>
+  new NodeError('UNAVAILABLE', `${name} are not enabled yet, and nothing was written. ${why}`, {
     retryAfterMs: RETRY_AFTER_MS,
   });
 
-const refused = (why: string): NodeError =>
-  new NodeError('UNIMPLEMENTED', `Transactions and watch are not available yet, and nothing was written. ${why}`);
+const refused = ({ name }: Feature, why: string): NodeError =>
+  new NodeError('UNIMPLEMENTED', `${name} are not available yet, and nothing was written. ${why}`);
 
-const explained = (error: NodeError): NodeError => {
-  if (error.code === 'UNIMPLEMENTED') return refused(error.message);
-  return error.code === 'UNAVAILABLE' ? notEnabled(error.message) : error;
+const explained = (feature: Feature, error: NodeError): NodeError => {
+  if (error.code === 'UNIMPLEMENTED') return refused(feature, error.message);
+  return error.code === 'UNAVAILABLE' ? notEnabled(feature, error.message) : error;
 };
 
 /** Proposes `raise-level` to the meta group on first use. Concurrent requests share one proposal. */
 export class LevelRaiser implements FeatureGate {
   readonly #deps: LevelRaiserDependencies;
-  #raising: Promise<void> | undefined;
+  readonly #raising = new Map<Feature, Promise<void>>();
 
   constructor(deps: LevelRaiserDependencies) {
     this.#deps = deps;
   }
 
   requireTransactions(): Promise<void> | undefined {
-    if (this.#isRaised) return undefined;
-    this.#raising ??= this.#raise().finally(() => {
-      this.#raising = undefined;
-    });
-    return this.#raising;
+    return this.#require(TRANSACTIONS);
+  }
+
+  requireExpiries(): Promise<void> | undefined {
+    return this.#require(EXPIRIES);
+  }
+
+  #require(feature: Feature): Promise<void> | undefined {
+    if (this.#has(feature)) return undefined;
+    const raising = this.#raising.get(feature) ?? this.#raise(feature).finally(() => this.#raising.delete(feature));
+    this.#raising.set(feature, raising);
+    return raising;
   }
 
   allowReadOnlyTransactions(): Promise<void> | undefined {
-    return this.#isRaised || this.#refusal === undefined ? undefined : this.#awaitSupport();
+    return this.#has(TRANSACTIONS) || this.#refusal === undefined ? undefined : this.#awaitSupport();
   }
 
   get #refusal(): NodeError | undefined {
@@ -62,22 +77,22 @@ export class LevelRaiser implements FeatureGate {
   async #awaitSupport(): Promise<void> {
     await this.#until(() => this.#refusal?.code !== 'UNAVAILABLE', PROPOSE_TIMEOUT_MS);
     const refusal = this.#refusal;
-    if (refusal !== undefined) throw explained(refusal);
+    if (refusal !== undefined) throw explained(TRANSACTIONS, refusal);
   }
 
-  get #isRaised(): boolean {
-    return this.#deps.meta.state.level >= TRANSACTIONS_LEVEL;
+  #has({ level }: Feature): boolean {
+    return this.#deps.meta.state.level >= level;
   }
 
-  async #raise(): Promise<void> {
-    const command = { type: 'raise-level', level: TRANSACTIONS_LEVEL } as const;
+  async #raise(feature: Feature): Promise<void> {
+    const command = { type: 'raise-level', level: feature.level } as const;
     const { result } = await this.#deps.client.propose(command, PROPOSE_TIMEOUT_MS).catch((cause: unknown) => {
-      throw explained(asNodeError(cause));
+      throw explained(feature, asNodeError(cause));
     });
-    if (!result.ok) throw result.code === 'TOO_OLD' ? refused(result.why) : notEnabled(result.why);
+    if (!result.ok) throw result.code === 'TOO_OLD' ? refused(feature, result.why) : notEnabled(feature, result.why);
     // The store chooses its entry format by the local meta state, which can lag behind the leader's.
-    await this.#until(() => this.#isRaised, APPLY_TIMEOUT_MS);
-    if (!this.#isRaised) throw notEnabled("This node's replica of the meta group is behind.");
+    await this.#until(() => this.#has(feature), APPLY_TIMEOUT_MS);
+    if (!this.#has(feature)) throw notEnabled(feature, "This node's replica of the meta group is behind.");
   }
 
   /** Resolves when the local meta state meets a condition, or after the timeout. */

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
-import type { TxnResult } from '../../domain/kv/txn.js';
+import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
@@ -157,8 +157,7 @@ export class KvService implements KvNode {
     if (shard instanceof NodeError) return Promise.reject(shard);
     if (shard === undefined) return Promise.resolve({ ok: true, reads: [], writes: [] });
     // The gate comes before the test for leadership, so a transaction is never forwarded to a node that is too old.
-    const { features } = backend;
-    const gate = txn.writes.length > 0 ? features.requireTransactions() : features.allowReadOnlyTransactions();
+    const gate = gateOf(txn, backend.features);
     if (gate === undefined) return this.#executeTxn(request, shard, backend);
     return gate.then(() => this.#executeTxn(request, shard, backend));
   }
@@ -223,6 +222,11 @@ export class KvService implements KvNode {
     }
   }
 }
+
+const gateOf = ({ writes }: Txn, features: FeatureGate): Promise<void> | undefined => {
+  if (writes.length === 0) return features.allowReadOnlyTransactions();
+  return writes.some(keepsTtl) ? features.requireExpiries() : features.requireTransactions();
+};
 
 const readTooLate = (): NodeError =>
   new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the read was started.');

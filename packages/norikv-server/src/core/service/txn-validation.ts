@@ -2,7 +2,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
-import { type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
+import { keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
 import { crossShard, invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
@@ -14,6 +14,7 @@ const writeProblem = (write: TxnWrite): NodeError | undefined => {
   if (write.kind === 'delete') return keyProblem(write.key);
   const problem = keyProblem(write.key) ?? ttlProblem(write.ttlMs);
   if (problem !== undefined || write.kind === 'touch') return problem;
+  if (keepsTtl(write) && write.ttlMs > 0) return invalid('A put cannot both keep the TTL and set one.');
   if (write.kind === 'put') return valueProblem(write.value);
   const { by, min, max } = write;
   if (!isInt64(by) || (min !== undefined && !isInt64(min)) || (max !== undefined && !isInt64(max))) {

@@ -1,10 +1,11 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
-import type { Command } from '../../domain/kv/command.js';
 import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup } from '../../domain/kv/txn.js';
 import { type ApplyStorage, NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import type { DecodedEntry } from './decoded-entry.js';
+import { forEachCandidate, type PendingFilter } from './entry-expiries.js';
 
 /** Over all groups. A get waits behind at most this many reads of applies. */
 export const PREFETCHES_MAX = 128;
@@ -46,7 +47,7 @@ class PrefetchedStorage implements ApplyStorage {
 
   get(group: GroupId, key: Uint8Array): StoredValue | undefined {
     const kept = this.#versions.get(keyText(key));
-    return kept === undefined ? this.#storage.get(group, key) : (kept ?? undefined);
+    return kept === undefined ? this.#storage.get(group, key, true) : (kept ?? undefined);
   }
 
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
@@ -88,7 +89,7 @@ interface Prefetch {
  *  - Only a group's own entries write its keys, and the group applies nothing while it waits here. A snapshot
  *    installation and a replica's removal wait for the apply.
  *  - When one of the entries writes a key, its prefetched version is discarded.
- *  - A prefetched version may expire before it is used. The state machine checks expiry against each entry's time.
+ *  - A prefetched version may have expired. The state machine checks expiry against each entry's time.
  *  - A read that fails is left out. The state machine then reads synchronously, and handles the error.
  */
 export class ApplyPrefetcher {
@@ -104,18 +105,20 @@ export class ApplyPrefetcher {
   /**
    * Returns the storage on which to apply the group's next entries, or a promise of it if they need the disk. The
    * promise never rejects.
+   * @param pending given if the group has expiry events
    */
   prefetch(
     group: GroupId,
-    entries: readonly { readonly commands: readonly Command[] }[],
+    entries: readonly DecodedEntry[],
+    pending?: PendingFilter,
   ): ApplyStorage | Promise<ApplyStorage> {
-    const keys = keysReadBy(entries);
+    const keys = keysReadBy(entries, pending);
     if (keys === undefined) return this.#storage;
     const into = new PrefetchedStorage(this.#storage);
     const misses: Prefetch['keys'] = [];
     for (const lookup of keys.values()) {
       try {
-        const stored = this.#storage.getCached(group, lookup.key);
+        const stored = this.#storage.getCached(group, lookup.key, true);
         if (stored === NOT_CACHED) misses.push(lookup);
         else into.keep(lookup, stored);
       } catch {}
@@ -139,7 +142,7 @@ export class ApplyPrefetcher {
   async #read(prefetch: Prefetch, lookup: Lookup): Promise<void> {
     this.#readsInFlight++;
     // Also awaits an error that is thrown at once, so that `#startReads` does not recurse.
-    const read = async () => prefetch.into.keep(lookup, await this.#storage.read(prefetch.group, lookup.key));
+    const read = async () => prefetch.into.keep(lookup, await this.#storage.read(prefetch.group, lookup.key, true));
     await read().catch(() => {});
     this.#readsInFlight--;
     if (--prefetch.unfinished === 0) prefetch.resolve(prefetch.into);
@@ -148,15 +151,20 @@ export class ApplyPrefetcher {
 }
 
 /** The distinct keys that applying the entries may read, by their text. Undefined: none. */
-const keysReadBy = (entries: readonly { readonly commands: readonly Command[] }[]): Map<string, Lookup> | undefined => {
+const keysReadBy = (
+  entries: readonly DecodedEntry[],
+  pending: PendingFilter | undefined,
+): Map<string, Lookup> | undefined => {
   let keys: Map<string, Lookup> | undefined;
   const add = (key: Uint8Array, needsValue: boolean): void => {
     const text = keyText(key);
     keys ??= new Map();
     if (needsValue || !keys.has(text)) keys.set(text, { text, key, needsValue });
   };
-  for (const { commands } of entries) {
-    for (const { operations, txn } of commands) {
+  for (const { commands, timeMs } of entries) {
+    for (const command of commands) {
+      const { operations, txn } = command;
+      if (pending !== undefined) forEachCandidate(command, timeMs, pending, (key) => add(key, false));
       for (const operation of operations) if (readsKey(operation)) add(operation.key, false);
       if (txn !== undefined) forEachLookup(txn, add);
     }

@@ -15,9 +15,9 @@ interface SealedPosition {
  *
  *  1. When the storage seals a memtable, it collects the applied state of every group that has changed. At that moment
  *     those states describe exactly the sealed memtable and everything older.
- *  2. The tracker records each group's applied index and time under the seal's number.
+ *  2. The tracker records each group's applied index and expiry horizon under the seal's number.
  *  3. Once that seal is durable, the log may be truncated up to those indexes, and compaction may drop the keys that
- *     had expired by those times.
+ *     had expired by those horizons.
  */
 export class DurabilityTracker implements StorageHooks {
   readonly #groups: readonly (GroupStateMachine | undefined)[];
@@ -35,7 +35,7 @@ export class DurabilityTracker implements StorageHooks {
 
   /** Records the position of a group that was loaded from its durable applied state. */
   restored(machine: GroupStateMachine): void {
-    this.#durableTimesMs[machine.group] = machine.timeMs;
+    this.#durableTimesMs[machine.group] = machine.horizonMs;
     this.#durableIndexes[machine.group] = machine.index;
   }
 
@@ -52,7 +52,7 @@ export class DurabilityTracker implements StorageHooks {
     return index;
   }
 
-  /** The time in the group's durable applied state. */
+  /** The expiry horizon in the group's durable applied state. */
   durableTimeMs(group: GroupId): number {
     return this.#durableTimesMs[group]!;
   }
@@ -67,9 +67,9 @@ export class DurabilityTracker implements StorageHooks {
     return timesMs;
   }
 
-  /** Keeps compaction from dropping keys that are live in the group now. Returns the function that releases the pin. */
+  /** Keeps compaction from dropping the group's live and pending keys. Returns the function that releases the pin. */
   pin(group: GroupId): () => void {
-    const pin = { group, timeMs: this.groupTimeMs(group) };
+    const pin = { group, timeMs: this.#groups[group]?.horizonMs ?? 0 };
     this.#pins.add(pin);
     return () => this.#pins.delete(pin);
   }
@@ -84,7 +84,7 @@ export class DurabilityTracker implements StorageHooks {
       writer.reset();
       machine.encodeAppliedState(writer);
       states.push([machine.group, writer.view().slice()]);
-      sealed.push({ group: machine.group, index: machine.index, timeMs: machine.timeMs });
+      sealed.push({ group: machine.group, index: machine.index, timeMs: machine.horizonMs });
     }
     this.#seals.set(seal, sealed);
     return states;

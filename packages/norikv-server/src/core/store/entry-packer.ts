@@ -183,6 +183,8 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
     }
     bytes += requestBytes(request) + (txn === undefined ? 0 : storedBytesMax(txn));
     operations += writes.length + observes.length;
+    // A sweep changes only keys that the other requests find absent, so it conflicts with none.
+    if (isTimeRequest(request)) operations += request.sweep?.keys.length ?? 0;
     for (const key of writes) written.add(key);
     for (const key of observes) {
       observed ??= new Set();

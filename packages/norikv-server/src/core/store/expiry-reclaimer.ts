@@ -52,6 +52,8 @@ const expiredBytesAt = (milestones: readonly Milestone[], timeMs: number): numbe
  *  1. The leaders of the table's groups commit a time entry.
  *  2. Every replica flushes once it has applied these entries, which starts the compaction.
  *
+ * In a group with expiry events, the horizon takes the place of the time, and a sweep follows the time entry.
+ *
  * Expired keys in the memtable are flushed first. That also releases their part of the log. Each node decides from its
  * own tables, and one without enough expired data writes nothing.
  */

@@ -12,6 +12,7 @@ import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-rec
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import { EntryExpiries, type PendingFilter } from './entry-expiries.js';
 import { EntryTxns } from './entry-txns.js';
 import { live } from './txn-evaluation.js';
 
@@ -30,6 +31,8 @@ export interface EffectSink {
   stage(entry: EntryPosition, record: EffectRecord | undefined): void;
 }
 
+/** For groups that have applied an entry of format 4: has the expiry horizon. */
+const FORMAT_WITH_HORIZON = 6;
 /** For groups that have applied an entry of format 3: names the limits, and may hold outcomes of transactions. */
 const FORMAT_WITH_TXNS = 5;
 /** For multi-shard groups: outcomes are run-length encoded. */
@@ -52,7 +55,8 @@ const DID_NOT_EXIST: readonly boolean[] = [false];
  *  2. Look up each request in the deduplication table. A duplicate gets its stored outcome.
  *  3. Evaluate the conditions of the other requests. No request of an entry writes a key that another one names, so
  *     all of them are evaluated against the state before the entry.
- *  4. Write the successful requests to storage as one atomic batch, with the entry's effect record.
+ *  4. Remove the expired keys that the entry names ({@link EntryExpiries}), and write the successful requests. That is
+ *     one atomic batch, with the entry's effect record.
  *  5. Record the outcomes, then advance the log position.
  *
  * Invariants:
@@ -76,6 +80,9 @@ export class GroupStateMachine {
   dirty = false;
   /** Whether the group has applied an entry of format 3. Never cleared, although entries of format 2 may follow. */
   recordsEffects = false;
+  /** The index of the group's first entry of format 4. Keys that expire after that entry have events. */
+  expiriesSince: number | undefined;
+  #horizonMs = 0;
   readonly #limits: DedupLimits;
   #dedup: DedupTable;
 
@@ -89,6 +96,7 @@ export class GroupStateMachine {
   /**
    * Applies an entry by the rules of its format, and returns one result per command.
    * @param effects absent in a restore, whose replicas start without history
+   * @param pending without it, a group with expiry events looks up every key of the entry
    * @throws NodeError if stored data is unreadable and the group has other replicas. Nothing was written, and no later
    * entry may be applied.
    */
@@ -99,6 +107,7 @@ export class GroupStateMachine {
     commands: readonly Command[],
     storage: ApplyStorage,
     effects?: EffectSink,
+    pending?: PendingFilter,
   ): ApplyResult[] {
     const timeMs = Math.max(entryTimeMs, this.timeMs);
     if (format > 1) this.#dedup.trackEvicted(timeMs);
@@ -128,12 +137,16 @@ export class GroupStateMachine {
       if (!(outcome instanceof NodeError)) fresh[i] = outcome;
       else if (this.hasOtherReplicas) throw outcome;
     }
+    const expiries = this.#findExpired(commands, timeMs, storage, pending, results);
+    const expired = expiries?.stage();
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
       if (outcome?.status === 'done') stage(commands[i]!.operations, outcome, entry.group, storage);
       else if (outcome?.verdict?.ok) txns!.stage(commands[i]!.txn!, outcome.verdict);
     }
-    if (this.recordsEffects || format > 2) effects?.stage(entry, effectRecordOf(commands, entryTimeMs, timeMs, fresh));
+    if (this.recordsEffects || format > 2) {
+      effects?.stage(entry, effectRecordOf(commands, entryTimeMs, timeMs, fresh, expired));
+    }
     storage.commit();
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
@@ -144,8 +157,35 @@ export class GroupStateMachine {
     this.index = entry.index;
     this.timeMs = timeMs;
     if (format > 2) this.recordsEffects = true;
+    if (format > 3) this.expiriesSince ??= entry.index;
+    this.#horizonMs = expiries?.horizonMs ?? timeMs;
     this.dirty = true;
     return results;
+  }
+
+  /** Undefined: the group has no expiry events yet. @param results receives the errors of sweeps */
+  #findExpired(
+    commands: readonly Command[],
+    timeMs: number,
+    storage: ApplyStorage,
+    pending: PendingFilter | undefined,
+    results: ApplyResult[],
+  ): EntryExpiries | undefined {
+    if (this.expiriesSince === undefined) return undefined;
+    const expiries = new EntryExpiries(this.group, this.#horizonMs, timeMs, storage);
+    for (let i = 0; i < commands.length; i++) {
+      const error = expiries.examine(commands[i]!, pending);
+      if (error === undefined) continue;
+      if (this.hasOtherReplicas) throw error;
+      // A plain put must still be able to replace an unreadable value.
+      if (commands[i]!.sweep !== undefined) results[i] = error;
+    }
+    return expiries;
+  }
+
+  /** The expiry horizon: keys that expire up to this time need no further event, so compaction may drop them. */
+  get horizonMs(): number {
+    return this.expiriesSince === undefined ? this.timeMs : this.#horizonMs;
   }
 
   /** If so, unreadable data halts an apply instead of failing the request. */
@@ -166,8 +206,9 @@ export class GroupStateMachine {
   /** Appends the applied state (docs/formats/applied-state.md). */
   encodeAppliedState(to: ByteWriter): void {
     if (this.recordsEffects) {
-      to.u8(FORMAT_WITH_TXNS);
+      to.u8(this.expiriesSince === undefined ? FORMAT_WITH_TXNS : FORMAT_WITH_HORIZON);
       to.u8(this.#limits.rules);
+      this.#encodeHorizon(to);
     } else if (this.#limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
     else to.u8(this.#dedup.tracksEvicted ? FORMAT_WITH_EVICTED : FORMAT_WITH_CONFIG);
     to.varint(this.term);
@@ -179,12 +220,19 @@ export class GroupStateMachine {
   }
 
   /**
-   * Appends the part of the applied state that is the same on all replicas after each entry: time and deduplication
-   * table. The configuration is not, because a replica learns it only at the end of a batch of entries.
+   * Appends the part of the applied state that is the same on all replicas after each entry: all but the position and
+   * the configuration, which a replica learns only at the end of a batch of entries.
    */
   encodeComparableState(to: ByteWriter): void {
     to.varint(this.timeMs);
     this.#dedup.encode(to);
+    this.#encodeHorizon(to);
+  }
+
+  #encodeHorizon(to: ByteWriter): void {
+    if (this.expiriesSince === undefined) return;
+    to.varint(this.expiriesSince);
+    to.varint(this.#horizonMs);
   }
 
   /**
@@ -202,12 +250,16 @@ export class GroupStateMachine {
   static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
-    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_TXNS) {
+    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_HORIZON) {
       throw new RangeError(`unknown applied state format ${format}`);
     }
-    const hasRuns = format === FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
+    const hasRuns = format >= FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
     const machine = new GroupStateMachine(group, hasRuns ? MULTI_SHARD_LIMITS : SINGLE_SHARD_LIMITS);
-    machine.recordsEffects = format === FORMAT_WITH_TXNS;
+    machine.recordsEffects = format >= FORMAT_WITH_TXNS;
+    if (format === FORMAT_WITH_HORIZON) {
+      machine.expiriesSince = from.varint();
+      machine.#horizonMs = from.varint();
+    }
     machine.term = from.varint();
     machine.index = from.varint();
     machine.timeMs = from.varint();

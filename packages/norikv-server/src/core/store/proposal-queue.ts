@@ -1,8 +1,8 @@
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { EVICTED_CLIENTS_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { EntryFormat } from '../../domain/kv/command.js';
+import type { EntryFormat, Sweep } from '../../domain/kv/command.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
@@ -23,6 +23,7 @@ const PACED_RETRY_AFTER_MS = 250;
 const UNKNOWN_TIME_MS = 86_400_000;
 
 const entryFormatAt = (level: number): EntryFormat => {
+  if (level >= EXPIRY_LEVEL) return 4;
   if (level >= TRANSACTIONS_LEVEL) return 3;
   return level >= EVICTED_CLIENTS_LEVEL ? 2 : 1;
 };
@@ -125,10 +126,11 @@ export class ProposalQueue {
   }
 
   /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
+  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled'], sweep?: Sweep): void {
     this.#clocks.advanceTo(group, timeMs);
     const request: TimeRequest = {
       operations: [],
+      sweep,
       identity: undefined,
       deadlineMs,
       sink: NO_SINK,

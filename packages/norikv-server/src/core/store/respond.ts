@@ -1,11 +1,13 @@
 // Turns the state machine's results into responses on a request's sink.
+import type { Sweep } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ApplyResult } from './group-state-machine.js';
 import { sequenceReused, TxnWriteRequest } from './txn-write.js';
 
-/** A write without operations. It only advances its group's time, and then calls `settled`. */
+/** A write without operations. It advances its group's time, may carry a sweep, and then calls `settled`. */
 export interface TimeRequest extends WriteRequest {
+  readonly sweep?: Sweep | undefined;
   settled(error: NodeError | undefined): void;
 }
 
@@ -23,7 +25,7 @@ export const failRequest = (request: WriteRequest, error: NodeError): void => {
 export const respond = (request: WriteRequest, result: ApplyResult): void => {
   const { operations, sink } = request;
   if (isTimeRequest(request)) {
-    request.settled(undefined);
+    request.settled(result instanceof NodeError ? result : undefined);
     return;
   }
   if (result instanceof NodeError) {

@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
+import { EXPIRY_LEVEL, SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
@@ -24,6 +24,7 @@ import type {
   StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
+import { Expiries } from '../expiry/expiries.js';
 import { GroupTimelines } from '../history/group-timelines.js';
 import { HistoryRetention } from '../history/history-retention.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
@@ -100,6 +101,7 @@ export interface StoreDependencies {
  *     the log be truncated.
  *
  * {@link ReadPath} serves reads. {@link ReplicaDamage} sends the requests for a damaged replica to other nodes.
+ * {@link Expiries} proposes the keys that expire, so that watches learn of them.
  *
  * Invariants:
  *
@@ -129,6 +131,7 @@ export class Store implements StoreStateMachine {
   #reads!: ReadPath;
   #prefetcher!: ApplyPrefetcher;
   #reclaimer!: ExpiryReclaimer;
+  #expiries!: Expiries;
   #changes!: ReplicaChanges;
   #retention!: HistoryRetention;
   #maintenanceRounds = 0;
@@ -165,21 +168,39 @@ export class Store implements StoreStateMachine {
     const clocks = store.#clocks;
     const { damage } = store;
     const hasOtherReplicas = (group: GroupId): boolean => store.#groups[group]?.hasOtherReplicas === true;
-    const screen = new WriteScreen({ storage, damage, hasOtherReplicas });
+    const hasExpiryEvents = (group: GroupId): boolean => store.#groups[group]?.expiriesSince !== undefined;
+    const screen = new WriteScreen({ storage, damage, hasOtherReplicas, hasExpiryEvents });
     const writes = new ProposalQueue({ ...deps, storage, clocks, screen });
     store.#storage = storage;
     store.#writes = writes;
     store.#reads = new ReadPath({ ...deps, storage, writes, clocks, damage });
     store.#prefetcher = new ApplyPrefetcher(storage);
-    store.#changes = new ReplicaChanges({ ...deps, groups: store, effects: storage.effects });
+    const expiries = new Expiries({
+      ...deps,
+      storage,
+      clocks,
+      index: storage.expiryIndex,
+      maySweep: (group) => store.#maintenance !== undefined && store.leads(group) && deps.level() >= EXPIRY_LEVEL,
+      propose: (group, timeMs, sweep) =>
+        new Promise((resolve, reject) => {
+          const settled = (error: NodeError | undefined): void => (error === undefined ? resolve() : reject(error));
+          writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled, sweep);
+        }),
+    });
+    store.#expiries = expiries;
+    store.#changes = new ReplicaChanges({ ...deps, groups: store, effects: storage.effects, expiries });
     store.#retention = new HistoryRetention({ ...deps, groups: store, effects: storage.effects });
     store.#reclaimer = new ExpiryReclaimer(storage, {
       hasReached: (group, timeMs) => clocks.hasReached(group, timeMs),
       isActive: (group) => store.isActive(group),
       leads: (group) => store.leads(group),
-      appliedTimeMs: (group) => store.groupTimeMs(group),
+      appliedTimeMs: (group) => store.#groups[group]?.horizonMs ?? 0,
       durableTimeMs: (group) => store.#durability.durableTimeMs(group),
-      commitTime: (group, timeMs, settled) => writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled),
+      commitTime: (group, timeMs, settled) =>
+        writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, () => {
+          expiries.raiseHorizon(group);
+          settled();
+        }),
     });
     try {
       store.#restore();
@@ -188,6 +209,7 @@ export class Store implements StoreStateMachine {
       store.#scheduleMaintenance();
       return { store, report };
     } catch (error) {
+      expiries.stop();
       await store.#storage.close().catch(() => {});
       throw error;
     }
@@ -205,8 +227,15 @@ export class Store implements StoreStateMachine {
         throw new NodeError('CORRUPTION', message, { cause });
       }
       this.#restoreGroup(machine);
-      this.#changes.onStateReplaced(group);
+      this.#onStateReplaced(group);
     }
+  }
+
+  /** The group's state was loaded, replaced or deleted, or an attempt to do so has failed. */
+  #onStateReplaced(group: GroupId): void {
+    const machine = this.settledMachine(group);
+    if (machine !== undefined) this.#expiries.open(machine);
+    this.#changes.onStateReplaced(group);
   }
 
   get storage(): Storage {
@@ -326,13 +355,14 @@ export class Store implements StoreStateMachine {
       install: async () => {
         const machine = GroupStateMachine.fromAppliedState(group, appliedState);
         this.#installing.add(group);
+        this.#expiries.remove(group);
         try {
           await received.install(appliedState);
           this.#restoreGroup(machine);
           this.timelines.onStateReplaced(machine);
         } finally {
           this.#installing.delete(group);
-          this.#changes.onStateReplaced(group);
+          this.#onStateReplaced(group);
         }
         this.observer?.onStateReplaced(group);
       },
@@ -349,6 +379,7 @@ export class Store implements StoreStateMachine {
   async drop(group: GroupId): Promise<void> {
     if (this.#groups[group] === undefined) return;
     this.#dropping.add(group);
+    this.#expiries.remove(group);
     this.#reads.groupDropped(group);
     try {
       // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
@@ -358,7 +389,7 @@ export class Store implements StoreStateMachine {
       this.observer?.onStateReplaced(group);
     } finally {
       this.#dropping.delete(group);
-      this.#changes.onStateReplaced(group);
+      this.#onStateReplaced(group);
     }
   }
 
@@ -397,7 +428,9 @@ export class Store implements StoreStateMachine {
 
   applyAll(group: GroupId, entries: readonly CommittedEntry[]): readonly unknown[] | Promise<readonly unknown[]> {
     const decoded = entries.map(({ term, index, data }) => decodeEntry({ group, term, index }, data));
-    const storage = this.#storage.hasSlowReads ? this.#prefetcher.prefetch(group, decoded) : this.#storage;
+    const storage = this.#storage.hasSlowReads
+      ? this.#prefetcher.prefetch(group, decoded, this.#expiries.filterOf(group))
+      : this.#storage;
     const results: unknown[] = [];
     if (!(storage instanceof Promise) && this.#applyUntilStalled(decoded, storage, results)) return results;
     return this.#applyWhenWritable(decoded, storage, results);
@@ -433,8 +466,10 @@ export class Store implements StoreStateMachine {
     const { position, timeMs, format, commands } = entry;
     const machine = this.#machineOf(position.group);
     const beforeMs = machine.timeMs;
-    const results = machine.apply(position, timeMs, format, commands, storage, this.#changes);
+    const pending = this.#expiries.filterOf(position.group);
+    const results = machine.apply(position, timeMs, format, commands, storage, this.#changes, pending);
     this.#clocks.advanceTo(position.group, machine.timeMs);
+    if (pending === undefined) this.#expiries.open(machine);
     this.timelines.onEntryApplied(machine, beforeMs);
     this.#changes.onEntryApplied(machine, entry);
     this.observer?.onEntryApplied(machine);
@@ -446,6 +481,7 @@ export class Store implements StoreStateMachine {
     const machine = this.#machineOf(group);
     const hasMoved = index > machine.index;
     machine.moveTo(term, index, config);
+    this.#expiries.wake(group);
     if (hasMoved) this.#changes.onMoved(machine);
   }
 
@@ -478,6 +514,7 @@ export class Store implements StoreStateMachine {
 
   onLogFailed(error: NodeError): void {
     this.#writes.stop(error);
+    this.#expiries.stop();
   }
 
   #machineOf(group: GroupId): GroupStateMachine {
@@ -502,6 +539,7 @@ export class Store implements StoreStateMachine {
     if (this.#storage.isFull) this.#log.releaseBallast();
     if (++this.#maintenanceRounds % RECLAIM_EVERY_ROUNDS === 0) this.#reclaimer.run();
     this.#retention.run();
+    this.#expiries.run();
     this.timelines.run();
     const done = () => this.#scheduleMaintenance();
     // A running flush will shorten the log, and a second one behind it would stall writes.
@@ -531,6 +569,7 @@ export class Store implements StoreStateMachine {
   drain(): Promise<void> {
     this.#maintenance?.cancel();
     this.#reclaimer.stop();
+    this.#expiries.stop();
     return this.#writes.drain();
   }
 

@@ -58,7 +58,7 @@ const evaluateWrite = (
 ): TxnWriteResult | Rejection['reason'] => {
   switch (write.kind) {
     case 'put':
-      return { version, deleted: false, value: 0n, expiresAtMs: expiryOf(write.ttlMs, timeMs) };
+      return { version, deleted: false, value: 0n, expiresAtMs: current?.expiresAtMs ?? expiryOf(write.ttlMs, timeMs) };
     case 'delete':
       return { version, deleted: current !== undefined, value: 0n, expiresAtMs: 0 };
     case 'touch':
@@ -90,7 +90,7 @@ export const evaluateTxn = (txn: Txn, state: TxnState): TxnVerdict => {
   let writtenBytes: number | undefined;
   for (let i = 0; i < writes.length; i++) {
     const write = txn.writes[i]!;
-    const current = write.kind === 'put' ? undefined : state.get(write.key);
+    const current = write.kind === 'put' && !write.keepTtl ? undefined : state.get(write.key);
     const result = evaluateWrite(write, current, state);
     if (typeof result === 'string') return rejection(result, i, current);
     writes[i] = result;

@@ -11,6 +11,8 @@ export interface WriteScreenDependencies {
   readonly storage: Storage;
   readonly damage: ReplicaDamage;
   readonly hasOtherReplicas: (group: GroupId) => boolean;
+  /** Whether applying even a plain put may read its key, to report its expiry. */
+  readonly hasExpiryEvents: (group: GroupId) => boolean;
 }
 
 /**
@@ -34,7 +36,10 @@ export class WriteScreen {
     let refusal = storage.isStalledByDamage ? damage.stallRefusal(group) : damage.leaderRefusal(group);
     if (refusal !== undefined) return refusal;
     const txn = txnOf(request);
-    if (txn !== undefined) return this.#txnRefusal(group, txn);
+    if (damage.of(group) !== undefined && this.#deps.hasExpiryEvents(group)) {
+      for (const { key } of txn?.writes ?? request.operations) refusal ??= this.#readRefusal(group, key);
+    }
+    if (txn !== undefined) return refusal ?? this.#txnRefusal(group, txn);
     for (const operation of request.operations) {
       if (readsKey(operation)) refusal ??= this.#readRefusal(group, operation.key);
     }

@@ -9,22 +9,33 @@ import type { WriteIdentity, WriteOperation } from './operation.js';
 import type { Txn } from './txn.js';
 import { decodeTxn, encodeTxn } from './txn-codec.js';
 
+/** A leader's request to report expired keys (docs/rules.md, 16). */
+export interface Sweep {
+  readonly keys: readonly Uint8Array[];
+  /** No other key with an expiry up to this time is pending. */
+  readonly horizonMs: number;
+}
+
 /** A request as the log stores it: the fields of a `WriteRequest` that affect its outcome. */
 export interface Command {
   readonly operations: readonly WriteOperation[];
   readonly identity: WriteIdentity | undefined;
   /** Set for a transaction, which has no `operations` and needs entry format 3. */
   readonly txn?: Txn | undefined;
+  /** Set for a sweep, which has no `operations` and needs entry format 4. */
+  readonly sweep?: Sweep | undefined;
 }
 
 /**
  * Selects the rules for applying an entry. From its first entry of format 2 or later on, a group tracks its evicted
- * clients (domain/dedup/dedup-table.ts). Format 3 may hold transactions, and starts the recording of effects.
+ * clients (domain/dedup/dedup-table.ts). Format 3 may hold transactions, and starts the recording of effects. Format 4
+ * may hold sweeps and puts that keep the expiry, and starts expiry events.
  */
-export type EntryFormat = 1 | 2 | 3;
+export type EntryFormat = 1 | 2 | 3 | 4;
 
 const HAS_IDENTITY = 1;
 const IS_TXN = 2;
+const IS_SWEEP = 4;
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_MASK = 0x03;
@@ -40,7 +51,11 @@ export const encodeCommands = (commands: readonly Command[], to: ByteWriter, for
   to.u8(format);
   to.varint(commands.length);
   for (const command of commands) {
-    const { identity, operations, txn } = command;
+    const { identity, operations, txn, sweep } = command;
+    if (sweep !== undefined) {
+      encodeSweep(sweep, to);
+      continue;
+    }
     to.u8((identity === undefined ? 0 : HAS_IDENTITY) | (txn === undefined ? 0 : IS_TXN));
     if (identity !== undefined) {
       to.bytes(clientIdBytes(identity.clientId));
@@ -55,6 +70,20 @@ export const encodeCommands = (commands: readonly Command[], to: ByteWriter, for
     to.varint(operations.length);
     for (const operation of operations) encodeOperation(operation, to);
   }
+};
+
+const encodeSweep = ({ keys, horizonMs }: Sweep, to: ByteWriter): void => {
+  to.u8(IS_SWEEP);
+  to.varint(horizonMs);
+  to.varint(keys.length);
+  for (const key of keys) to.blob(key);
+};
+
+const decodeSweep = (from: ByteReader): Sweep => {
+  const horizonMs = from.varint();
+  const keys: Uint8Array[] = [];
+  for (let count = from.varint(); count > 0; count--) keys.push(from.blob());
+  return { keys, horizonMs };
 };
 
 let lastClientId = '';
@@ -92,8 +121,8 @@ const encodeOperation = (operation: WriteOperation, to: ByteWriter): void => {
  */
 export const decodeEntryFormat = (from: ByteReader): EntryFormat => {
   const format = from.u8();
-  if (format !== 1 && format !== 2 && format !== 3) throw new RangeError(`log entry format ${format} is not known`);
-  return format;
+  if (format < 1 || format > 4) throw new RangeError(`log entry format ${format} is not known`);
+  return format as EntryFormat;
 };
 
 /**
@@ -106,6 +135,10 @@ export const decodeCommands = (from: ByteReader): Command[] => {
   const commands = new Array<Command>(count);
   for (let i = 0; i < count; i++) {
     const flags = from.u8();
+    if (flags === IS_SWEEP) {
+      commands[i] = { identity: undefined, operations: NO_OPERATIONS, txn: undefined, sweep: decodeSweep(from) };
+      continue;
+    }
     if ((flags & ~(HAS_IDENTITY | IS_TXN)) !== 0) throw new RangeError(`request flags ${flags} are not known`);
     const identity = (flags & HAS_IDENTITY) === 0 ? undefined : decodeIdentity(from);
     if ((flags & IS_TXN) !== 0) {

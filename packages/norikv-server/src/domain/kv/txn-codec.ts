@@ -2,12 +2,20 @@
 // requests use the same encodings. Decoded keys and values are views of the reader's bytes.
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
-import type { Txn, TxnCheck, TxnRead, TxnVerdict, TxnWrite, TxnWriteResult } from './txn.js';
+import {
+  keepsTtl,
+  type Txn,
+  type TxnCheck,
+  type TxnRead,
+  type TxnVerdict,
+  type TxnWrite,
+  type TxnWriteResult,
+} from './txn.js';
 import type { Version } from './version.js';
 
 // The positions in these lists are stored, so only append.
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
-const WRITE_KINDS = ['put', 'delete', 'increment', 'touch'] as const;
+const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put_keep_ttl'] as const;
 /** A verdict starts with 0 for a success, or with the position of its reason plus one. */
 const REASONS = [
   'check',
@@ -79,10 +87,10 @@ const decodeCheck = (from: ByteReader): TxnCheck => {
 };
 
 const encodeWrite = (write: TxnWrite, to: ByteWriter): void => {
-  to.u8(WRITE_KINDS.indexOf(write.kind));
+  to.u8(WRITE_KINDS.indexOf(keepsTtl(write) ? 'put_keep_ttl' : write.kind));
   to.blob(write.key);
   if (write.kind === 'delete') return;
-  to.varint(write.ttlMs);
+  if (!keepsTtl(write)) to.varint(write.ttlMs);
   if (write.kind === 'put') to.blob(write.value);
   else if (write.kind === 'increment') {
     const { by, min, max } = write;
@@ -97,6 +105,7 @@ const decodeWrite = (from: ByteReader): TxnWrite => {
   const kind = WRITE_KINDS[decodeTag(from, WRITE_KINDS.length - 1, 'kind of a write')]!;
   const key = from.blob();
   if (kind === 'delete') return { kind, key };
+  if (kind === 'put_keep_ttl') return { kind: 'put', key, value: from.blob(), ttlMs: 0, keepTtl: true };
   const ttlMs = from.varint();
   if (kind === 'touch') return { kind, key, ttlMs };
   if (kind === 'put') return { kind, key, value: from.blob(), ttlMs };

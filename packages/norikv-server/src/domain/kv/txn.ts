@@ -69,6 +69,10 @@ export type TxnVerdict = TxnResult | TxnError;
 export const isTxnError = (verdict: TxnVerdict): verdict is TxnError =>
   !verdict.ok && verdict.reason !== 'check' && verdict.reason !== 'bounds' && verdict.reason !== 'absent';
 
+/** Whether a write is a put that keeps the key's expiry. It needs entry format 4. */
+export const keepsTtl = (write: { readonly kind: string; readonly keepTtl?: boolean }): boolean =>
+  write.keepTtl === true;
+
 export const hasTouch = ({ writes }: Txn): boolean => writes.some(({ kind }) => kind === 'touch');
 
 /** The total size of a transaction's keys and values. */
@@ -83,6 +87,9 @@ export const txnBytes = ({ checks, reads, writes }: Txn): number => {
 /** Calls `visit` for each key that the evaluation may look up, in its order, and says whether it needs the value. */
 export const forEachLookup = (txn: Txn, visit: (key: Uint8Array, needsValue: boolean) => void): void => {
   for (const { key } of txn.checks) visit(key, false);
-  for (const { kind, key } of txn.writes) if (kind !== 'put') visit(key, kind !== 'delete');
+  for (const write of txn.writes) {
+    if (write.kind !== 'put') visit(write.key, write.kind !== 'delete');
+    else if (write.keepTtl) visit(write.key, false);
+  }
   for (const key of txn.reads) visit(key, true);
 };

@@ -1,9 +1,10 @@
 // Derives the changes of an applied entry from its requests and its effect record (docs/formats/effect-record.md).
 import { keyText } from '../codec/byte-text.js';
 import type { Command } from '../kv/command.js';
+import { keepsTtl } from '../kv/txn.js';
 import type { Version } from '../kv/version.js';
 import type { Change } from './change.js';
-import { type EffectRecord, isSkipped, writesOf } from './effect-record.js';
+import { type EffectRecord, type ExpiredKey, isSkipped, writesOf } from './effect-record.js';
 
 /** A log entry with its position. */
 export interface LoggedEntry extends Version {
@@ -13,15 +14,24 @@ export interface LoggedEntry extends Version {
 
 const NO_VALUE = new Uint8Array(0);
 
+const expiryOf = ({ key, version, expiresAtMs }: ExpiredKey): Change => ({
+  kind: 'expire',
+  key,
+  value: NO_VALUE,
+  version,
+  expiresAtMs,
+});
+
 /**
- * The changes in the order of the writes, at most one per key. Keys and values are those of the arguments, not copies.
+ * The expiries, and then the changes in the order of the writes, each at most one per key. Keys and values are those of
+ * the arguments, not copies.
  * @param record undefined if the entry has none
  * @throws RangeError if the record does not fit the entry
  */
 export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined): Change[] => {
   const version: Version = { term: entry.term, index: entry.index };
   const timeMs = record?.timeMs ?? entry.timeMs;
-  const changes: Change[] = [];
+  const changes = record?.expired?.map(expiryOf) ?? [];
   let position = 0;
   let computedCount = 0;
   for (const command of entry.commands) {
@@ -31,7 +41,7 @@ export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined):
       if ((record !== undefined && isSkipped(record, position)) || superseded?.has(i)) continue;
       const write = writes[i]!;
       const { key } = write;
-      if (write.kind === 'put') {
+      if (write.kind === 'put' && !keepsTtl(write)) {
         const expiresAtMs = write.ttlMs > 0 ? timeMs + write.ttlMs : 0;
         changes.push({ kind: 'put', key, value: write.value, version, expiresAtMs });
       } else if (write.kind === 'delete') {
@@ -39,7 +49,8 @@ export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined):
       } else {
         const computed = record?.computed[computedCount++];
         if (computed === undefined) throw new RangeError('the effect record lacks an increment or a touch');
-        changes.push({ kind: write.kind === 'touch' ? 'touch' : 'put', key, ...computed });
+        const value = write.kind === 'put' ? write.value : computed.value;
+        changes.push({ kind: write.kind === 'touch' ? 'touch' : 'put', key, ...computed, value });
       }
     }
   }

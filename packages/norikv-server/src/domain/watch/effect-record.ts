@@ -5,22 +5,28 @@ import type { Outcome } from '../dedup/outcome.js';
 import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
 import type { WriteOperation } from '../kv/operation.js';
-import type { TxnWrite } from '../kv/txn.js';
+import { keepsTtl, type TxnWrite } from '../kv/txn.js';
 import type { Change } from './change.js';
 
-/** The effect of an increment or a touch, which depends on the key's earlier state. */
+/** The effect of an increment, a touch or a put that keeps the expiry, which depends on the key's earlier state. */
 export type ComputedEffect = Pick<Change, 'value' | 'version' | 'expiresAtMs'>;
+
+/** A key with the version and expiry of its expired value. */
+export type ExpiredKey = Pick<Change, 'key' | 'version' | 'expiresAtMs'>;
 
 export interface EffectRecord {
   /** The group's time at the entry, from which TTLs count. */
   readonly timeMs: number;
   /** A bitmap over the writes of all requests: those without effect. Bits beyond its end are 0. */
   readonly skipped: Uint8Array;
-  /** One for each increment and touch that is not skipped, in order. */
+  /** One for each such write that is not skipped, in order. */
   readonly computed: readonly ComputedEffect[];
+  /** The keys that the entry has found expired, before its writes. Absent if there are none. */
+  readonly expired?: readonly ExpiredKey[];
 }
 
 const FORMAT = 1;
+const FORMAT_WITH_EXPIRED = 2;
 const NO_BYTES = new Uint8Array(0);
 
 export const writesOf = ({ operations, txn }: Command): readonly (WriteOperation | TxnWrite)[] =>
@@ -39,6 +45,7 @@ export const effectRecordOf = (
   entryTimeMs: number,
   timeMs: number,
   outcomes: readonly (Outcome | undefined)[],
+  expired?: readonly ExpiredKey[],
 ): EffectRecord | undefined => {
   const skipped: number[] = [];
   const computed: ComputedEffect[] = [];
@@ -54,12 +61,13 @@ export const effectRecordOf = (
       const { kind } = writes[j]!;
       const result = outcome?.verdict?.ok ? outcome.verdict.writes[j] : undefined;
       if (result === undefined || (kind === 'delete' && !result.deleted)) skipped.push(position);
-      else if (kind === 'increment' || kind === 'touch') {
+      else if (kind === 'increment' || kind === 'touch' || keepsTtl(writes[j]!)) {
         const value = kind === 'increment' ? counterText(result.value) : NO_BYTES;
         computed.push({ value, version: result.version, expiresAtMs: result.expiresAtMs });
       }
     }
   }
+  if (expired !== undefined) return { timeMs, skipped: bitmapOf(skipped), computed, expired };
   const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithTtl);
   if (skipped.length === 0 && computed.length === 0 && !needsTime) return undefined;
   return { timeMs, skipped: bitmapOf(skipped), computed };
@@ -77,17 +85,33 @@ const bitmapOf = (positions: readonly number[]): Uint8Array => {
 
 const scratch = new ByteWriter();
 
-export const encodeEffectRecord = ({ timeMs, skipped, computed }: EffectRecord): Uint8Array => {
+const encodeEffect = (bytes: Uint8Array, { version, expiresAtMs }: ComputedEffect | ExpiredKey): void => {
+  scratch.blob(bytes);
+  scratch.varint(version.term);
+  scratch.varint(version.index);
+  scratch.varint(expiresAtMs);
+};
+
+const decodeEffects = (from: ByteReader): ComputedEffect[] => {
+  const effects: ComputedEffect[] = [];
+  for (let count = from.varint(); count > 0; count--) {
+    const value = from.blob();
+    const version = { term: from.varint(), index: from.varint() };
+    effects.push({ value, version, expiresAtMs: from.varint() });
+  }
+  return effects;
+};
+
+export const encodeEffectRecord = ({ timeMs, skipped, computed, expired }: EffectRecord): Uint8Array => {
   scratch.reset();
-  scratch.u8(FORMAT);
+  scratch.u8(expired === undefined ? FORMAT : FORMAT_WITH_EXPIRED);
   scratch.varint(timeMs);
   scratch.blob(skipped);
   scratch.varint(computed.length);
-  for (const { value, version, expiresAtMs } of computed) {
-    scratch.blob(value);
-    scratch.varint(version.term);
-    scratch.varint(version.index);
-    scratch.varint(expiresAtMs);
+  for (const effect of computed) encodeEffect(effect.value, effect);
+  if (expired !== undefined) {
+    scratch.varint(expired.length);
+    for (const effect of expired) encodeEffect(effect.key, effect);
   }
   return scratch.view().slice();
 };
@@ -99,15 +123,15 @@ export const encodeEffectRecord = ({ timeMs, skipped, computed }: EffectRecord):
 export const decodeEffectRecord = (bytes: Uint8Array): EffectRecord => {
   const from = new ByteReader(bytes);
   const format = from.u8();
-  if (format !== FORMAT) throw new RangeError(`effect record format ${format} is not known`);
-  const timeMs = from.varint();
-  const skipped = from.blob();
-  const computed: ComputedEffect[] = [];
-  for (let count = from.varint(); count > 0; count--) {
-    const value = from.blob();
-    const version = { term: from.varint(), index: from.varint() };
-    computed.push({ value, version, expiresAtMs: from.varint() });
+  if (format !== FORMAT && format !== FORMAT_WITH_EXPIRED) {
+    throw new RangeError(`effect record format ${format} is not known`);
   }
+  const record = { timeMs: from.varint(), skipped: from.blob(), computed: decodeEffects(from) };
+  const expired = format === FORMAT ? undefined : decodeEffects(from);
   if (from.remaining > 0) throw new RangeError('an effect record has trailing bytes');
-  return { timeMs, skipped, computed };
+  if (expired === undefined) return record;
+  return {
+    ...record,
+    expired: expired.map(({ value, version, expiresAtMs }) => ({ key: value, version, expiresAtMs })),
+  };
 };

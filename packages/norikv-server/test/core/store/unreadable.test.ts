@@ -87,7 +87,7 @@ test('a leader refuses a transaction that would read a corrupt key, but not one 
   vi.spyOn(storage, 'get').mockImplementation(() => {
     throw new NodeError('CORRUPTION', 'A block is corrupt.');
   });
-  const screen = new WriteScreen({ storage, damage, hasOtherReplicas: () => true });
+  const screen = new WriteScreen({ storage, damage, hasOtherReplicas: () => true, hasExpiryEvents: () => false });
   const codeOf = (parts: TxnParts) =>
     screen.refusalOf(GROUP, new TxnWriteRequest(requestOf(parts), vi.fn(), vi.fn()))?.code;
   const writes = [putOf('k', 'v')];

@@ -1,0 +1,187 @@
+import type { Gauge, Meter } from 'nori-observe';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { asNodeError } from '../../domain/node-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { PendingFilter } from '../store/entry-expiries.js';
+import type { GroupStateMachine } from '../store/group-state-machine.js';
+import { sleepUnref } from '../time/waiting.js';
+import { DueKeys, type DueKeysContext } from './due-keys.js';
+import { Sweeper, type SweeperContext } from './sweeper.js';
+
+const DUE_KEYS_BYTES_MAX = 16 * 1024 * 1024;
+/** Watches with expiries are not synced while a group's sweeps are further behind. */
+const LATE_MS = 1_000;
+const SWEPT_POLL_MS = 5;
+const TIDY_INTERVAL_MS = 60_000;
+/** A shrunken index keeps the entries of this time, so that sweeps continue during its build. */
+const SHRINK_MARGIN_MS = 600_000;
+const BUILD_RETRY_MS = 10_000;
+
+export interface ExpiriesDependencies extends Omit<SweeperContext, 'backlog'> {
+  readonly meter: Meter;
+  readonly logger: Logger;
+}
+
+interface Replica {
+  readonly machine: GroupStateMachine;
+  readonly sweeper: Sweeper;
+  readonly dueKeys: DueKeys;
+  readonly closed: AbortController;
+  /** On the monotonic clock. */
+  nextBuildMs: number;
+  nextTidyMs: number;
+}
+
+/**
+ * Gets the expiry events of a store's groups into their logs (docs/rules.md, 16). For each replica that reports
+ * expiries, it has:
+ *
+ *  - an index by expiry time, which it builds when that is incomplete, one group at a time and leaders first;
+ *  - a {@link Sweeper}, which proposes the due keys while the replica leads;
+ *  - the {@link DueKeys}, which save applies their lookups.
+ *
+ * None of them is replicated. They decide when an event is logged; the state machine decides whether.
+ */
+export class Expiries {
+  readonly #context: ExpiriesDependencies & SweeperContext & DueKeysContext;
+  readonly #replicas = new Map<GroupId, Replica>();
+  readonly #lagGauge: Gauge;
+  #isBuilding = false;
+  #isStopped = false;
+
+  constructor(deps: ExpiriesDependencies) {
+    this.#context = { ...deps, backlog: { nextMs: 0 }, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
+    this.#lagGauge = deps.meter.gauge('kv_expiry_lag_seconds', undefined, {
+      help: 'How far expiry events are behind, in the Raft groups that this node leads.',
+    });
+  }
+
+  /** Takes on a replica if it reports expiries. Call it before the replica applies a further entry. */
+  open(machine: GroupStateMachine): void {
+    if (machine.expiriesSince === undefined || this.#isStopped || this.#replicas.has(machine.group)) return;
+    const { index, clock } = this.#context;
+    const sweeper = new Sweeper(machine, this.#context);
+    const dueKeys = new DueKeys(machine.group, this.#context);
+    const nextTidyMs = clock.monotonic() + TIDY_INTERVAL_MS;
+    const replica = { machine, sweeper, dueKeys, closed: new AbortController(), nextBuildMs: 0, nextTidyMs };
+    this.#replicas.set(machine.group, replica);
+    index.open(machine.group, (key, expiresAtMs) => {
+      dueKeys.onIndexed(key, expiresAtMs);
+      sweeper.onIndexed(expiresAtMs);
+    });
+    this.#refresh(replica);
+    void this.#buildAll();
+  }
+
+  /** Call it when this node may have become the group's leader. */
+  wake(group: GroupId): void {
+    this.#replicas.get(group)?.sweeper.schedule();
+  }
+
+  /** Call it before the group's keys are replaced or deleted. */
+  remove(group: GroupId): void {
+    const replica = this.#replicas.get(group);
+    this.#replicas.delete(group);
+    replica?.closed.abort();
+    replica?.sweeper.close();
+    replica?.dueKeys.close();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const group of this.#replicas.keys()) this.remove(group);
+  }
+
+  filterOf(group: GroupId): PendingFilter | undefined {
+    return this.#replicas.get(group)?.dueKeys;
+  }
+
+  /** See {@link Sweeper.raiseHorizon}. */
+  raiseHorizon(group: GroupId): void {
+    this.#replicas.get(group)?.sweeper.raiseHorizon();
+  }
+
+  /** Only the leader can tell: a follower knows no more than the horizon. */
+  isLate(group: GroupId): boolean {
+    // Without a confirmed time, any key with an expiry may be overdue.
+    return this.#lagMs(group) > (this.#context.clocks.cluster.isConfirmed() ? LATE_MS : Number.NEGATIVE_INFINITY);
+  }
+
+  /** On the leader: resolves once the keys that are due now have had their events, or the sweeps are late. */
+  async untilSwept(group: GroupId): Promise<void> {
+    const { clock, clocks, maySweep } = this.#context;
+    const nowMs = clocks.nowMs(group);
+    const isPending = (): boolean => (this.#replicas.get(group)?.sweeper.nextMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    while (isPending() && maySweep(group) && !this.isLate(group)) await sleepUnref(clock, SWEPT_POLL_MS);
+  }
+
+  #lagMs(group: GroupId): number {
+    const replica = this.#replicas.get(group);
+    return replica === undefined ? 0 : this.#context.clocks.nowMs(group) - replica.sweeper.nextMs;
+  }
+
+  /** To be called about once a second. */
+  run(): void {
+    const { clock, maySweep } = this.#context;
+    let lagMs = 0;
+    for (const [group, replica] of this.#replicas) {
+      this.#refresh(replica);
+      // The storage reports its own failures, and a later round retries.
+      if (clock.monotonic() >= replica.nextTidyMs) this.#tidy(replica).catch(() => {});
+      if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
+    }
+    this.#lagGauge.set(lagMs / 1000);
+    void this.#buildAll();
+  }
+
+  #refresh({ machine, sweeper, dueKeys }: Replica): void {
+    dueKeys.refresh(machine.horizonMs, this.#context.clocks.nowMs(machine.group));
+    sweeper.schedule();
+  }
+
+  async #tidy(replica: Replica): Promise<void> {
+    const { index, clock, clocks } = this.#context;
+    const { group, horizonMs } = replica.machine;
+    // The margin has to cover only the group's own build.
+    if (this.#isBuilding) return;
+    replica.nextTidyMs = clock.monotonic() + TIDY_INTERVAL_MS;
+    index.shrink(group, Math.floor(clocks.nowMs(group)) + SHRINK_MARGIN_MS);
+    if (this.#needsBuild(replica)) void this.#buildAll();
+    await index.trim(group, horizonMs);
+  }
+
+  #needsBuild({ machine, nextBuildMs }: Replica): boolean {
+    const { index, clock } = this.#context;
+    return index.completeToMs(machine.group) !== Number.POSITIVE_INFINITY && clock.monotonic() >= nextBuildMs;
+  }
+
+  async #buildAll(): Promise<void> {
+    if (this.#isBuilding) return;
+    this.#isBuilding = true;
+    const { clock, maySweep } = this.#context;
+    for (;;) {
+      const waiting = [...this.#replicas.values()].filter((replica) => this.#needsBuild(replica));
+      const replica = waiting.find(({ machine }) => maySweep(machine.group)) ?? waiting[0];
+      if (replica === undefined) break;
+      await new Promise<void>((resolve) => clock.nextTurn(resolve));
+      await this.#build(replica);
+    }
+    this.#isBuilding = false;
+  }
+
+  async #build(replica: Replica): Promise<void> {
+    const { index, clock, logger } = this.#context;
+    const { group, horizonMs } = replica.machine;
+    const { signal } = replica.closed;
+    try {
+      signal.throwIfAborted();
+      await index.build(group, horizonMs, signal);
+      if (!signal.aborted) this.#refresh(replica);
+    } catch (error) {
+      const message = `Cannot build the expiry index of Raft group ${group}. Its expiry events may wait for a retry`;
+      const isNews = !signal.aborted && replica.nextBuildMs === 0;
+      if (isNews) logger.warn({ group, reason: asNodeError(error).message }, message);
+      replica.nextBuildMs = clock.monotonic() + BUILD_RETRY_MS;
+    }
+  }
+}

@@ -10,6 +10,8 @@ export interface WatchQuery {
   readonly cursor: string;
   /** 0 selects the default. */
   readonly progressIntervalMs: number;
+  /** Also deliver changes of kind `expire`. */
+  readonly expiries?: boolean;
 }
 
 export interface ChangeBatch {
@@ -20,6 +22,8 @@ export interface ChangeBatch {
   readonly synced: boolean;
   readonly reset: boolean;
   readonly unreachableGroups: number;
+  /** Confirms the query's `expiries`, which an older node would ignore. */
+  readonly expiries?: boolean;
 }
 
 /** The feed reads only as fast as its consumer calls `next`, so a transport calls it when its output has drained. */

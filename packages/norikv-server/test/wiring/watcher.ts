@@ -98,3 +98,22 @@ export class Watcher {
     this.#isReading = false;
   }
 }
+
+/** Opens a watch, and waits until it is synced. @throws NodeError why it has failed instead */
+export const syncedWatcher = async (
+  cluster: VirtualCluster,
+  nodeId: string,
+  options: WatchOptions,
+): Promise<Watcher> => {
+  const watcher = new Watcher(cluster, nodeId, options);
+  await cluster.until(() => watcher.isSynced || watcher.error !== undefined, 10);
+  if (watcher.error !== undefined) throw watcher.error;
+  return watcher;
+};
+
+/** A hash tag whose group has this node as its preferred leader. */
+export const keyLedBy = (cluster: VirtualCluster, nodeId: string): string => {
+  const { router, cluster: runtime } = cluster.nodes[nodeId]!.parts!;
+  const tags = Array.from({ length: 100 }, (_, i) => `{${i}}`);
+  return tags.find((tag) => runtime!.peers.hostsOf(router!.groupOf(bytes(tag)))[0] === nodeId)!;
+};

@@ -14,7 +14,7 @@ import { batchJson } from './result-json.js';
 import { type RouteContext, readJsonBody, sendFailure, TIMEOUT_MS } from './route-context.js';
 import { WATCH_ROUTE } from './routes.js';
 
-const FIELDS = ['keys', 'prefixes', 'initial', 'cursor', 'progressIntervalMs'];
+const FIELDS = ['keys', 'prefixes', 'initial', 'expiries', 'cursor', 'progressIntervalMs'];
 
 const HEADERS = {
   'content-type': 'text/event-stream',
@@ -140,12 +140,14 @@ const toCursor = (cursor: string | undefined, initial: boolean): string => {
 /** Parses the query of `GET /watch`. The node checks the limits. @throws NodeError `INVALID_ARGUMENT` */
 const watchOfQuery = (search: string): WatchQuery => {
   const query = parseQuery(search, WATCH_ROUTE.GET, ['key', 'prefix']);
-  const initial = choiceParameter('initial', query.get('initial'), ['true', 'false'], 'false') === 'true';
+  const flag = (name: string): boolean => choiceParameter(name, query.get(name), ['true', 'false'], 'false') === 'true';
+  const initial = flag('initial');
   const standard = `omit it for ${LIMITS.watchProgressMsDefault}`;
   return {
     keys: bytesParameters(search, 'key'),
     prefixes: bytesParameters(search, 'prefix'),
     initial,
+    expiries: flag('expiries'),
     cursor: toCursor(query.get('cursor'), initial),
     progressIntervalMs: durationParameter('progress_interval_ms', query.get('progress_interval_ms'), standard),
   };
@@ -154,14 +156,19 @@ const watchOfQuery = (search: string): WatchQuery => {
 /** Parses the body of `POST /watch`. @throws NodeError `INVALID_ARGUMENT` */
 const watchOfBody = (body: Uint8Array): WatchQuery => {
   const fields = knownFields(parseStrictJson(decodeBody(body), 'The body'), FIELDS);
-  const initial = fields.get('initial') ?? false;
+  const flag = (name: string): boolean => {
+    const given = fields.get(name) ?? false;
+    if (typeof given !== 'boolean') throw invalid(`${name} is ${shown(given)}: must be true or false`);
+    return given;
+  };
+  const initial = flag('initial');
   const cursor = fields.get('cursor') ?? undefined;
-  if (typeof initial !== 'boolean') throw invalid(`initial is ${shown(initial)}: must be true or false`);
   if (cursor !== undefined && typeof cursor !== 'string') throw invalid(`cursor is ${shown(cursor)}: must be a string`);
   return {
     keys: listOf(fields, 'keys', LIMITS.watchRangesMax, (given) => bytesElement(given, 'key')),
     prefixes: listOf(fields, 'prefixes', LIMITS.watchRangesMax, (given) => bytesElement(given, 'prefix')),
     initial,
+    expiries: flag('expiries'),
     cursor: toCursor(cursor, initial),
     progressIntervalMs: durationOf(fields, 'progressIntervalMs'),
   };

@@ -10,6 +10,8 @@ import type { WatchBudget, WatchHolder } from './watch-budget.js';
 export const WATCH_LINGER_MS = 1_000;
 /** Smaller responses never wait for the budget. */
 const BUDGETED_BYTES_MIN = 16 * 1024;
+/** A batch that has waited this long for the budget no longer claims to be synced. */
+const OUTDATED_MS = 500;
 /** The encoded size of a change without its key and value. */
 const CHANGE_BYTES = 32;
 
@@ -70,9 +72,12 @@ export class WatchCall implements WatchHolder {
     let bytes = 0;
     for (const { key, value } of batch.changes) bytes += key.length + value.length + CHANGE_BYTES;
     if (bytes < BUDGETED_BYTES_MIN || this.#isClosed) return batch;
-    return this.#watches.budget
-      .acquire(this, bytes)
-      .then(() => (this.#reason === undefined ? batch : Promise.reject(this.#reason)));
+    const { budget, clock } = this.#watches;
+    const madeMs = clock.monotonic();
+    return budget.acquire(this, bytes).then(() => {
+      if (this.#reason !== undefined) throw this.#reason;
+      return clock.monotonic() - madeMs > OUTDATED_MS ? { ...batch, synced: false } : batch;
+    });
   };
 
   /** Ends the watch with an error. The first reason counts. */

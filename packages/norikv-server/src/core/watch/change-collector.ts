@@ -1,11 +1,10 @@
 import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
-import { type ChangedEntry, sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
-import type { KeyRanges } from '../../domain/watch/key-ranges.js';
+import { type ChangedEntry, type ChangeFilter, sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import { offsetAfter } from './recent-entries.js';
 
 /** Selects the changes of one response from the entries of any number of groups. It never splits an entry. */
 export class ChangeCollector {
-  readonly #ranges: KeyRanges;
+  readonly #filter: ChangeFilter;
   readonly #bytesMax: number;
   /** The size of the selected changes. */
   bytes = 0;
@@ -13,8 +12,8 @@ export class ChangeCollector {
   isFull = false;
 
   /** @param bytesMax the first entry is selected whatever its size */
-  constructor(ranges: KeyRanges, bytesMax: number) {
-    this.#ranges = ranges;
+  constructor(filter: ChangeFilter, bytesMax: number) {
+    this.#filter = filter;
     this.#bytesMax = bytesMax;
   }
 
@@ -30,10 +29,11 @@ export class ChangeCollector {
     selected: ChangedEntry[],
   ): TimedPosition {
     if (end.index < after.index) return after;
+    const { ranges, expiries } = this.#filter;
     const first = offsetAfter(entries, after.index);
     for (let at = first; at < entries.length; at++) {
       const entry = entries[at]!;
-      const changes = entry.changes.filter(({ key }) => this.#ranges.has(key));
+      const changes = entry.changes.filter(({ kind, key }) => (expiries || kind !== 'expire') && ranges.has(key));
       if (changes.length === 0) continue;
       const bytes = sizeOfChanges(changes);
       if (this.bytes > 0 && this.bytes + bytes > this.#bytesMax) {

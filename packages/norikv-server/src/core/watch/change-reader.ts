@@ -38,6 +38,7 @@ interface Progress extends GroupChanges {
   status: GroupChanges['status'];
   position: TimedPosition;
   appliedIndex: number;
+  areExpiriesLate: boolean;
   readonly entries: ChangedEntry[];
 }
 
@@ -84,13 +85,14 @@ export class ChangeReader {
   /** Resolves with one result for each requested group, in their order. @throws NodeError */
   async read(request: ReadRequest): Promise<readonly GroupChanges[]> {
     const results = request.groups.map((each) => this.#start(each));
-    if (request.groups.some(({ confirm }) => confirm)) await this.#confirmAll(request.groups, results);
-    const collector = new ChangeCollector(request.ranges, Math.min(request.bytesMax, BYTES_MAX));
+    if (request.groups.some(({ confirm }) => confirm)) await this.#confirmAll(request, results);
+    const collector = new ChangeCollector(request, Math.min(request.bytesMax, BYTES_MAX));
     if (request.waitMs > 0) await this.#poll(request, results, collector);
     else {
       for (const result of results) await this.#checkTime(result);
       await this.#collect(results, collector);
     }
+    for (const result of results) result.areExpiriesLate = this.#deps.history.areExpiriesLate(result.group);
     return results;
   }
 
@@ -98,29 +100,33 @@ export class ChangeReader {
     const applied = this.#deps.history.applied(group);
     const status = applied === undefined ? 'unavailable' : 'ok';
     const position = positionOf(after ?? applied ?? NO_POSITION);
-    return { group, status, position, appliedIndex: applied?.index ?? 0, entries: [] };
+    const isCurrent = this.#deps.store.reads.isFresh(group, 0);
+    return { group, status, position, appliedIndex: applied?.index ?? 0, entries: [], isCurrent, areExpiriesLate: false };
   }
 
-  async #confirmAll(groups: readonly GroupRead[], results: Progress[]): Promise<void> {
+  async #confirmAll({ groups, expiries = false }: ReadRequest, results: Progress[]): Promise<void> {
     const { history, store, features, clock } = this.#deps;
-    await features.requireTransactions();
+    // The caller knows the level, but this node's replica of the meta group may be behind.
+    await (expiries ? features.requireExpiries() : features.requireTransactions());
     const deadlineMs = clock.monotonic() + BARRIER_TIMEOUT_MS;
     const hasLease = store.reads.leases();
     const passed = new Set<GroupId>();
     const barriers: Promise<unknown>[] = [];
     for (const { group, confirm } of groups) {
       if (!confirm) continue;
-      // A polled group has passed a barrier before, so it already records its effects.
-      if (this.#polledMs.has(group) && hasLease(group)) passed.add(group);
-      else barriers.push(history.barrier(group, deadlineMs).then(() => passed.add(group)));
+      // A polled group has passed a barrier before, so it already records its effects. It may have keys to sweep.
+      if (!expiries && this.#polledMs.has(group) && hasLease(group)) passed.add(group);
+      else barriers.push(history.barrier(group, deadlineMs, expiries).then(() => passed.add(group)));
     }
     if (barriers.length > 0) await within(clock, BARRIER_TIMEOUT_MS, Promise.allSettled(barriers));
     for (const [at, { group, after, confirm }] of groups.entries()) {
       if (!confirm) continue;
       const result = this.#start({ group, after, confirm });
-      if (!passed.has(group)) result.status = 'unavailable';
-      else if (result.status === 'ok' && after !== undefined && this.#contradicts(group, after)) {
-        result.status = 'diverged';
+      const firstIndex = expiries ? history.expiriesSince(group) : 0;
+      if (!passed.has(group) || firstIndex === undefined) result.status = 'unavailable';
+      else if (result.status === 'ok' && after !== undefined) {
+        if (this.#contradicts(group, after)) result.status = 'diverged';
+        else if (after.index < firstIndex) result.status = 'before-expiries';
       }
       results[at] = result;
     }

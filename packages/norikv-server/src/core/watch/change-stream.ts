@@ -6,6 +6,7 @@ import type { ChangedEntry, GroupChanges, GroupRead } from '../../domain/peer-ca
 import type { Change } from '../../domain/watch/change.js';
 import { type KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import { ChangeCollector } from './change-collector.js';
+import { isFresh, type Lag, type LeaderProgress, progressOf } from './leader-progress.js';
 import type { LiveTail, Subscriber } from './live-tail.js';
 import type { QueuedReader, ReplicaClient } from './replica-client.js';
 import type { ResponseBudget } from './response-budget.js';
@@ -25,6 +26,8 @@ export interface StreamContext {
 class CatchUp {
   /** The index that a read barrier has returned. Undefined: the leader has yet to confirm the group. */
   target: number | undefined;
+  /** From the latest response. Unlike the target, it follows the leader. */
+  progress: LeaderProgress | undefined;
   /** The node that is being asked. */
   asked: string | undefined;
   /** A response that has not been taken completely, and its size. */
@@ -56,6 +59,7 @@ export const compacted = (why: string): NodeError =>
  */
 export class ChangeStream implements Subscriber, QueuedReader {
   readonly ranges: KeyRanges;
+  readonly expiries: boolean;
   readonly groups: readonly GroupId[];
   /** One for each group. Undefined until its first confirmation. */
   readonly positions: (TimedPosition | undefined)[];
@@ -67,17 +71,19 @@ export class ChangeStream implements Subscriber, QueuedReader {
   #catchUps: Map<number, CatchUp> | undefined;
   /** The group that is read first, so that a busy one cannot starve the others. */
   #first = 0;
+  /** The last `take` has left changes behind. */
+  #hasMore = false;
 
   constructor(
     context: StreamContext,
     owner: { onWake(): void },
-    ranges: KeyRanges,
-    groups: readonly GroupId[],
+    { ranges, expiries, groups }: Omit<Subscriber, 'wake'>,
     positions: readonly TimedPosition[] | undefined,
   ) {
     this.#context = context;
     this.#owner = owner;
     this.ranges = ranges;
+    this.expiries = expiries;
     this.groups = groups;
     this.positions = groups.map((_, at) => positions?.[at]);
     this.confirm();
@@ -89,6 +95,28 @@ export class ChangeStream implements Subscriber, QueuedReader {
       if (target === undefined || this.positions[at]!.index < target) return false;
     }
     return true;
+  }
+
+  /** Whether it reads all groups from the live tail, which wakes it when one becomes stale. */
+  get isLive(): boolean {
+    return this.#catchUps === undefined;
+  }
+
+  /** How far the changes that it has returned are behind the leaders. If they are, it is woken when that may end. */
+  checkLag(): Lag {
+    const { tail, clock } = this.#context;
+    const nowMs = clock.monotonic();
+    let lag: Lag = this.#hasMore ? 'backlog' : 'none';
+    for (let at = 0; at < this.groups.length && lag !== 'stale'; at++) {
+      const index = this.positions[at]?.index ?? -1;
+      const own = this.#catchUps?.get(at)?.progress;
+      if (isFresh(own, index, this.expiries, nowMs)) continue;
+      const followed = tail.followed.get(this.groups[at]!);
+      if (!isFresh(followed?.reached, index, this.expiries, nowMs)) lag = 'stale';
+      else if (followed?.hasBacklog || index < (own?.index ?? 0)) lag = 'backlog';
+    }
+    if (lag !== 'none') tail.awaitProgress(this);
+    return lag;
   }
 
   get unreachableGroups(): number {
@@ -115,12 +143,13 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const { tail, budget } = this.#context;
     tail.subscribe(this);
     this.#unpark();
-    const collector = new ChangeCollector(this.ranges, budget.bytesMax);
+    const collector = new ChangeCollector(this, budget.bytesMax);
     const selected: ChangedEntry[] = [];
     const count = this.groups.length;
     for (let i = 0; i < count && !collector.isFull; i++)
       this.#takeGroup((this.#first + i) % count, collector, selected);
     this.#first = (this.#first + 1) % count;
+    this.#hasMore = collector.isFull;
     this.request();
     const changes: Change[] = [];
     for (const entry of selected) for (const change of entry.changes) changes.push(change);
@@ -141,10 +170,19 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const position = this.positions[at]!;
     const window = tail.windows.get(group);
     if (tail.leaders.isUnreachable(group)) this.#setCatchUp(at, new CatchUp());
-    else if (window !== undefined && position.index >= Math.max(window.start.index, catchUp?.target ?? 0)) {
+    else if (window !== undefined && position.index >= window.start.index && this.#mayJoin(at, window.end)) {
       if (catchUp !== undefined) this.#setCatchUp(at, undefined);
       this.positions[at] = collector.collect(window.entries, position, window.end, selected);
     } else if (catchUp === undefined) this.#setCatchUp(at, new CatchUp(0));
+  }
+
+  /** Whether the live tail has the stream's changes, and is not behind what the stream knows of the leader. */
+  #mayJoin(at: number, end: TimedPosition): boolean {
+    const catchUp = this.#catchUps?.get(at);
+    if (catchUp === undefined) return true;
+    const { index } = this.positions[at]!;
+    const { filteredIndex } = this.#context.tail.followed.get(this.groups[at]!)!;
+    return index >= Math.max(filteredIndex, catchUp.target!) && Math.max(index, end.index) >= (catchUp.progress?.index ?? 0);
   }
 
   /** Call right after a {@link ChangeStream.take} that returned nothing, to be woken by the next change. */
@@ -172,7 +210,11 @@ export class ChangeStream implements Subscriber, QueuedReader {
   suspend(): void {
     this.#unpark();
     this.#context.tail.unsubscribe(this);
-    for (const [at, { target }] of this.#catchUps ?? []) this.#setCatchUp(at, new CatchUp(target));
+    // The filter may stop covering this stream, so it has to join the windows again.
+    for (let at = 0; at < this.groups.length; at++) {
+      const catchUp = this.#catchUps?.get(at);
+      this.#setCatchUp(at, new CatchUp(catchUp === undefined ? 0 : catchUp.target));
+    }
   }
 
   /** Like `suspend`, but final. */
@@ -209,7 +251,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
   }
 
   async readFrom(nodeId: string): Promise<void> {
-    const { client, budget, clock } = this.#context;
+    const { tail, client, budget, clock } = this.#context;
     const due = [...(this.#catchUps ?? [])].filter(([at, catchUp]) => this.#nodeToAsk(at, catchUp) === nodeId);
     const readsChanges = due.some(([at]) => this.positions[at] !== undefined);
     if (due.length === 0 || (readsChanges && !budget.mayRead(this))) return;
@@ -218,7 +260,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
       return { group: this.groups[at]!, after: this.positions[at], confirm: catchUp.target === undefined };
     });
     const ranges = readsChanges ? this.ranges : NO_RANGES;
-    const read = client.read(nodeId, { waitMs: 0, bytesMax: budget.bytesMax, ranges, groups });
+    const sentMs = clock.monotonic();
+    const confirmedMs = groups.map(({ group, confirm }) => (confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId)));
+    const read = client.read(nodeId, { waitMs: 0, bytesMax: budget.bytesMax, ranges, expiries: this.expiries, groups });
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
     const failed: CatchUp[] = [];
@@ -226,7 +270,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
       const isCurrent = this.#catchUps?.get(at) === catchUp && catchUp.asked === nodeId;
       if (!isCurrent) continue;
       const { group, after } = groups[i]!;
-      if (after !== this.positions[at] || this.#accept(at, catchUp, nodeId, byGroup.get(group))) {
+      const result = byGroup.get(group);
+      if (result?.status === 'ok') catchUp.progress = progressOf(result, sentMs, confirmedMs[i]!);
+      if (after !== this.positions[at] || this.#accept(at, catchUp, nodeId, result)) {
         catchUp.asked = undefined;
       } else failed.push(catchUp);
     }
@@ -248,6 +294,10 @@ export class ChangeStream implements Subscriber, QueuedReader {
       this.error = compacted(`The cursor does not match the log of Raft group ${group}, as after a rollback.`);
       return true;
     }
+    if (result?.status === 'before-expiries') {
+      this.error = compacted(`The cursor is from before Raft group ${group} began to log expiry events.`);
+      return true;
+    }
     if (result !== undefined && result.status !== 'unavailable') {
       const { status, position, appliedIndex, entries } = result;
       catchUp.target ??= appliedIndex;
@@ -260,7 +310,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
         budget.countRead(catchUp.fetchedBytes);
         catchUp.lacking = [];
         catchUp.failures = 0;
-        if (isLeader && position.index >= appliedIndex) tail.follow(group, position);
+        if (status === 'ok' && isLeader && position.index >= appliedIndex) tail.follow(group, position, catchUp.progress!);
         return true;
       }
       // Other groups have filled the response.

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { NEVER } from './leader-progress.js';
 import type { ReplicaClient } from './replica-client.js';
 
 /** By the ticks since a group's last confirmation: ask its leader, ask all its replicas, report it as unreachable. */
@@ -12,6 +13,8 @@ interface Tracked {
   leader: string | undefined;
   /** Ticks rather than time, so that a pause of this process does not count against the group. */
   age: number;
+  /** When the request for the last confirmation was sent. */
+  confirmedMs: number;
 }
 
 /**
@@ -40,6 +43,12 @@ export class LeaderTracker {
     return this.#groups.get(group)?.leader;
   }
 
+  /** A time such that the node has applied every write of the group that was acknowledged before it. */
+  confirmedMs(group: GroupId, nodeId: string): number {
+    const tracked = this.#groups.get(group);
+    return tracked?.leader === nodeId ? tracked.confirmedMs : NEVER;
+  }
+
   isUnreachable(group: GroupId): boolean {
     return (this.#groups.get(group)?.age ?? 0) >= UNREACHABLE_TICKS;
   }
@@ -54,7 +63,7 @@ export class LeaderTracker {
       const tracked = this.#groups.get(group);
       if (tracked !== undefined) tracked.users++;
       else {
-        this.#groups.set(group, { users: 1, leader: undefined, age: 0 });
+        this.#groups.set(group, { users: 1, leader: undefined, age: 0, confirmedMs: NEVER });
         this.#scheduleAsk();
       }
     }
@@ -105,6 +114,7 @@ export class LeaderTracker {
 
   async #ask(nodeId: string, groups: readonly GroupId[]): Promise<void> {
     this.#asked.set(nodeId, false);
+    const sentMs = this.#clock.monotonic();
     const led = new Set(await this.#client.locate(nodeId, groups).catch(() => []));
     const isOutdated = this.#asked.get(nodeId);
     this.#asked.delete(nodeId);
@@ -116,6 +126,7 @@ export class LeaderTracker {
         isChanged ||= tracked.leader !== nodeId;
         tracked.leader = nodeId;
         tracked.age = 0;
+        tracked.confirmedMs = sentMs;
       } else if (tracked.leader === nodeId) tracked.age = Math.max(tracked.age, SEARCH_TICKS);
     }
     if (isOutdated) this.#askAll();

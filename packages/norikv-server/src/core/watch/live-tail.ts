@@ -1,8 +1,9 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
-import type { GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
+import type { ChangeFilter, GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
 import { KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
+import { isRecent, type LeaderProgress, progressOf } from './leader-progress.js';
 import { LeaderTracker } from './leader-tracker.js';
 import { RangeIndex } from './range-index.js';
 import { type EntryWindow, RecentEntries } from './recent-entries.js';
@@ -10,6 +11,8 @@ import type { ReplicaClient } from './replica-client.js';
 
 /** An idle poll returns the groups' positions after this time. */
 const POLL_WAIT_MS = 500;
+/** For a poll that must show at once whether the windows have caught up. 0 would not be a long poll. */
+const SHORT_WAIT_MS = 1;
 const POLL_BYTES_MAX = 1024 * 1024;
 const RETRY_DELAY_MS = 100;
 /**
@@ -23,6 +26,7 @@ const NARROW_SWEEPS = 10;
 
 export interface Subscriber {
   readonly ranges: KeyRanges;
+  readonly expiries: boolean;
   readonly groups: readonly GroupId[];
   /** There may be work for it. A parked subscriber must call {@link LiveTail.unpark} before it returns. */
   wake(): void;
@@ -30,9 +34,24 @@ export interface Subscriber {
 
 /** A long poll in flight. */
 interface Poll {
-  readonly filter: KeyRanges;
+  readonly filter: ChangeFilter;
   readonly groups: readonly GroupRead[];
 }
+
+/** What the tail knows about a group with a window. */
+export interface FollowedGroup {
+  /** The window has been filled with the current filter after this index. */
+  filteredIndex: number;
+  /** The latest progress that the window has reached. */
+  reached: LeaderProgress;
+  /** The leader's last response ended before its applied index. */
+  hasBacklog: boolean;
+  /** Whether the subscribers have been woken because `reached` is too old. */
+  isStale: boolean;
+}
+
+const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
+  (filter.expiries || !other.expiries) && filter.ranges.covers(other.ranges);
 
 /**
  * Follows the ends of the watched groups' logs for all watches of this node, with one long poll per leader node.
@@ -43,8 +62,9 @@ interface Poll {
  * 4. A subscriber that has read everything parks. An index finds it when one of its keys changes.
  *
  * Invariants:
- * - The filter covers every subscriber, and a window has every change between its ends that matches the filter. A new
- *   filter therefore empties the windows, and voids the polls in flight.
+ * - The filter covers every subscriber, and a new filter voids the polls in flight. A window therefore has every change
+ *   for the subscribers that already read it. Others may join it only from its `filteredIndex` on.
+ * - Subscribers are woken when a group becomes stale, but not for a backlog, which any burst of writes causes.
  * - A parked subscriber is woken before a window gains one of its changes or closes. Until then it has implicitly read
  *   up to the ends of the windows, so an idle watch costs nothing while other keys change.
  * - A response is used only if it starts where its window ends. Late and repeated responses are harmless.
@@ -56,10 +76,15 @@ export class LiveTail {
   readonly #recent = new RecentEntries();
   readonly #subscribers = new Set<Subscriber>();
   readonly #parked = new Set<Subscriber>();
+  /** Those to wake when a group catches up. */
+  readonly #lagging = new Set<Subscriber>();
+  readonly #followed = new Map<GroupId, FollowedGroup>();
   readonly #index = new RangeIndex<Subscriber>();
   /** The current poll of each node. */
   readonly #polls = new Map<string, Poll>();
-  #filter = NO_RANGES;
+  /** The nodes whose last poll has failed, was voided, or has left a backlog. */
+  readonly #unfinished = new Set<string>();
+  #filter: ChangeFilter = { ranges: NO_RANGES };
   /** Since the filter was last computed from all subscribers. */
   #departures = 0;
   #sweeps = 0;
@@ -78,23 +103,39 @@ export class LiveTail {
     return this.#recent.windows;
   }
 
+  /** Has the same groups as `windows`. */
+  get followed(): ReadonlyMap<GroupId, Readonly<FollowedGroup>> {
+    return this.#followed;
+  }
+
   /** Idempotent. */
   subscribe(subscriber: Subscriber): void {
     if (this.#subscribers.has(subscriber)) return;
     this.#subscribers.add(subscriber);
     this.#index.add(subscriber);
     this.leaders.retain(subscriber.groups);
-    if (!this.#filter.covers(subscriber.ranges)) this.#setFilter([this.#filter, subscriber.ranges]);
+    if (!covers(this.#filter, subscriber)) this.#setFilter([this.#filter, subscriber]);
   }
 
   /** Idempotent. */
   unsubscribe(subscriber: Subscriber): void {
     if (!this.#subscribers.delete(subscriber)) return;
     this.#parked.delete(subscriber);
+    this.#lagging.delete(subscriber);
     this.#index.delete(subscriber);
     this.leaders.release(subscriber.groups);
     this.#departures++;
-    for (const group of subscriber.groups) if (!this.leaders.isRetained(group)) this.#recent.close(group);
+    for (const group of subscriber.groups) if (!this.leaders.isRetained(group)) this.#close(group);
+  }
+
+  #close(group: GroupId): void {
+    this.#recent.close(group);
+    this.#followed.delete(group);
+  }
+
+  /** Wakes the subscriber once, when any group has caught up. */
+  awaitProgress(subscriber: Subscriber): void {
+    if (this.#subscribers.has(subscriber)) this.#lagging.add(subscriber);
   }
 
   park(subscriber: Subscriber): void {
@@ -107,10 +148,25 @@ export class LiveTail {
   }
 
   /** Opens a window at a position that the group's leader has just reached, unless the group has one. */
-  follow(group: GroupId, position: TimedPosition): void {
+  follow(group: GroupId, position: TimedPosition, reached: LeaderProgress): void {
+    this.#noteProgress(group, reached, this.#clock.monotonic());
     if (this.windows.has(group) || !this.leaders.isRetained(group)) return;
     this.#recent.open(group, position);
+    this.#followed.set(group, { filteredIndex: position.index, reached, hasBacklog: false, isStale: false });
     this.#schedulePolls();
+  }
+
+  /** Call every 100 ms. Returns whether any group is still tracked. */
+  tick(): boolean {
+    const nowMs = this.#clock.monotonic();
+    let hasNewStale = false;
+    for (const followed of this.#followed.values()) {
+      if (followed.isStale || isRecent(followed.reached, nowMs)) continue;
+      followed.isStale = true;
+      hasNewStale = true;
+    }
+    if (hasNewStale) this.#wakeAll();
+    return this.leaders.tick();
   }
 
   /** Call about once a second. */
@@ -120,14 +176,15 @@ export class LiveTail {
     if (4 * this.#departures < this.#subscribers.size && ++this.#sweeps < NARROW_SWEEPS) return;
     this.#departures = 0;
     this.#sweeps = 0;
-    this.#setFilter([...this.#subscribers].map(({ ranges }) => ranges));
+    this.#setFilter([...this.#subscribers]);
   }
 
-  #setFilter(all: readonly KeyRanges[]): void {
-    const filter = KeyRanges.union(all).summary();
-    if (filter.covers(this.#filter) && this.#filter.covers(filter)) return;
+  #setFilter(all: readonly ChangeFilter[]): void {
+    const ranges = KeyRanges.union(all.map((each) => each.ranges)).summary();
+    const filter = { ranges, expiries: all.some((each) => each.expiries) };
+    if (covers(filter, this.#filter) && covers(this.#filter, filter)) return;
     this.#filter = filter;
-    this.#recent.clear();
+    for (const [group, followed] of this.#followed) followed.filteredIndex = this.windows.get(group)!.end.index;
     this.#schedulePolls();
   }
 
@@ -166,12 +223,23 @@ export class LiveTail {
   }
 
   async #poll(nodeId: string, poll: Poll): Promise<void> {
+    // Without a short poll, frequent new filters would void every response.
+    const waitMs = this.#unfinished.delete(nodeId) || this.#polls.has(nodeId) ? SHORT_WAIT_MS : POLL_WAIT_MS;
     this.#polls.set(nodeId, poll);
     const { filter, groups } = poll;
+    const sentMs = this.#clock.monotonic();
+    const confirmedMs = new Map(groups.map(({ group }) => [group, this.leaders.confirmedMs(group, nodeId)]));
     const results = await this.#client
-      .read(nodeId, { waitMs: POLL_WAIT_MS, bytesMax: POLL_BYTES_MAX, ranges: filter, groups })
+      .read(nodeId, { waitMs, bytesMax: POLL_BYTES_MAX, ...filter, groups })
       .catch(() => undefined);
-    if (results !== undefined && filter === this.#filter) this.#accept(groups, results);
+    if (results === undefined) this.#unfinished.add(nodeId);
+    else if (filter === this.#filter) this.#accept(groups, results);
+    const nowMs = this.#clock.monotonic();
+    for (const result of results ?? []) {
+      if (result.status !== 'ok') continue;
+      const progress = progressOf(result, sentMs, confirmedMs.get(result.group)!);
+      if (!this.#noteProgress(result.group, progress, nowMs)) this.#unfinished.add(nodeId);
+    }
     const again = (): void => {
       if (this.#polls.get(nodeId) !== poll) return;
       this.#polls.delete(nodeId);
@@ -185,12 +253,15 @@ export class LiveTail {
     const count = results.reduce((sum, { entries }) => sum + entries.length, 0);
     if (count >= BUSY_ENTRIES) this.#schedulePolls(BUSY_PAUSE_MS);
     const starts = new Map(groups.map(({ group, after }) => [group, after!.index]));
-    for (const { group, status, position, entries } of results) {
+    for (const { group, status, position, appliedIndex, entries } of results) {
       const window = this.windows.get(group);
       if (window === undefined || window.end.index !== starts.get(group)) continue;
+      if (position.index < appliedIndex) this.#followed.get(group)!.hasBacklog = true;
       if (position.index > window.end.index) {
         for (const { changes } of entries) {
-          for (const { key } of changes) if (this.#parked.size > 0) this.#index.visit(key, wake);
+          for (const { kind, key } of changes) {
+            if (this.#parked.size > 0) this.#index.visit(key, kind === 'expire' ? wakeForExpiry : wake);
+          }
         }
         this.#recent.append(group, entries, position);
         // A poll that has replaced this one now starts too early.
@@ -198,13 +269,35 @@ export class LiveTail {
       } else if (status === 'missing') {
         // The subscribers ask the other replicas, and open the window again when they have caught up.
         this.#wakeAll();
-        this.#recent.close(group);
+        this.#close(group);
       } else if (window.end.timeMs === undefined && position.timeMs !== undefined) {
         // An idle group's position came from an older release.
         this.#recent.append(group, [], position);
       }
     }
   }
+
+  /** Returns false if the window ends before the progress. Otherwise even a voided poll proves that it is current. */
+  #noteProgress(group: GroupId, progress: LeaderProgress, nowMs: number): boolean {
+    const followed = this.#followed.get(group);
+    if (followed === undefined) return true;
+    if (this.windows.get(group)!.end.index < progress.index) return false;
+    const { reached, hasBacklog } = followed;
+    if (progress.asOfMs < reached.asOfMs || !isRecent(progress, nowMs)) return true;
+    followed.reached = progress;
+    followed.hasBacklog = false;
+    followed.isStale = false;
+    if (progress.areExpiriesLate !== reached.areExpiriesLate) this.#subscribers.forEach(wakeForExpiry);
+    if (hasBacklog || !isRecent(reached, nowMs)) {
+      this.#lagging.forEach(wake);
+      this.#lagging.clear();
+    }
+    return true;
+  }
 }
 
 const wake = (subscriber: Subscriber): void => subscriber.wake();
+
+const wakeForExpiry = (subscriber: Subscriber): void => {
+  if (subscriber.expiries) subscriber.wake();
+};

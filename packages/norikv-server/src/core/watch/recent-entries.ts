@@ -65,12 +65,6 @@ export class RecentEntries {
     }
   }
 
-  /** Drops all entries, and keeps the windows open at their ends. */
-  clear(): void {
-    for (const [group, { end }] of this.#windows) this.open(group, end);
-    this.#bytes = 0;
-  }
-
   close(group: GroupId): void {
     const window = this.#windows.get(group);
     if (window !== undefined) this.#drop(window, window.entries.length);

@@ -13,6 +13,7 @@ import { type Cursor, damagedCursor, decodeCursor, hashOfRanges } from './cursor
 
 export interface WatchPlan {
   readonly ranges: KeyRanges;
+  readonly expiries: boolean;
   readonly rangesHash: number;
   /** Ascending. */
   readonly groups: readonly GroupId[];
@@ -62,6 +63,7 @@ export class WatchPlanner {
     const cursor = query.cursor === '' ? undefined : decodeCursor(query.cursor);
     const plan = {
       ranges,
+      expiries: query.expiries === true,
       rangesHash: hashOfRanges(ranges),
       groups: this.#groupsOf(ranges),
       initial: query.initial && cursor === undefined,

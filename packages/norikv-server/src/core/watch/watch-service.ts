@@ -129,7 +129,7 @@ export class WatchService {
         'keys and prefixes. Close some watches, or use another node.';
       throw new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
     }
-    const gate = features.requireTransactions();
+    const gate = plan.expiries ? features.requireExpiries() : features.requireTransactions();
     const watch = new Watch(this.#context, plan, positions);
     this.#watches.add(watch);
     this.#rangeBytes += bytes;
@@ -159,7 +159,7 @@ export class WatchService {
   #tick(): void {
     this.#timer = undefined;
     const { tail } = this.#context;
-    const isActive = tail.leaders.tick() || this.#watches.size > 0;
+    const isActive = tail.tick() || this.#watches.size > 0;
     if (++this.#ticks % TICKS_PER_SWEEP === 0 || !isActive) this.#sweep();
     else if (this.#hasNewPins) this.#renewPins();
     if (isActive) this.#scheduleTick();

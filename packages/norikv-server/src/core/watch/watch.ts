@@ -65,6 +65,9 @@ export class Watch implements ChangeFeed, ProgressListener {
   #progressSlot: ProgressSlot | undefined;
   #isProgressDue = false;
   #isStepScheduled = false;
+  /** The transport was slow to take the last batch, so the next one will probably wait in its buffers too. */
+  #isCongested = false;
+  #isSuspended = false;
   #mustReset: boolean;
   /** What the last batch has reported. */
   #wasSynced = false;
@@ -79,7 +82,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   constructor(context: WatchContext, plan: WatchPlan, positions: readonly TimedPosition[] | undefined) {
     this.#context = context;
     this.#plan = plan;
-    this.#stream = new ChangeStream(context, this, plan.ranges, plan.groups, positions);
+    this.#stream = new ChangeStream(context, this, plan, positions);
     this.#mustReset = plan.initial;
     this.#sentMs = context.clock.monotonic();
   }
@@ -96,6 +99,8 @@ export class Watch implements ChangeFeed, ProgressListener {
     const { clock, budget, progress } = this.#context;
     const isCoalesced = this.#plan.groups.length > COALESCE_GROUPS && this.#sentBytes < COALESCE_BYTES;
     const pauseMs = isCoalesced && this.#sentBytes > 0 ? this.#sentMs + COALESCE_MS - clock.monotonic() : 0;
+    this.#isCongested = this.#sentBytes > 0 && clock.monotonic() - this.#sentMs > STALLED_MS;
+    this.#isSuspended = false;
     budget.release(this.#sentBytes);
     this.#sentBytes = 0;
     const batch = new Promise<ChangeBatch>((resolve, reject) => {
@@ -181,7 +186,7 @@ export class Watch implements ChangeFeed, ProgressListener {
     this.#stream.close();
     this.#initial?.close();
     this.#initial = undefined;
-    this.#stream = new ChangeStream(this.#context, this, this.#plan.ranges, this.#plan.groups, undefined);
+    this.#stream = new ChangeStream(this.#context, this, this.#plan, undefined);
     this.#phase = 'starting';
     this.#mustReset = true;
   }
@@ -191,11 +196,12 @@ export class Watch implements ChangeFeed, ProgressListener {
     const { clock, budget, changesSent } = this.#context;
     const isStreaming = this.#phase === 'streaming';
     const { unreachableGroups, isCaughtUp } = this.#stream;
-    const synced = isStreaming && isCaughtUp && unreachableGroups === 0;
+    const synced = isStreaming && isCaughtUp && unreachableGroups === 0 && this.#keepsUp(changes.length > 0);
     const isNews = changes.length > 0 || synced !== this.#wasSynced || unreachableGroups !== this.#wasUnreachable;
     if (!isNews && !this.#isProgressDue) return;
     const cursor = isStreaming ? this.#cursor() : '';
-    this.#resolve!({ changes, cursor, synced, reset: this.#mustReset, unreachableGroups });
+    const batch = { changes, cursor, synced, reset: this.#mustReset, unreachableGroups };
+    this.#resolve!(this.#plan.expiries ? { ...batch, expiries: true } : batch);
     this.#endCall();
     this.#mustReset = false;
     this.#wasSynced = synced;
@@ -204,6 +210,13 @@ export class Watch implements ChangeFeed, ProgressListener {
     this.#sentBytes = sizeOfChanges(changes);
     budget.hold(this.#sentBytes);
     changesSent.inc(changes.length);
+  }
+
+  /** A backlog of the live tail may consist of other watches' changes, so it does not disturb an idle watch. */
+  #keepsUp(hasChanges: boolean): boolean {
+    const lag = this.#stream.checkLag();
+    if (hasChanges) return lag === 'none' && !this.#isCongested;
+    return lag === 'none' || (lag === 'backlog' && this.#wasSynced);
   }
 
   #cursor(): string {
@@ -223,8 +236,14 @@ export class Watch implements ChangeFeed, ProgressListener {
   /** Call about once a second. */
   sweep(nowMs: number): void {
     if (this.#resolve === undefined) {
-      if (nowMs - this.#sentMs > STALLED_MS) this.#stream.suspend();
-    } else if (this.#phase === 'starting' && !this.#plan.initial) this.#checkStart(nowMs);
+      if (this.#isSuspended || nowMs - this.#sentMs <= STALLED_MS) return;
+      this.#isSuspended = true;
+      this.#stream.suspend();
+      return;
+    }
+    this.#isCongested = false;
+    if (this.#phase === 'starting' && !this.#plan.initial) this.#checkStart(nowMs);
+    else if (this.#wasSynced && !this.#stream.isLive) this.onWake();
   }
 
   /** A cursor needs a position in every group, so there is no batch in which to report an unreachable one. */

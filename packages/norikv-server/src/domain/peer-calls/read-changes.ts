@@ -12,9 +12,10 @@ import { readDataGroup } from './group-id.js';
 
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
-const STATUSES = ['ok', 'unavailable', 'missing', 'diverged'] as const;
+const STATUSES = ['ok', 'unavailable', 'missing', 'diverged', 'before-expiries'] as const;
 const CHANGE_KINDS = ['put', 'delete', 'touch', 'expire'] as const;
-const FLAG = { confirm: 1, hasPosition: 2 } as const;
+const FLAG = { confirm: 1, hasPosition: 2, expiries: 4 } as const;
+const RESULT_FLAG = { current: 1, late: 2 } as const;
 
 /** Asks which of these groups the callee leads. */
 export interface LocateRequest {
@@ -37,14 +38,20 @@ export interface GroupRead {
   readonly confirm: boolean;
 }
 
-export interface ReadRequest {
+/** Selects changes. */
+export interface ChangeFilter {
+  readonly ranges: KeyRanges;
+  /** Includes those of kind `expire`. A confirmation then also activates the group's expiry events. */
+  readonly expiries?: boolean;
+}
+
+export interface ReadRequest extends ChangeFilter {
   readonly step: 'read';
   readonly caller: string;
   /** Above 0, this is a long poll. It ends the caller's previous one. */
   readonly waitMs: number;
   /** The size of the changes in the response. A single entry may exceed it. */
   readonly bytesMax: number;
-  readonly ranges: KeyRanges;
   readonly groups: readonly GroupRead[];
 }
 
@@ -63,12 +70,17 @@ export interface GroupChanges {
    * - `unavailable`: the callee cannot read or confirm the group at the moment.
    * - `missing`: its history does not reach back to `after`.
    * - `diverged`: `after` is not in the confirmed leader's log, or the group had another time there.
+   * - `before-expiries`: expiries were requested, but the group began to log them only after `after`.
    */
   readonly status: (typeof STATUSES)[number];
   /** `entries` has all requested changes up to here. */
   readonly position: TimedPosition;
   readonly appliedIndex: number;
   readonly entries: readonly ChangedEntry[];
+  /** `appliedIndex` covers every write that was acknowledged before the request. Older nodes never set it. */
+  readonly isCurrent?: boolean;
+  /** The callee leads the group, and its expiry sweeps are late. */
+  readonly areExpiriesLate?: boolean;
 }
 
 /** An upper bound for the size of changes in a peer call or a response to a client. */
@@ -104,8 +116,8 @@ export const writePosition = ({ term, index }: Version, to: ByteWriter): void =>
 export const readPosition = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
 
 /** The times of a message's positions follow it, where older releases do not look. 0 stands for an unknown time. */
-const writeTimes = (positions: readonly TimedPosition[], to: ByteWriter): void => {
-  if (positions.every(({ timeMs }) => timeMs === undefined)) return;
+const writeTimes = (positions: readonly TimedPosition[], to: ByteWriter, isLast = true): void => {
+  if (isLast && positions.every(({ timeMs }) => timeMs === undefined)) return;
   for (const { timeMs = 0 } of positions) to.varint(timeMs);
 };
 
@@ -141,9 +153,10 @@ export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
   to.varint(request.waitMs);
   to.varint(request.bytesMax);
   writeRanges(request.ranges, to);
+  const shared = request.expiries ? FLAG.expiries : 0;
   writeList(request.groups, to, ({ group, after, confirm }) => {
     to.varint(group);
-    to.u8((confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
+    to.u8(shared | (confirm ? FLAG.confirm : 0) | (after === undefined ? 0 : FLAG.hasPosition));
     if (after !== undefined) writePosition(after, to);
   });
   writeTimes(requestedPositions(request), to);
@@ -160,6 +173,7 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     return { step, caller, indexes: new Map(readList(from, () => [readDataGroup(from), from.varint()] as const)) };
   }
   const readTexts = (): string[] => readList(from, () => keyText(from.blob()));
+  let expiries = false;
   const request: ReadRequest = {
     step,
     caller,
@@ -169,12 +183,13 @@ export const decodeChangesRequest = (bytes: Uint8Array): ChangesRequest => {
     groups: readList(from, () => {
       const group = readDataGroup(from);
       const flags = from.u8();
+      expiries ||= (flags & FLAG.expiries) !== 0;
       const after = (flags & FLAG.hasPosition) === 0 ? undefined : readPosition(from);
       return { group, after, confirm: (flags & FLAG.confirm) !== 0 };
     }),
   };
   readTimes(from, requestedPositions(request));
-  return request;
+  return expiries ? { ...request, expiries } : request;
 };
 
 /** The response to `locate`. */
@@ -212,7 +227,12 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
       writeList(entry.changes, to, writeChange);
     });
   });
-  writeTimes(returnedPositions(results), to);
+  const flags = results.map(
+    ({ isCurrent, areExpiriesLate }) => (isCurrent ? RESULT_FLAG.current : 0) | (areExpiriesLate ? RESULT_FLAG.late : 0),
+  );
+  const hasFlags = flags.some((each) => each !== 0);
+  writeTimes(returnedPositions(results), to, !hasFlags);
+  if (hasFlags) for (const each of flags) to.u8(each);
   return to.view();
 };
 
@@ -240,5 +260,10 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
     entries: readList(from, readEntry),
   }));
   readTimes(from, returnedPositions(results));
-  return results;
+  if (from.remaining === 0) return results;
+  return results.map((result) => {
+    const flags = from.u8();
+    const isCurrent = (flags & RESULT_FLAG.current) !== 0;
+    return { ...result, isCurrent, areExpiriesLate: (flags & RESULT_FLAG.late) !== 0 };
+  });
 };

@@ -44,7 +44,7 @@ import {
 } from './routes.js';
 import { serveTxn, txnRouteOf } from './txn-routes.js';
 import { isWebSocket, OFFER_OPTIONS, serveWithoutOffer } from './upgrade-offer.js';
-import { WatchRoute } from './watch-route.js';
+import { sendRetryEvent, WatchRoute } from './watch-route.js';
 
 export interface HttpPortOptions extends ListenerOptions, GateOptions {
   readonly meter: Meter;
@@ -298,7 +298,9 @@ export class HttpPort implements Transport {
     const endpoint: Endpoint = txn === undefined ? endpointOf(path) : { name: txn.route, need: 'keys' };
     const caller = this.#gate.authenticate(request.socket, bearerToken(request.headers), endpoint);
     if (caller instanceof Refusal) {
-      void caller.error.then((error) => sendError(response, error));
+      void caller.error.then((error) => {
+        if (endpoint !== WATCH_ENDPOINT || !sendRetryEvent(response, error)) sendError(response, error);
+      });
     } else if (endpoint === KV_ENDPOINT) {
       const keyPath = path.slice(KV_PREFIX.length);
       // A PUT or DELETE without a key gets the error for an empty key, not 405.

@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Clock } from 'nori-io';
-import { LIMITS } from 'norikv-protocol';
+import { ERROR_TABLE, LIMITS } from 'norikv-protocol';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, WatchQuery } from '../../ports/change-feed.js';
@@ -33,6 +33,30 @@ const stateOf = ({ cursor, synced, unreachableGroups }: ChangeBatch): string =>
 const eventOf = (batch: ChangeBatch): string =>
   `${batch.cursor === '' ? '' : `id: ${batch.cursor}\n`}data: ${JSON.stringify(batchJson(batch))}\n\n`;
 
+const startEvents = (response: ServerResponse): void => {
+  response.shouldKeepAlive = false;
+  response.writeHead(200, HEADERS);
+};
+
+const errorEvent = (body: object): string => `event: error\ndata: ${JSON.stringify(body)}\n\n`;
+
+/**
+ * Sends a temporary failure to an `EventSource` as an event, because any status but 200 would close it for good.
+ * @returns false if the failure should have its HTTP status instead
+ */
+export const sendRetryEvent = (response: ServerResponse, error: unknown): boolean => {
+  const { method, headers } = response.req;
+  const isEventSource = method === 'GET' && /\btext\/event-stream\b/i.test(headers.accept ?? '');
+  const body = errorBody(error);
+  const isTemporary = ERROR_TABLE[body.code].retryable || body.code === 'DEADLINE_EXCEEDED';
+  if (!isEventSource || !isTemporary || response.headersSent) return false;
+  startEvents(response);
+  // A stream's first event would otherwise clear the client's last ID (WHATWG HTML, section 9.2.6).
+  const id = headers['last-event-id'];
+  response.end(`${id ? `id: ${id}\n` : ''}${errorEvent(body)}`);
+  return true;
+};
+
 /** Resolves when the text has been handed to the kernel, or the connection is closed. */
 const write = (response: ServerResponse, text: string): Promise<void> =>
   new Promise((resolve) => {
@@ -46,7 +70,8 @@ const write = (response: ServerResponse, text: string): Promise<void> =>
 /**
  * `GET /watch` and `POST /watch`: a watch as server-sent events (WHATWG HTML, section 9.2).
  *
- * 1. The headers go out with the first batch, so that an earlier failure has its HTTP status.
+ * 1. The headers go out with the first batch, so that an earlier failure has its HTTP status. The exception is
+ *    {@link sendRetryEvent}.
  * 2. Each batch is one event whose ID is the cursor. The batches of the initial state have no ID, so a client that
  *    reconnects during it sends no `Last-Event-ID` and starts over.
  * 3. A batch without news is a comment. It keeps proxies and the port's idle timeout from closing the connection.
@@ -80,9 +105,10 @@ export class WatchRoute {
       call.start(await readQuery(response, search, context));
       await this.#stream(response, call);
     } catch (error) {
+      if (sendRetryEvent(response, error)) return;
       sendFailure(response, error, context);
       if (response.statusCode !== 200 || response.destroyed) return;
-      response.end(`event: error\ndata: ${JSON.stringify(errorBody(error, context.httpAddress))}\n\n`);
+      response.end(errorEvent(errorBody(error, context.httpAddress)));
     }
   }
 
@@ -104,10 +130,7 @@ export class WatchRoute {
     let state: string | undefined;
     // A function of its own, so that an idle watch does not keep its last batch alive.
     const send = (batch: ChangeBatch): Promise<void> | undefined => {
-      if (!response.headersSent) {
-        response.shouldKeepAlive = false;
-        response.writeHead(200, HEADERS);
-      }
+      if (!response.headersSent) startEvents(response);
       if (response.req.method === 'HEAD') return void response.end();
       const isNews = batch.changes.length > 0 || batch.reset || stateOf(batch) !== state;
       state = stateOf(batch);

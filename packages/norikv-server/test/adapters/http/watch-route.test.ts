@@ -67,16 +67,25 @@ test('sends batches as events, idle progress as comments, and a late failure as 
 
 test('GET and POST give the same query, and Last-Event-ID overrides the cursor', async () => {
   server = await startHttpPort();
-  const search = '?key=a+b&key=%FF&prefix=&initial=true&cursor=old&progress_interval_ms=200';
+  const search = '?key=a+b&key=%FF&prefix=&initial=true&expiries=true&cursor=old&progress_interval_ms=200';
   const body =
-    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":[""],"initial":true,"cursor":"old","progressIntervalMs":200}';
+    '{"keys":["a b",{"keyBase64":"/w=="}],"prefixes":[""],"initial":true,"expiries":true,"cursor":"old","progressIntervalMs":200}';
   const keys = [Uint8Array.of(97, 32, 98), Uint8Array.of(0xff)];
-  const query = { keys, prefixes: [new Uint8Array()], initial: true, cursor: 'old', progressIntervalMs: 200 };
+  const query = {
+    keys,
+    prefixes: [new Uint8Array()],
+    initial: true,
+    expiries: true,
+    cursor: 'old',
+    progressIntervalMs: 200,
+  };
   expect((await open(search)).feed.query).toEqual(query);
   expect((await open('', { method: 'POST', body })).feed.query).toEqual(query);
   expect((await open(search, { headers: { 'last-event-id': 'new' } })).feed.query.cursor).toBe('new');
   for (const [bad, init, message] of [
     ['?key=k&cursor=', {}, 'cursor is empty'],
+    ['?key=k&expiries=maybe', {}, 'expiries'],
+    ['', { method: 'POST', body: '{"keys":["k"],"expiries":1}' }, 'expiries is 1'],
     ['?key=k&cursor=a&cursor=b', {}, 'given twice'],
     ['', { method: 'POST', body: '{"keys":["k"],"initial":"no"}' }, 'initial is'],
   ] as const) {
@@ -92,6 +101,20 @@ test('a failure before the first batch has its status, and HEAD ends after the h
   const head = await open('?key=k', { method: 'HEAD' });
   expect(head.response.status).toBe(200);
   await until(() => head.feed.closed !== undefined);
+});
+
+test('an EventSource gets a temporary failure as an event that keeps its ID, and a final one as a status', async () => {
+  server = await startHttpPort();
+  const fail = async (code: NodeError['code'], accept = 'text/event-stream'): Promise<[number, string]> => {
+    const { response, feed } = await request('?key=k', { headers: { accept, 'last-event-id': 'c' } });
+    feed.close(new NodeError(code, 'Why'));
+    return [(await response).status, await (await response).text()];
+  };
+  for (const code of ['UNAVAILABLE', 'QUORUM_UNAVAILABLE', 'RESOURCE_EXHAUSTED', 'DEADLINE_EXCEEDED'] as const) {
+    expect(await fail(code)).toEqual([200, `id: c\nevent: error\ndata: {"code":"${code}","message":"Why"}\n\n`]);
+  }
+  expect((await fail('COMPACTED'))[0]).toBe(410);
+  expect((await fail('UNAVAILABLE', '*/*'))[0]).toBe(503);
 });
 
 test('watches leave half of the connections to probes, and a disconnect frees its place', async () => {

@@ -11,7 +11,7 @@ const unusable = (error: Error): never => {
 };
 
 export interface CursorFile {
-  /** Undefined: the file is missing or empty. */
+  /** Undefined: the file is missing. Empty: it has no cursor. */
   readonly cursor: string | undefined;
   /** Replaces the file atomically, so that a crash leaves the old cursor or the new one. */
   readonly save: (cursor: string) => Promise<void>;
@@ -29,7 +29,7 @@ const open = async (given: string): Promise<CursorFile> => {
     await writeFile(`${path}.tmp`, `${cursor}\n`, { flush: true });
     await rename(`${path}.tmp`, path);
   };
-  return { cursor: text.trim() || undefined, save: (cursor) => replace(cursor).catch(unusable) };
+  return { cursor: stats && text.trim(), save: (cursor) => replace(cursor).catch(unusable) };
 };
 
 /** @throws CommandFailure */

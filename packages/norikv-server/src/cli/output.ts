@@ -97,16 +97,22 @@ export const expiryText = (expiresAtMs: number | undefined): string =>
 const TAB = Buffer.from('\t');
 const NEWLINE = Buffer.from('\n');
 
-/** One line of plain output: a word, a key, and optionally a value, separated by tabs. */
-export type KeyLine = readonly [word: string, key: Uint8Array, value?: Uint8Array | string | undefined];
+/** One line of plain output: a word, a key, and optionally a value and its expiry, separated by tabs. */
+export type KeyLine = readonly [
+  word: string,
+  key: Uint8Array,
+  value?: Uint8Array | string | undefined,
+  expiry?: string | undefined,
+];
 
 /** Writes lines whose keys and values are quoted on a terminal, and unchanged otherwise. */
 export const writeKeyLines = (lines: readonly KeyLine[]): Promise<void> => {
   const { isTTY } = process.stdout;
-  const parts = lines.flatMap(([word, key, value]) => [
+  const parts = lines.flatMap(([word, key, value, expiry]) => [
     Buffer.from(`${word}\t`),
     isTTY ? Buffer.from(displayKey(key)) : key,
     ...(value === undefined ? [] : [TAB, Buffer.from(isTTY ? displayLine(Buffer.from(value)) : value)]),
+    ...(expiry === undefined ? [] : [TAB, Buffer.from(expiry)]),
     NEWLINE,
   ]);
   const bytes = Buffer.concat(parts);

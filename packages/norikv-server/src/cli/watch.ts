@@ -1,7 +1,7 @@
 // norikv watch [KEY...]: changes as they happen. The cursor advances only after its batch has been written to stdout.
 
 import { Command } from 'commander';
-import type { Change, WatchBatch } from 'norikv-client';
+import type { ChangeOrExpiry, WatchBatch } from 'norikv-client';
 import { batchJson } from '../adapters/http/result-json.js';
 import { parsePath, takeText } from './arguments.js';
 import { openCursorFile } from './cursor-file.js';
@@ -13,9 +13,12 @@ import { StopSignal } from './stop-signal.js';
 interface WatchFlags {
   readonly prefix?: readonly string[];
   readonly initial?: true;
+  readonly expiries?: true;
   readonly cursor?: string;
   readonly cursorFile?: string;
 }
+
+type Batch = WatchBatch<ChangeOrExpiry>;
 
 /** How long a stop waits for a reader of stdout that has stalled, or for a connection attempt. */
 const STOP_MS = 1000;
@@ -30,11 +33,12 @@ export const watchCommand = (): Command =>
     .argument('[key...]', 'keys to watch', collect('key'))
     .option('--prefix <TEXT>', "watch the keys with this prefix; '' is all keys; repeatable", collect('--prefix'))
     .option('--initial', 'print the existing keys first, unless there is a cursor')
+    .option('--expiries', 'also print when a key expires, and the expiry time of each put')
     .option('--cursor <CURSOR>', 'resume after this cursor, with the same keys and prefixes')
     .option('--cursor-file <FILE>', 'resume from this file if it exists, and keep the latest cursor in it')
     .action(async (keys: readonly string[], flags: WatchFlags, command: Command) => {
       const session = sessionOptions(command);
-      const { prefix: prefixes = [], initial = false } = flags;
+      const { prefix: prefixes = [], initial = false, expiries = false } = flags;
       if (keys.length + prefixes.length === 0) throw usageFailure("give a key or --prefix; --prefix '' is all keys");
       if (flags.cursor !== undefined && flags.cursorFile !== undefined) {
         throw usageFailure('--cursor and --cursor-file are mutually exclusive');
@@ -42,16 +46,21 @@ export const watchCommand = (): Command =>
       if (flags.cursor?.trim() === '' && !initial) throw usageFailure('--cursor is empty; omit it, or add --initial');
       const file =
         flags.cursorFile === undefined ? undefined : await openCursorFile(parsePath('--cursor-file', flags.cursorFile));
+      if (file?.cursor === '' && !initial) {
+        throw usageFailure(
+          `the cursor file ${flags.cursorFile} is empty; delete it to start at the present, or add --initial`,
+        );
+      }
       const isJson = session.output === 'json';
-      const write = isJson ? (batch: WatchBatch) => writeJson(batchJson(batch)) : plainWriter();
-      let cursor = flags.cursor?.trim() || file?.cursor;
+      const write = isJson ? (batch: Batch) => writeJson(batchJson(batch)) : plainWriter(expiries);
+      let cursor = flags.cursor?.trim() || file?.cursor || undefined;
       const reportCursor = (): void => {
         if (!isJson && file === undefined && cursor !== undefined) writeError(`To resume, add --cursor ${cursor}`);
       };
       const signal = stopSignal(reportCursor);
       try {
         await withClient(session, async (client) => {
-          for await (const batch of client.watch({ keys, prefixes, initial, cursor, signal })) {
+          for await (const batch of client.watch({ keys, prefixes, initial, expiries, cursor, signal })) {
             await write(batch);
             await flushOut();
             if (batch.cursor !== undefined && batch.cursor !== cursor) await file?.save(batch.cursor);
@@ -82,23 +91,26 @@ const stopSignal = (beforeExit: () => void): AbortSignal => {
   return controller.signal;
 };
 
-const toLine = ({ kind, key, value, expiresAtMs }: Change): KeyLine => [
-  kind,
-  key,
-  kind === 'touch' ? expiryText(expiresAtMs) : value,
-];
+const toLine = ({ kind, key, value, expiresAtMs }: ChangeOrExpiry, showsExpiry: boolean): KeyLine => {
+  if (kind === 'touch' || kind === 'expire') return [kind, key, expiryText(expiresAtMs)];
+  return [kind, key, value, showsExpiry && expiresAtMs ? expiryText(expiresAtMs) : undefined];
+};
 
 /** Writes the changes to stdout, and what else a batch says to stderr. */
-const plainWriter = (): ((batch: WatchBatch) => Promise<void>) => {
+const plainWriter = (expiries: boolean): ((batch: Batch) => Promise<void>) => {
+  // Without --expiries, programs may rely on the value being the rest of the line.
+  const showsExpiry = expiries || process.stdout.isTTY;
   let hasChanges = false;
   let wasSynced = false;
   return async ({ changes, synced, reset }) => {
     if (reset && hasChanges) writeError('The initial state starts over. Discard the lines so far.');
     hasChanges ||= changes.length > 0;
-    await writeKeyLines(changes.map(toLine));
+    await writeKeyLines(changes.map((change) => toLine(change, showsExpiry)));
     if (synced !== wasSynced)
       writeError(
-        synced ? 'Up to date. Watching for changes.' : 'Changes are delayed: a node or a Raft group is unreachable.',
+        synced
+          ? 'Up to date. Watching for changes.'
+          : 'Changes are delayed: the watch is behind, or a node or a Raft group is unreachable.',
       );
     wasSynced = synced;
   };

@@ -179,9 +179,35 @@ const watch = (...args: string[]) => {
   return { child, output, until, exit: once(child, 'close').then(([code]) => code) };
 };
 
+test('watch --expiries and GET /watch?expiries=true report an expiry, and a plain watch prints nothing new', async () => {
+  const [asking, plain] = [watch('--expiries'), watch()];
+  const events = (await fetch(`${url}/watch?key=w:ttl&expiries=true`)).body!.pipeThrough(new TextDecoderStream());
+  for (const each of [asking, plain]) await each.until('stderr', 'Up to date');
+  await fetch(`${url}/kv/w:ttl?ttl_ms=50`, { method: 'PUT', body: 'v' });
+  await asking.until('stdout', 'expire');
+  expect(asking.output.stdout).toMatch(/^put\tw:ttl\tv\t(\S+Z)\nexpire\tw:ttl\t\1\n$/);
+  let text = '';
+  for await (const chunk of events) if ((text += chunk).includes('"expire"')) break;
+  expect(text).toMatch(/\{"kind":"expire","key":"w:ttl","version":\{.*?\},"expiresAtMs":\d+\}/);
+  await run('put', 'w:ttl', 'w');
+  await run('delete', 'w:ttl');
+  await plain.until('stdout', 'delete');
+  expect(plain.output.stdout).toBe('put\tw:ttl\tv\nput\tw:ttl\tw\ndelete\tw:ttl\n');
+});
+
+test('watch refuses a cursor file without a cursor', () =>
+  withDirectory(async (dir) => {
+    const file = join(dir, 'cursor');
+    for (const content of ['', '\ufeff \r\n']) {
+      await writeFile(file, content);
+      expect(await run('watch', 'k', '--cursor-file', file)).toMatch(/^2 .*is empty; delete it .* or add --initial/);
+    }
+  }));
+
 test('watch resumes from its cursor file after SIGINT, and ends on a closed pipe', () =>
   withDirectory(async (dir) => {
     const file = join(dir, 'cursor');
+    await writeFile(file, '');
     await run('put', 'w:1', 'a');
     const first = watch('--initial', '--cursor-file', file);
     await first.until('stderr', 'Up to date');

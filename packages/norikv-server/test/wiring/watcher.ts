@@ -77,7 +77,7 @@ export class Watcher {
       if (reset) state = {};
       for (const { kind, key, value } of changes) {
         if (kind === 'put') state[text(key)] = text(value);
-        if (kind === 'delete') delete state[text(key)];
+        if (kind === 'delete' || kind === 'expire') delete state[text(key)];
       }
     }
     return state;

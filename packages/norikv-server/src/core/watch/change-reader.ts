@@ -101,7 +101,15 @@ export class ChangeReader {
     const status = applied === undefined ? 'unavailable' : 'ok';
     const position = positionOf(after ?? applied ?? NO_POSITION);
     const isCurrent = this.#deps.store.reads.isFresh(group, 0);
-    return { group, status, position, appliedIndex: applied?.index ?? 0, entries: [], isCurrent, areExpiriesLate: false };
+    return {
+      group,
+      status,
+      position,
+      appliedIndex: applied?.index ?? 0,
+      entries: [],
+      isCurrent,
+      areExpiriesLate: false,
+    };
   }
 
   async #confirmAll({ groups, expiries = false }: ReadRequest, results: Progress[]): Promise<void> {

@@ -108,11 +108,13 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const nowMs = clock.monotonic();
     let lag: Lag = this.#hasMore ? 'backlog' : 'none';
     for (let at = 0; at < this.groups.length && lag !== 'stale'; at++) {
+      const group = this.groups[at]!;
       const index = this.positions[at]?.index ?? -1;
       const own = this.#catchUps?.get(at)?.progress;
-      if (isFresh(own, index, this.expiries, nowMs)) continue;
-      const followed = tail.followed.get(this.groups[at]!);
-      if (!isFresh(followed?.reached, index, this.expiries, nowMs)) lag = 'stale';
+      const followed = tail.followed.get(group);
+      if (isFresh(own, index, this.expiries, nowMs)) {
+        if (index < (tail.windows.get(group)?.start.index ?? 0)) lag = 'backlog';
+      } else if (!isFresh(followed?.reached, index, this.expiries, nowMs)) lag = 'stale';
       else if (followed?.hasBacklog || index < (own?.index ?? 0)) lag = 'backlog';
     }
     if (lag !== 'none') tail.awaitProgress(this);
@@ -182,7 +184,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
     if (catchUp === undefined) return true;
     const { index } = this.positions[at]!;
     const { filteredIndex } = this.#context.tail.followed.get(this.groups[at]!)!;
-    return index >= Math.max(filteredIndex, catchUp.target!) && Math.max(index, end.index) >= (catchUp.progress?.index ?? 0);
+    return (
+      index >= Math.max(filteredIndex, catchUp.target!) && Math.max(index, end.index) >= (catchUp.progress?.index ?? 0)
+    );
   }
 
   /** Call right after a {@link ChangeStream.take} that returned nothing, to be woken by the next change. */
@@ -261,7 +265,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
     });
     const ranges = readsChanges ? this.ranges : NO_RANGES;
     const sentMs = clock.monotonic();
-    const confirmedMs = groups.map(({ group, confirm }) => (confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId)));
+    const confirmedMs = groups.map(({ group, confirm }) =>
+      confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId),
+    );
     const read = client.read(nodeId, { waitMs: 0, bytesMax: budget.bytesMax, ranges, expiries: this.expiries, groups });
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
@@ -310,7 +316,8 @@ export class ChangeStream implements Subscriber, QueuedReader {
         budget.countRead(catchUp.fetchedBytes);
         catchUp.lacking = [];
         catchUp.failures = 0;
-        if (status === 'ok' && isLeader && position.index >= appliedIndex) tail.follow(group, position, catchUp.progress!);
+        if (status === 'ok' && isLeader && position.index >= appliedIndex)
+          tail.follow(group, position, catchUp.progress!);
         return true;
       }
       // Other groups have filled the response.

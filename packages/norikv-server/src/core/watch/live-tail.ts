@@ -283,8 +283,9 @@ export class LiveTail {
     if (followed === undefined) return true;
     if (this.windows.get(group)!.end.index < progress.index) return false;
     const { reached, hasBacklog } = followed;
-    if (progress.asOfMs < reached.asOfMs || !isRecent(progress, nowMs)) return true;
-    followed.reached = progress;
+    if (!isRecent(progress, nowMs)) return true;
+    const latest = progress.asOfMs < reached.asOfMs ? reached : progress;
+    followed.reached = { ...latest, areExpiriesLate: progress.areExpiriesLate };
     followed.hasBacklog = false;
     followed.isStale = false;
     if (progress.areExpiriesLate !== reached.areExpiriesLate) this.#subscribers.forEach(wakeForExpiry);

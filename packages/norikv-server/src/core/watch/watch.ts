@@ -71,6 +71,7 @@ export class Watch implements ChangeFeed, ProgressListener {
   #mustReset: boolean;
   /** What the last batch has reported. */
   #wasSynced = false;
+  #hasCaughtUp = false;
   #wasUnreachable = 0;
   #sentBytes = 0;
   #sentMs: number;
@@ -198,7 +199,11 @@ export class Watch implements ChangeFeed, ProgressListener {
     const { unreachableGroups, isCaughtUp } = this.#stream;
     const synced = isStreaming && isCaughtUp && unreachableGroups === 0 && this.#keepsUp(changes.length > 0);
     const isNews = changes.length > 0 || synced !== this.#wasSynced || unreachableGroups !== this.#wasUnreachable;
-    if (!isNews && !this.#isProgressDue) return;
+    // The consumer waits for its first cursor, even if the watch is not synced yet.
+    const isFirst = isStreaming && isCaughtUp && !this.#hasCaughtUp;
+    this.#hasCaughtUp ||= isFirst;
+    this.#isCongested = false;
+    if (!isNews && !isFirst && !this.#isProgressDue) return;
     const cursor = isStreaming ? this.#cursor() : '';
     const batch = { changes, cursor, synced, reset: this.#mustReset, unreachableGroups };
     this.#resolve!(this.#plan.expiries ? { ...batch, expiries: true } : batch);
@@ -241,7 +246,6 @@ export class Watch implements ChangeFeed, ProgressListener {
       this.#stream.suspend();
       return;
     }
-    this.#isCongested = false;
     if (this.#phase === 'starting' && !this.#plan.initial) this.#checkStart(nowMs);
     else if (this.#wasSynced && !this.#stream.isLive) this.onWake();
   }

@@ -228,7 +228,8 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
     });
   });
   const flags = results.map(
-    ({ isCurrent, areExpiriesLate }) => (isCurrent ? RESULT_FLAG.current : 0) | (areExpiriesLate ? RESULT_FLAG.late : 0),
+    ({ isCurrent, areExpiriesLate }) =>
+      (isCurrent ? RESULT_FLAG.current : 0) | (areExpiriesLate ? RESULT_FLAG.late : 0),
   );
   const hasFlags = flags.some((each) => each !== 0);
   writeTimes(returnedPositions(results), to, !hasFlags);

@@ -30,7 +30,12 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
     },
   });
   const context = { tail: new LiveTail(client, clock), client, budget: new ResponseBudget(clock), clock };
-  const stream = new ChangeStream(context, { onWake: () => {} }, { ranges: NO_RANGES, expiries: false, groups: [group] }, [position]);
+  const stream = new ChangeStream(
+    context,
+    { onWake: () => {} },
+    { ranges: NO_RANGES, expiries: false, groups: [group] },
+    [position],
+  );
   for (let round = 0; round < 10 && stream.error === undefined; round++) {
     stream.take();
     await clock.advanceAsync(200);

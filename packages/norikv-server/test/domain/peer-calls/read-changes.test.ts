@@ -38,12 +38,12 @@ const request: fc.Arbitrary<ChangesRequest> = fc.oneof(
   }),
 );
 
-const kind = fc.constantFrom('put', 'delete', 'touch');
+const kind = fc.constantFrom('put', 'delete', 'touch', 'expire');
 const change = record({ kind, key: bytes, value: bytes, version: position, expiresAtMs: number });
 const results: fc.Arbitrary<GroupChanges[]> = list(
   record({
     ...{ group, position: timedPosition, appliedIndex: number },
-    status: fc.constantFrom('ok', 'unavailable', 'missing', 'diverged'),
+    status: fc.constantFrom('ok', 'unavailable', 'missing', 'diverged', 'before-expiries'),
     entries: list(record({ term: number, index: number, timeMs, changes: list(change), bytes: fc.constant(0) })),
   }),
 );
@@ -80,6 +80,20 @@ test('requests and results have the documented bytes', () => {
   expect([...timedRead]).toEqual([...encodeChangesRequest(read), 11]);
   const timedResult = encodeGroupChanges([{ group, status: 'missing', position: timed, appliedIndex: 8, entries }]);
   expect([...timedResult]).toEqual([...encoded, 11, 0]);
+
+  const withExpiries = encodeChangesRequest({ ...read, expiries: true });
+  expect([...withExpiries].slice(-4)).toEqual([3, 7, 4, 5]);
+  expect(decodeChangesRequest(withExpiries)).toMatchObject({ expiries: true });
+  // The flags follow the times, which are then sent even if they are unknown.
+  for (const [byte, isCurrent, areExpiriesLate] of [
+    [1, true, false],
+    [2, false, true],
+  ] as const) {
+    const flags = { isCurrent, areExpiriesLate };
+    const flagged = encodeGroupChanges([{ group, status: 'missing', position, appliedIndex: 8, entries, ...flags }]);
+    expect([...flagged]).toEqual([...encoded, 0, 0, byte]);
+    expect(decodeGroupChanges(flagged)).toMatchObject([flags]);
+  }
 });
 
 test('requests and results round-trip, and truncated ones are rejected', () => {

@@ -1,4 +1,5 @@
-// norikv-client/web in Chromium, on a page whose origin is not the node's. The page posts its result to its web server.
+// norikv-client/web and EventSource in Chromium, on a page whose origin is not the node's. The page posts its results
+// to its web server.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -8,7 +9,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { freePorts } from '../packages/nori-testkit/src/index.js';
+import { LaunchError, NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
 import { root } from './workspace.js';
 
@@ -32,6 +34,53 @@ const program = (endpoints: string, other: string): string => `
   await fetch('/result', { method: 'POST', body: JSON.stringify(result) });
   if (!isOther) document.body.append(Object.assign(document.createElement('iframe'), { src: '${other}' }));
 `;
+
+/** Reports the keys up to each cursor, the first error event, and an end for good. */
+const eventSourceProgram = (url: string): string => `
+  const report = (result) => fetch('/result', { method: 'POST', body: JSON.stringify(result) });
+  const source = new EventSource('${url}');
+  const keys = [];
+  let refusal;
+  source.onmessage = ({ data }) => {
+    const { changes, cursor } = JSON.parse(data);
+    keys.push(...changes.map(({ key }) => key));
+    if (cursor && keys.length > 0) report(keys.splice(0));
+  };
+  source.onerror = ({ data }) => {
+    if (source.readyState === EventSource.CLOSED) report('closed');
+    else if (data) refusal ??= report(JSON.parse(data).code);
+  };
+`;
+
+const WAIT = { timeout: 60_000 };
+
+/** Keeps a page open while `use` runs. */
+const withPage = async (url: string, profile: string, use: () => Promise<void>): Promise<void> => {
+  // The browser must reach only this test's servers.
+  const isolation = [
+    '--disable-background-networking',
+    '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
+  ];
+  const flags = [
+    '--headless=new',
+    '--no-sandbox',
+    '--disable-gpu',
+    '--disable-dev-shm-usage',
+    '--no-first-run',
+    ...isolation,
+  ];
+  const browser = spawn(chromiumPath!, [...flags, `--user-data-dir=${profile}`, url], {
+    stdio: 'ignore',
+    detached: true,
+  });
+  const ended = new Promise((resolve) => browser.once('close', resolve).once('error', resolve));
+  try {
+    await Promise.race([use(), ended.then((code) => Promise.reject(new Error(`Chromium ended with ${code}`)))]);
+  } finally {
+    if (browser.pid !== undefined) process.kill(-browser.pid, 'SIGKILL');
+    await ended;
+  }
+};
 
 describe.skipIf(lacksChromium())('in a browser', () => {
   let scratch: string;
@@ -68,36 +117,48 @@ describe.skipIf(lacksChromium())('in a browser', () => {
   });
 
   test('a page of an allowed origin puts, gets and scans, and another origin gets an error that names the flag', async () => {
-    // The browser must reach only this test's servers.
-    const isolation = [
-      '--disable-background-networking',
-      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost',
-    ];
-    const flags = [
-      '--headless=new',
-      '--no-sandbox',
-      '--disable-gpu',
-      '--disable-dev-shm-usage',
-      '--no-first-run',
-      ...isolation,
-    ];
-    const browser = spawn(chromiumPath!, [...flags, `--user-data-dir=${join(scratch, 'profile')}`, urls[0]!], {
-      stdio: 'ignore',
-      detached: true,
+    await withPage(urls[0]!, join(scratch, 'profile'), async () => {
+      expect(await results[0]).toEqual({ values: ['two', 'é'], found: ['page:1', 'page:2'], code: 'ALREADY_EXISTS' });
+      expect(await results[1]).toContain(`--allowed-origins ${urls[1]}`);
     });
-    const ended = new Promise((resolve) => browser.once('close', resolve).once('error', resolve));
-    try {
-      const early = ended.then((code) => Promise.reject(new Error(`Chromium ended with ${code}`)));
-      expect(await Promise.race([results[0], early])).toEqual({
-        values: ['two', 'é'],
-        found: ['page:1', 'page:2'],
-        code: 'ALREADY_EXISTS',
-      });
-      expect(await Promise.race([results[1], early])).toContain(`--allowed-origins ${urls[1]}`);
-      early.catch(() => {});
-    } finally {
-      if (browser.pid !== undefined) process.kill(-browser.pid, 'SIGKILL');
-      await ended;
-    }
   });
+
+  test('an EventSource that reconnects to a starting node resumes once it is ready', async () => {
+    const [http, ...ports] = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+    const start = (at: number): NodeProcess =>
+      new NodeProcess([
+        ...['--node-id', `n${at}`, '--data-dir', join(scratch, `n${at}`), '--replication-groups', '2'],
+        ...['--rpc-addr', '127.0.0.1:0', '--http-addr', at === 0 ? http! : ports[4]!, '--peer-addr', ports[2 + at]!],
+        ...['--gossip-addr', ports[at]!, '--join', ports.slice(0, 2).join(), '--expect', '2'],
+        ...['--allowed-origins', urls[0]!],
+      ]);
+    const ready = async (nodes: readonly NodeProcess[]): Promise<void> => {
+      const exit = await Promise.race([
+        Promise.all(nodes.map((each) => each.ready)),
+        ...nodes.map((each) => each.exited),
+      ]);
+      if (!Array.isArray(exit)) throw new LaunchError(exit.code, exit.log);
+    };
+    const put = async (key: string): Promise<void> => {
+      await expect.poll(async () => (await fetch(`http://${http}/readyz`)).ok, WAIT).toBe(true);
+      await fetch(`http://${http}/kv/${key}`, { method: 'PUT', body: 'v' });
+    };
+    const reported = (): Promise<unknown> => new Promise((resolve) => resolvers.push(resolve));
+    resolvers.length = 0;
+    const [first, refusal, second] = [reported(), reported(), reported()];
+    script = eventSourceProgram(`http://${http}/watch?key=a&key=b&initial=true`);
+    const nodes = [start(0), start(1)];
+    await ready(nodes);
+    await put('a');
+    await withPage(urls[0]!, join(scratch, 'events'), async () => {
+      expect(await first).toEqual(['a']);
+      await Promise.all(nodes.map((each) => each.kill()));
+      // Without its peer, the node refuses watches.
+      const restarted = start(0);
+      expect(await Promise.race([refusal, restarted.exited])).toBe('UNAVAILABLE');
+      await ready([restarted, start(1)]);
+      await put('b');
+      expect(await second).toEqual(['b']);
+    });
+  }, 120_000);
 });

@@ -1348,8 +1348,10 @@ type WatchResponse struct {
 	ExpiriesMs []float64 `protobuf:"fixed64,6,rep,packed,name=expiries_ms,json=expiriesMs,proto3" json:"expiries_ms,omitempty"`
 	// The position after these changes. Empty until the initial state is complete.
 	Cursor string `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// The stream has caught up: it has delivered every change that was acknowledged before it was opened, and it receives
-	// the changes of all watched Raft groups.
+	// When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
+	// or more than 2 seconds earlier (about 2.5 if a leader has no lease or is older). All watched Raft groups were
+	// reachable, no backlog was known behind these changes, and requested expiries were not reported late. It can turn
+	// false and true again on a healthy stream.
 	Synced bool `protobuf:"varint,8,opt,name=synced,proto3" json:"synced,omitempty"`
 	// The initial state starts with this response. The caller must discard what it has received before.
 	Reset_ bool `protobuf:"varint,9,opt,name=reset,proto3" json:"reset,omitempty"`

@@ -76,6 +76,7 @@ export class ClusterRuntime {
   readonly #handlers = new PeerCallHandlers();
   #onViewChange: () => void = () => {};
   #incarnation = '';
+  #learnedLevel = 0;
   #hasVotedEverywhere = false;
   #whenIgnoredSaved: (() => Promise<void>) | undefined;
   #transport: NodeTransport | undefined;
@@ -295,6 +296,11 @@ export class ClusterRuntime {
     this.serve(PEER_METHOD.awaitUsers, (body) => replica.handle(body));
   }
 
+  /** Lets the store use a committed feature level that has not reached this node's replica of the meta group. */
+  learnLevel(level: number): void {
+    this.#learnedLevel = level;
+  }
+
   /** Installs the handler of a peer call. */
   serve(method: PeerMethod, handler: CallHandler): void {
     this.#handlers.install(method, handler);
@@ -347,7 +353,7 @@ export class ClusterRuntime {
       },
       placement: this.#placement,
       meta: this.#meta,
-      level: () => this.#meta.state.level,
+      level: () => Math.max(this.#meta.state.level, this.#learnedLevel),
       // After this time a node's groups are re-replicated, so it no longer needs the log.
       keepLogMs: this.#options.config.replaceAfterMs,
       onLeadersChanged: () => {

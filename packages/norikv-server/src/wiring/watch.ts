@@ -2,8 +2,11 @@
 
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
+import { relayCaller, relayHandler } from '../adapters/peer/watch-relay.js';
 import type { Router } from '../core/service/router.js';
 import { ChangeServer } from '../core/watch/change-server.js';
+import { PeerRoutes } from '../core/watch/peer-routes.js';
+import { RelayedMeta } from '../core/watch/relayed-meta.js';
 import { ReplicaClient } from '../core/watch/replica-client.js';
 import { WatchService } from '../core/watch/watch-service.js';
 import { levelOf, TIMED_CURSORS_LEVEL } from '../domain/cluster/features.js';
@@ -41,6 +44,20 @@ const allMembersHave = ({ meta }: ClusterRuntime, level: number): (() => boolean
   };
 };
 
+/** Both sides of the relay, with which watches bypass a link that is down. A node without peers has neither. */
+const serveRelay = (cluster: ClusterRuntime, clock: Clock): { routes?: PeerRoutes; meta?: RelayedMeta } => {
+  const { calls, features, peers } = cluster;
+  if (calls === undefined) return {};
+  const usersRevision = (): number => cluster.meta.users.revision;
+  cluster.serve(PEER_METHOD.relay, relayHandler({ calls, features, refusal: () => cluster.refusal, usersRevision }));
+  const relay = relayCaller(calls);
+  const onLevel = (level: number): void => cluster.learnLevel(level);
+  return {
+    routes: new PeerRoutes(calls, relay, clock),
+    meta: new RelayedMeta({ features, relay, peers, usersRevision, onLevel, clock }),
+  };
+};
+
 /** The node must know the meta state. */
 export const serveWatches = ({
   opened,
@@ -51,17 +68,20 @@ export const serveWatches = ({
   meter,
 }: WatchDependencies): ServedWatches => {
   const { store } = opened;
-  const { features, peers } = cluster;
+  const { routes, meta } = serveRelay(cluster, clock);
+  const features = meta ?? cluster.features;
   const server = new ChangeServer({ store, history: store.history, log: opened.history, features, clock });
   cluster.serve(PEER_METHOD.readChanges, (body) => server.handle(body));
   const service = new WatchService({
     router,
     clusterId: hexToBytes(cluster.clusterId),
-    client: new ReplicaClient({ server, peers, calls: cluster.calls }),
+    client: new ReplicaClient({ server, peers: cluster.peers, routes }),
+    routes,
     operations: forwarder,
     features,
     allowsTimedCursors: allMembersHave(cluster, TIMED_CURSORS_LEVEL),
     refusal: () => cluster.refusal,
+    confirmUsers: () => meta?.confirmUsers() ?? false,
     clock,
     meter,
   });

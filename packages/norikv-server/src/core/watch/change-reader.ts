@@ -4,13 +4,13 @@ import { areDisjoint, exactly, exactTimeOf, positionOf, type TimedPosition } fro
 import { asNodeError } from '../../domain/node-error.js';
 import type { ChangedEntry, GroupChanges, GroupRead, ReadRequest } from '../../domain/peer-calls/read-changes.js';
 import type { ChangeHistory, ChangeListener } from '../../ports/change-history.js';
-import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import { ScanAdmission } from '../scan/scan-admission.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { ChangeCollector } from './change-collector.js';
 import { offsetAfter, RecentEntries } from './recent-entries.js';
+import type { WatchGate } from './relayed-meta.js';
 
 /** Limits on what a caller may request. */
 const WAIT_MS_MAX = 10_000;
@@ -29,7 +29,7 @@ export interface ChangeReaderDependencies {
   readonly history: ChangeHistory;
   readonly log: Pick<LogHistory, 'lastPosition' | 'termAt'>;
   readonly store: Pick<Store, 'reads' | 'timelines'>;
-  readonly features: FeatureGate;
+  readonly features: WatchGate;
   readonly clock: Clock;
 }
 

@@ -223,7 +223,8 @@ export class ChangeStream implements Subscriber, QueuedReader {
 
   /** Like `suspend`, but final. */
   close(): void {
-    this.suspend();
+    this.#context.tail.unsubscribe(this);
+    for (const catchUp of this.#catchUps?.values() ?? []) this.#dropFetched(catchUp);
     this.#catchUps = undefined;
   }
 

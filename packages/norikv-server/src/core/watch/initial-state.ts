@@ -6,8 +6,8 @@ import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import type { Change } from '../../domain/watch/change.js';
 import { type KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
-import type { KvOperations } from '../../ports/kv.js';
 import { NO_TOKEN } from '../scan/scan-range.js';
+import type { InitialReads } from './initial-reads.js';
 import type { PacedReader, ResponseBudget } from './response-budget.js';
 
 const READ_TIMEOUT_MS = 10_000;
@@ -24,8 +24,7 @@ const RETRIED: ReadonlySet<ErrorCodeName> = new Set([
 ]);
 
 export interface InitialStateContext {
-  /** Reaches the leaders on other nodes. */
-  readonly operations: Pick<KvOperations, 'get' | 'scan'>;
+  readonly reads: InitialReads;
   readonly budget: ResponseBudget;
   readonly clock: Clock;
 }
@@ -126,22 +125,14 @@ export class InitialState implements PacedReader {
 
   async #get(count: number, deadlineMs: number): Promise<readonly ScanEntry[]> {
     const keys = this.#ranges.keys.slice(this.#keysRead, this.#keysRead + count).map(keyBytes);
-    const get = (key: Uint8Array): Promise<ScanEntry[]> =>
-      new Promise((resolve, reject) => {
-        const value = (_tag: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void =>
-          resolve([{ key, value, version: { term, index }, expiresAtMs }]);
-        const absent = (): void => resolve([]);
-        const sink = { value, absent, written: absent, failed: (_tag: number, error: NodeError) => reject(error) };
-        this.#context.operations.get(key, 'lease', deadlineMs, sink, 0);
-      });
-    const rows = await Promise.all(keys.map(get));
+    const rows = await Promise.all(keys.map((key) => this.#context.reads.get(key, deadlineMs)));
     this.#keysRead += keys.length;
-    return rows.flat();
+    return rows.filter((row) => row !== undefined);
   }
 
   async #scan(deadlineMs: number): Promise<readonly ScanEntry[]> {
-    const { operations, budget } = this.#context;
-    const { entries, nextToken } = await operations.scan({
+    const { reads, budget } = this.#context;
+    const { entries, nextToken } = await reads.scan({
       prefix: keyBytes(this.#ranges.prefixes[this.#prefixesRead]!),
       start: undefined,
       startExclusive: false,

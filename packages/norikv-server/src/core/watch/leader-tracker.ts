@@ -53,6 +53,10 @@ export class LeaderTracker {
     return (this.#groups.get(group)?.age ?? 0) >= UNREACHABLE_TICKS;
   }
 
+  get reachesAll(): boolean {
+    return [...this.#groups.keys()].every((group) => !this.isUnreachable(group));
+  }
+
   isRetained(group: GroupId): boolean {
     return (this.#groups.get(group)?.users ?? 0) > 0;
   }

@@ -9,8 +9,9 @@ import {
   type ReadRequest,
 } from '../../domain/peer-calls/read-changes.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
+import { PEER_METHOD } from '../../ports/peer-calls.js';
 import type { ChangeServer } from './change-server.js';
+import type { PeerRoutes } from './peer-routes.js';
 
 /** Generous, because a change of leader does not wait for it. */
 const READ_TIMEOUT_MS = 10_000;
@@ -22,7 +23,7 @@ export interface ReplicaClientDependencies {
   readonly server: Pick<ChangeServer, 'locate' | 'pin' | 'read'>;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: PeerCalls | undefined;
+  readonly routes: Pick<PeerRoutes, 'call' | 'probe'> | undefined;
 }
 
 /** Waits for its turn to read from a node. */
@@ -34,14 +35,14 @@ export interface QueuedReader {
 /** Calls the {@link ChangeServer} of any node. A call to this node is not encoded. All methods throw `NodeError`. */
 export class ReplicaClient {
   readonly #deps: ReplicaClientDependencies;
-  readonly #nodeId: string;
+  readonly nodeId: string;
   /** By node, so that a frozen one delays no read from the others. */
   readonly #queues = new Map<string, { readonly waiting: Set<QueuedReader>; running: number }>();
   #rotation = 0;
 
   constructor(deps: ReplicaClientDependencies) {
     this.#deps = deps;
-    this.#nodeId = deps.peers.nodeId;
+    this.nodeId = deps.peers.nodeId;
   }
 
   hostsOf(group: GroupId): readonly string[] {
@@ -49,13 +50,13 @@ export class ReplicaClient {
   }
 
   async locate(nodeId: string, groups: readonly GroupId[]): Promise<readonly GroupId[]> {
-    if (nodeId === this.#nodeId) return this.#deps.server.locate(groups);
+    if (nodeId === this.nodeId) return this.#deps.server.locate(groups);
     return decodeGroups(await this.#call(nodeId, { step: 'locate', groups }, TIMEOUT_MS));
   }
 
   async pin(nodeId: string, indexes: ReadonlyMap<GroupId, number>): Promise<void> {
-    const request = { step: 'pin', caller: this.#nodeId, indexes } as const;
-    if (nodeId === this.#nodeId) this.#deps.server.pin(request);
+    const request = { step: 'pin', caller: this.nodeId, indexes } as const;
+    if (nodeId === this.nodeId) this.#deps.server.pin(request);
     else await this.#call(nodeId, request, TIMEOUT_MS);
   }
 
@@ -64,8 +65,8 @@ export class ReplicaClient {
     this.#rotation = (Math.imul(this.#rotation, 1_664_525) + 1_013_904_223) >>> 0;
     const first = Math.floor((this.#rotation / 2 ** 32) * read.groups.length);
     const groups = [...read.groups.slice(first), ...read.groups.slice(0, first)];
-    const request: ReadRequest = { ...read, step: 'read', caller: this.#nodeId, groups };
-    if (nodeId === this.#nodeId) return this.#deps.server.read(request);
+    const request: ReadRequest = { ...read, step: 'read', caller: this.nodeId, groups };
+    if (nodeId === this.nodeId) return this.#deps.server.read(request);
     return decodeGroupChanges(await this.#call(nodeId, request, READ_TIMEOUT_MS));
   }
 
@@ -87,8 +88,9 @@ export class ReplicaClient {
   }
 
   #call(nodeId: string, request: ChangesRequest, timeoutMs: number): Promise<Uint8Array> {
-    const { calls } = this.#deps;
-    if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
-    return calls.call(nodeId, PEER_METHOD.readChanges, encodeChangesRequest(request), timeoutMs);
+    const { routes } = this.#deps;
+    if (routes === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
+    const call = { target: nodeId, method: PEER_METHOD.readChanges, body: encodeChangesRequest(request), timeoutMs };
+    return request.step === 'read' ? routes.call(call) : routes.probe(call);
   }
 }

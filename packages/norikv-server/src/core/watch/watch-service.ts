@@ -4,11 +4,13 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
-import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { Router } from '../service/router.js';
+import { InitialReads } from './initial-reads.js';
 import { LiveTail } from './live-tail.js';
+import type { PeerRoutes } from './peer-routes.js';
 import { ProgressTimers } from './progress-timers.js';
+import type { WatchGate } from './relayed-meta.js';
 import type { ReplicaClient } from './replica-client.js';
 import { ResponseBudget } from './response-budget.js';
 import { Watch, type WatchContext } from './watch.js';
@@ -29,12 +31,16 @@ export interface WatchServiceDependencies {
   readonly router: Router;
   readonly clusterId: Uint8Array;
   readonly client: ReplicaClient;
+  /** Undefined: there are no other nodes. */
+  readonly routes: PeerRoutes | undefined;
   /** Reads the initial state, from whichever nodes lead. */
   readonly operations: Pick<KvOperations, 'get' | 'scan'>;
-  readonly features: FeatureGate;
+  readonly features: WatchGate;
   readonly allowsTimedCursors: WatchContext['allowsTimedCursors'];
   /** Why this node is cut off from its cluster. Undefined if it is not. */
   readonly refusal: () => string | undefined;
+  /** Asked once per sweep while it is cut off: whether it still has the current users. */
+  readonly confirmUsers: () => boolean;
   readonly clock: Clock;
   readonly meter: Meter;
   /** Default: 100,000. */
@@ -76,19 +82,20 @@ export class WatchService {
   #closedError: NodeError | undefined;
 
   constructor(deps: WatchServiceDependencies) {
-    const { router, clusterId, client, operations, clock, meter } = deps;
+    const { router, clusterId, client, routes, operations, clock, meter } = deps;
     this.#deps = deps;
     this.#planner = new WatchPlanner(router, clusterId);
     this.#openGauge = meter.gauge('kv_watches', {}, { help: 'Open watches that this node serves.' });
     this.#openGauge.set(0);
+    const tail = new LiveTail(client, clock);
     this.#context = {
       router,
       clusterId,
       allowsTimedCursors: deps.allowsTimedCursors,
       client,
-      operations,
+      reads: new InitialReads({ operations, routes, peers: client, leaders: tail.leaders, router, clock }),
       clock,
-      tail: new LiveTail(client, clock),
+      tail,
       progress: new ProgressTimers(clock),
       budget: new ResponseBudget(clock),
       changesSent: meter.counter(
@@ -168,7 +175,9 @@ export class WatchService {
 
   #sweep(): void {
     const refusal = this.#deps.refusal();
-    this.#unreadySweeps = refusal === undefined ? 0 : this.#unreadySweeps + 1;
+    // A node that has only lost its link to the meta group's leader can continue.
+    const canServe = refusal === undefined || (this.#deps.confirmUsers() && this.#context.tail.leaders.reachesAll);
+    this.#unreadySweeps = canServe ? 0 : this.#unreadySweeps + 1;
     if (refusal !== undefined && this.#unreadySweeps >= UNREADY_SWEEPS_MAX) {
       const error = unavailable(refusal);
       for (const watch of this.#watches) watch.close(error);

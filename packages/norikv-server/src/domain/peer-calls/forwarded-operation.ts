@@ -31,7 +31,7 @@ export interface ForwardedWrite {
   readonly identity: WriteIdentity | undefined;
 }
 
-/** One page of a scan within one shard. */
+/** One page of a scan. If it spans shards, the callee collects the parts. */
 export interface ForwardedScan extends ScanSelection {
   readonly kind: 'scan';
 }

@@ -24,10 +24,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
       read: async () => [{ group, status: 'missing', position, appliedIndex: 9, entries: [] }],
     },
     peers: { nodeId: 'leader', hostsOf: () => hosts },
-    calls: {
-      reachable: () => [],
-      call: (_node, _method, _body, timeoutMs) => (timeoutMs > 2000 ? removeFollower() : new Promise(() => {})),
-    },
+    routes: { call: removeFollower, probe: () => new Promise(() => {}) },
   });
   const context = { tail: new LiveTail(client, clock), client, budget: new ResponseBudget(clock), clock };
   const stream = new ChangeStream(

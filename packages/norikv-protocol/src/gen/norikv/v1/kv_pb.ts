@@ -859,8 +859,10 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
   cursor: string;
 
   /**
-   * The stream has caught up: it has delivered every change that was acknowledged before it was opened, and it receives
-   * the changes of all watched Raft groups.
+   * When the node made this response, the stream had delivered every change that was acknowledged before it was opened,
+   * or more than 2 seconds earlier (about 2.5 if a leader has no lease or is older). All watched Raft groups were
+   * reachable, no backlog was known behind these changes, and requested expiries were not reported late. It can turn
+   * false and true again on a healthy stream.
    *
    * @generated from field: bool synced = 8;
    */

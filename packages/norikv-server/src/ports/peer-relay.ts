@@ -1,0 +1,21 @@
+import type { PeerMethod } from './peer-calls.js';
+
+export interface RelayedCall {
+  readonly target: string;
+  readonly method: PeerMethod;
+  readonly body: Uint8Array;
+  readonly timeoutMs: number;
+}
+
+/**
+ * What a node asks of the node `via` while one of its own links is down. All methods throw `NodeError`, which is
+ * `UNIMPLEMENTED` if that node runs an older release.
+ */
+export interface PeerRelay {
+  /** Only for reads of changes, and forwarded reads. */
+  call(via: string, call: RelayedCall): Promise<Uint8Array>;
+  /** Fails unless that node is in contact with the meta group's leader. */
+  usersRevision(via: string): Promise<number>;
+  /** Raises the feature level for a watch. Resolves with the reason if a member is too old or holds the level. */
+  enableWatch(via: string, expiries: boolean): Promise<string | undefined>;
+}

@@ -16,6 +16,7 @@ import { shown } from './config/text.js';
 import { BackupService } from './core/backup/backup-service.js';
 import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from './core/forwarding/request-forwarder.js';
+import { LockService } from './core/locks/lock-service.js';
 import { encodeReport } from './core/monitoring/cluster-watcher.js';
 import { NodeMonitor } from './core/monitoring/node-monitor.js';
 import { SlowOperations } from './core/monitoring/slow-operations.js';
@@ -162,6 +163,7 @@ class NodeLifecycle {
   readonly #forwarder: RequestForwarder;
   readonly #users: UserService;
   readonly #backup: BackupService;
+  #locks: LockService | undefined;
   #dataDir: DataDir | undefined;
   #listeners: NodeListeners | undefined;
   #stopProcessMetrics: (() => void) | undefined;
@@ -341,6 +343,8 @@ class NodeLifecycle {
       () => watches?.service.close(),
       // Before the drain, so that the listeners can still redirect clients to the new leaders.
       ...ifGraceful(() => opened && this.#transferLeaderships(opened)),
+      () => this.#locks?.close(),
+      () => this.#forwarder.polls.close(),
       () => (isGraceful ? this.#listeners?.drain(drainTimeoutMs) : this.#listeners?.close()),
       () => watches?.server.close(),
       ...ifGraceful(() => cluster?.leave()),
@@ -522,11 +526,14 @@ class NodeLifecycle {
     const forwarder = this.#forwarder;
     const watches = serveWatches({ opened, cluster, router, forwarder, clock: this.#clock, meter: this.#meter });
     this.#parts.watches = watches;
+    const { level } = cluster.storeDependencies();
+    this.#locks = new LockService({ store, clock: this.#clock, meter: this.#meter, features: cluster.features, level });
     this.#service.open({
       router,
       store,
       peers,
       features: cluster.features,
+      locks: this.#locks,
       watch: (query) => watches.service.open(query),
       decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
       check: this.#parts.integrity!.check,

@@ -44,6 +44,8 @@ export interface WriteRequest {
 /** A transaction. The identity of a read-only one is ignored. */
 export interface TxnRequest extends Pick<WriteRequest, 'identity' | 'deadlineMs' | 'cancelled' | 'trace'> {
   readonly txn: Txn;
+  /** The node may set this. The transport calls it after it has set `cancelled`. */
+  onCancel?: (() => void) | undefined;
 }
 
 /** A request for one page of a scan. */

@@ -8,6 +8,7 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
+import { LockService } from '../../src/core/locks/lock-service.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
@@ -129,6 +130,9 @@ const ALONE: GroupPeers = {
   forward: () => Promise.reject(new Error('there are no other nodes')),
 };
 
+export const locksOf = (store: Store, clock: StoreEnvironment['clock']): LockService =>
+  new LockService({ store, clock, meter: noopMeter, features: ALL_FEATURES, level: () => FEATURE_LEVEL });
+
 const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCount: number): Promise<KvNode> => {
   const unused = () => {
     throw new Error('not part of this fixture');
@@ -140,6 +144,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     store,
     peers: ALONE,
     features: ALL_FEATURES,
+    locks: locksOf(store, clock),
     watch: unused,
     decommission: unused,
     check: unused,

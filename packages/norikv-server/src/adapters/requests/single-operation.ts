@@ -2,7 +2,7 @@
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND } from 'norikv-protocol';
 import { operationProblem } from '../../core/service/validation.js';
-import type { Txn, TxnCheck, TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
@@ -113,6 +113,7 @@ export class SingleOperations {
     run: (trace: Trace | undefined) => Promise<T>,
     found: (result: T) => boolean,
     key?: Uint8Array,
+    isTimed = true,
   ): Promise<T> {
     const startedMs = this.#clock.monotonic();
     const trace = this.#tracing?.begin(operationName(operation), startedMs);
@@ -128,7 +129,7 @@ export class SingleOperations {
       throw error;
     } finally {
       const endMs = this.#clock.monotonic();
-      this.#metrics.record(operation, status, (endMs - startedMs) / 1000, trace, key);
+      this.#metrics.record(operation, status, isTimed ? (endMs - startedMs) / 1000 : 0, trace, key);
       trace?.end(endMs, statusName(status));
     }
   }
@@ -212,10 +213,15 @@ export class SingleOperations {
   ): Promise<TxnResult> {
     const run = (trace: Trace | undefined): Promise<TxnResult> => {
       const request: TxnRequest = { txn, identity, deadlineMs, trace, cancelled: disconnect.aborted };
-      disconnect.addEventListener('abort', () => (request.cancelled = true), { once: true });
+      const cancel = (): void => {
+        request.cancelled = true;
+        request.onCancel?.();
+      };
+      disconnect.addEventListener('abort', cancel, { once: true });
       return this.#node.txn(request);
     };
-    return this.measure(OPERATION_KIND.txn, run, () => true, txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key);
+    const key = txn.writes[0]?.key ?? txn.reads[0] ?? txn.checks[0]?.key;
+    return this.measure(OPERATION_KIND.txn, run, () => true, key, !isLongPoll(txn));
   }
 
   /** Runs the put as a transaction with one write, and gives it the result and errors of a put. */

@@ -8,6 +8,7 @@ import {
   validateOperationFrame,
 } from 'norikv-protocol';
 import { toHex } from '../../domain/codec/hex.js';
+import { isLongPoll } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   KvOperations,
@@ -391,7 +392,9 @@ export class OperationRunner implements ResultSink {
 
   async #runTxn(tag: number, running: RunningTxn, trace: OperationTrace | undefined): Promise<void> {
     try {
-      const response = encodeTxnResponse(await this.#node.txn(running), Buffer.allocUnsafe);
+      let result = this.#node.txn(running);
+      if (isLongPoll(running.txn)) result = result.finally(() => this.#slots.restart(tag, this.#clock.monotonic()));
+      const response = encodeTxnResponse(await result, Buffer.allocUnsafe);
       if (running.txn.writes.length > 0 && !this.#fits(response)) this.failed(tag, undeliverableResult());
       else this.value(tag, response, 0, 0, 0);
     } catch (error) {

@@ -68,6 +68,11 @@ export class OperationSlots {
     this.#cancellables[tag] = running;
   }
 
+  /** Leaves the time so far out of the operation's latency. */
+  restart(tag: number, nowMs: number): void {
+    this.#startedMs[tag] = nowMs;
+  }
+
   setTrace(tag: number, trace: OperationTrace): void {
     this.#traces.set(tag, trace);
   }

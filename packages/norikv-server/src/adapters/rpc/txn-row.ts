@@ -32,6 +32,7 @@ export const undeliverableResult = (): NodeError =>
 
 export class RunningTxn implements TxnRequest, Cancellable {
   cancelled = false;
+  onCancel: (() => void) | undefined;
 
   constructor(
     readonly txn: Txn,
@@ -42,5 +43,6 @@ export class RunningTxn implements TxnRequest, Cancellable {
 
   cancel(): void {
     this.cancelled = true;
+    this.onCancel?.();
   }
 }

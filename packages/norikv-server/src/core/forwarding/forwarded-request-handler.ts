@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import { isLongPoll } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
   decodeForwarded,
@@ -88,8 +89,9 @@ export class ForwardedRequestHandler {
     const status = failed?.kind === 'failed' ? failed.error.code : 'OK';
     const endMs = this.#clock.monotonic();
     const durationMs = endMs - startMs;
+    const isPoll = forwarded.operation.kind === 'txn' && isLongPoll(forwarded.operation.txn);
     // The forwarding node also logs the slow operation, but only this node has the time breakdown.
-    if (this.#slow !== undefined && durationMs >= this.#slow.slowMs) {
+    if (this.#slow !== undefined && durationMs >= this.#slow.slowMs && !isPoll) {
       this.#slow.add({ operation, status, durationMs, key: keyOf(forwarded), trace });
     }
     trace.end(endMs, status);

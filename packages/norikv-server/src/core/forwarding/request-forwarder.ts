@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
-import type { TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, type TxnResult } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -18,6 +18,7 @@ import type {
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 import { requestBytes } from '../store/entry-packer.js';
+import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, firstKeyOf } from './forwarded-txn.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
@@ -126,12 +127,14 @@ const noop = (): undefined => {};
  * - After an attempt with an unknown outcome, no error reports the write as not applied ({@link WriteAttempts}).
  */
 export class RequestForwarder implements KvOperations {
+  readonly polls: ForwardedPolls;
   readonly #node: KvOperations;
   readonly #clock: Clock;
   readonly #forwarded: Counter;
   #forwarding: Forwarding | undefined;
 
   constructor(node: KvOperations, clock: Clock, meter: Meter) {
+    this.polls = new ForwardedPolls(this, clock);
     this.#node = node;
     this.#clock = clock;
     this.#forwarded = meter.counter(
@@ -241,8 +244,11 @@ export class RequestForwarder implements KvOperations {
       const assignKey = () => forwarding.keys.assign(group);
       const attempts = txn.writes.length === 0 ? undefined : new Attempts(identity, arrivedMs, this.#clock, assignKey);
       const forwarded = new ForwardedTxn(request, group, this.#node, attempts);
-      forwarding.loop.forward(forwarded, refusal);
-      return forwarded.result;
+      const forward = (): Promise<TxnResult> => {
+        forwarding.loop.forward(forwarded, refusal);
+        return forwarded.result;
+      };
+      return isLongPoll(txn) ? this.polls.run(request, forward) : forward();
     });
   }
 

@@ -19,6 +19,7 @@ import type {
   TxnRequest,
   WriteRequest,
 } from '../../ports/kv.js';
+import type { LockService } from '../locks/lock-service.js';
 import type { ScanContext } from '../scan/scan.js';
 import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
@@ -45,6 +46,7 @@ export interface KvBackend {
   readonly store: Store;
   readonly peers: GroupPeers;
   readonly features: FeatureGate;
+  readonly locks: LockService;
   readonly watch: (query: WatchQuery) => ChangeFeed;
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
@@ -120,7 +122,10 @@ export class KvService implements KvNode {
     const backend = this.#backend;
     const group = backend === undefined ? starting() : this.#admit(request, backend.router);
     if (group instanceof NodeError) failRequest(request, group);
-    else backend!.store.writes.write(group, request);
+    else {
+      backend!.store.writes.write(group, request);
+      backend!.locks.onWrite(request);
+    }
   }
 
   /** Validates a write and returns its group, or the error. */
@@ -162,15 +167,18 @@ export class KvService implements KvNode {
     return gate.then(() => this.#executeTxn(request, shard, backend));
   }
 
-  #executeTxn(request: TxnRequest, shard: ShardId, { router, store }: KvBackend): Promise<TxnResult> {
+  #executeTxn(request: TxnRequest, shard: ShardId, { router, store, locks }: KvBackend): Promise<TxnResult> {
     const { txn, deadlineMs } = request;
     const group = router.groupOfShard(shard);
     if (txn.writes.length === 0) {
       if (deadlineMs <= this.#clock.monotonic()) return Promise.reject(readTooLate());
       return store.reads.txns.read(group, txn, deadlineMs);
     }
-    this.writes[shard]! += txn.writes.length;
-    return new Promise((resolve, reject) => store.writes.write(group, new TxnWriteRequest(request, resolve, reject)));
+    // A waiter counts once, however often it polls.
+    if (!txn.lock?.ticket) this.writes[shard]! += txn.writes.length;
+    const write = (): Promise<TxnResult> =>
+      new Promise((resolve, reject) => store.writes.write(group, new TxnWriteRequest(request, resolve, reject)));
+    return txn.lock === undefined ? write() : locks.claim(group, request, write);
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
@@ -201,6 +209,7 @@ export class KvService implements KvNode {
 
   /** Notifies the listeners that the cluster view has changed. */
   clusterChanged(): void {
+    this.#backend?.locks.onLeadersChanged();
     for (const listener of [...this.#listeners]) listener();
   }
 

@@ -2,10 +2,12 @@ import { LIMITS } from 'norikv-protocol';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
-import { keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
+import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
 import { crossShard, invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
+
+const WAITER_BYTES = 16;
 
 const checkProblem = (check: TxnCheck): NodeError | undefined =>
   keyProblem(check.key) ?? (check.kind === 'version' ? versionProblem(check.version) : undefined);
@@ -51,6 +53,16 @@ const duplicateProblem = (writes: readonly TxnWrite[]): NodeError | undefined =>
   return undefined;
 };
 
+const lockProblem = (txn: Txn): NodeError | undefined => {
+  if (txn.lock === undefined) return undefined;
+  if (claimOf(txn) === undefined) {
+    return invalid('A transaction with lock must only check that a key is absent, and put that key with a TTL.');
+  }
+  const { waiter, ticket, leave } = txn.lock;
+  if (waiter.length === WAITER_BYTES || (waiter.length === 0 && ticket === 0 && !leave)) return undefined;
+  return invalid(`lock.waiter has ${waiter.length} bytes; it must have ${WAITER_BYTES}.`);
+};
+
 /** Returns an `INVALID_ARGUMENT` error, or undefined if the transaction is valid. */
 export const txnProblem = (txn: Txn): NodeError | undefined => {
   const { checks, reads, writes } = txn;
@@ -62,7 +74,8 @@ export const txnProblem = (txn: Txn): NodeError | undefined => {
     listProblem('Check', checks, checkProblem) ??
     listProblem('Read', reads, keyProblem) ??
     listProblem('Write', writes, writeProblem) ??
-    duplicateProblem(writes);
+    duplicateProblem(writes) ??
+    lockProblem(txn);
   if (problem !== undefined) return problem;
   const bytes = txnBytes(txn);
   if (bytes <= LIMITS.requestBytesMax) return undefined;

@@ -6,6 +6,7 @@ import { type DedupLimits, MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../..
 import { DedupTable } from '../../domain/dedup/dedup-table.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Command, EntryFormat } from '../../domain/kv/command.js';
+import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-record.js';
@@ -193,6 +194,11 @@ export class GroupStateMachine {
     if (this.config === undefined) return false;
     const { voters, votersOutgoing, learners } = this.config;
     return voters.length + votersOutgoing.length + learners.length > 1;
+  }
+
+  /** The stored outcome of a write that was applied. */
+  outcomeOf(identity: WriteIdentity): Outcome | undefined {
+    return this.#dedup.outcomeOf(identity);
   }
 
   /** Advances the position past Raft's own entries: those of elections and configuration changes. */

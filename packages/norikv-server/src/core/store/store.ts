@@ -141,6 +141,8 @@ export class Store implements StoreStateMachine {
   readonly #installing = new Set<GroupId>();
   #maintenance: TimerHandle | undefined;
   observer: StoreObserver | undefined;
+  /** Called when an entry that this node proposed has been applied. It must not throw. */
+  onProposalApplied: ((requests: readonly WriteRequest[], results: readonly ApplyResult[]) => void) | undefined;
 
   private constructor(deps: StoreDependencies) {
     this.damage = new ReplicaDamage(deps.log, deps.clock);
@@ -242,7 +244,7 @@ export class Store implements StoreStateMachine {
     return this.#storage;
   }
 
-  get log(): Pick<ReplicatedLog, 'mayLead' | 'notLeader'> {
+  get log(): Pick<ReplicatedLog, 'leaderTerm' | 'mayLead' | 'notLeader'> {
     return this.#log;
   }
 
@@ -489,6 +491,7 @@ export class Store implements StoreStateMachine {
     const requests = context as readonly WriteRequest[];
     const results = result as readonly ApplyResult[];
     for (let i = 0; i < requests.length; i++) respond(requests[i]!, results[i]!);
+    this.onProposalApplied?.(requests, results);
   }
 
   onRefused(context: unknown, error: NodeError): void {

@@ -124,6 +124,11 @@ export class DedupTable {
     return 'new';
   }
 
+  /** Unlike {@link admit}, this changes nothing. */
+  outcomeOf({ clientId, sequence }: WriteIdentity): Outcome | undefined {
+    return this.#find(clientId)?.outcomes.get(sequence);
+  }
+
   /** Stores the outcome and the floor of a write that {@link admit} reported as new. */
   record(identity: WriteIdentity, outcome: Outcome): void {
     const { clientId, sequence, floor } = identity;

@@ -1,5 +1,6 @@
 // Transactions and their results (docs/transactions.md).
-import type { TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
+import type { LockWaitFields, TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
+import { keyText } from '../codec/byte-text.js';
 import type { Version } from './version.js';
 
 export type TxnCheck = TxnCheckFields;
@@ -7,11 +8,19 @@ export type TxnCheck = TxnCheckFields;
 /** An increment's bounds are inclusive, and its `ttlMs` applies only if the key is absent. */
 export type TxnWrite = TxnWriteFields;
 
+/** A claim's place in the queue of a lock (docs/locks.md). */
+export interface LockWait extends LockWaitFields {
+  /** With `leave`, from a forwarding node: the waiter has only lost its connection, so it keeps a lock that it has. */
+  readonly mayReturn?: boolean;
+}
+
 /** Checks and reads see the state before the writes. A key has at most one write. */
 export interface Txn {
   readonly checks: readonly TxnCheck[];
   readonly reads: readonly Uint8Array[];
   readonly writes: readonly TxnWrite[];
+  /** It never enters the log. */
+  readonly lock?: LockWait | undefined;
 }
 
 export interface TxnRead {
@@ -48,6 +57,8 @@ export interface TxnFailure {
   readonly index: number;
   /** The key's version. Undefined: it does not exist. */
   readonly current: Version | undefined;
+  /** The place of a waiter in a lock's queue. */
+  readonly ticket?: number;
 }
 
 export type TxnResult = TxnSuccess | TxnFailure;
@@ -74,6 +85,17 @@ export const keepsTtl = (write: { readonly kind: string; readonly keepTtl?: bool
   write.keepTtl === true;
 
 export const hasTouch = ({ writes }: Txn): boolean => writes.some(({ kind }) => kind === 'touch');
+
+/** The put of a transaction that only checks that a key is absent, and puts it with a TTL. */
+export const claimOf = ({ checks, reads, writes }: Txn): Extract<TxnWrite, { kind: 'put' }> | undefined => {
+  const [check, write] = [checks[0], writes[0]];
+  if (checks.length + reads.length + writes.length !== 2 || check?.kind !== 'absent') return undefined;
+  return write?.kind === 'put' && write.ttlMs > 0 && keyText(write.key) === keyText(check.key) ? write : undefined;
+};
+
+/** Whether the leader may hold the transaction until a lock is free. */
+export const isLongPoll = ({ lock }: Txn): boolean =>
+  lock !== undefined && lock.ticket > 0 && lock.waitMs > 0 && !lock.leave;
 
 /** The total size of a transaction's keys and values. */
 export const txnBytes = ({ checks, reads, writes }: Txn): number => {

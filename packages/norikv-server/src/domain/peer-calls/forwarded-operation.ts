@@ -6,7 +6,7 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
-import { isTxnError, type Txn, type TxnResult, txnBytes } from '../kv/txn.js';
+import { isTxnError, type LockWait, type Txn, type TxnResult, txnBytes } from '../kv/txn.js';
 import { decodeTxn, decodeVerdict, encodeTxn, encodeVerdict } from '../kv/txn-codec.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
@@ -14,6 +14,7 @@ import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-e
 
 const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
+const LOCK_FLAG = { leave: 1, mayReturn: 2 } as const;
 const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5, txn: 6 } as const;
 const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16, withExpiry: 32 } as const;
 /** An upper estimate of an operation's size without its key and value. */
@@ -133,6 +134,19 @@ const readScan = (from: ByteReader): Omit<ForwardedScan, 'kind' | 'consistency' 
   };
 };
 
+const writeLock = ({ waiter, ticket, waitMs, leave, mayReturn }: LockWait, to: ByteWriter): void => {
+  to.u8((leave ? LOCK_FLAG.leave : 0) | (mayReturn ? LOCK_FLAG.mayReturn : 0));
+  to.blob(waiter);
+  to.varint(ticket);
+  to.varint(waitMs);
+};
+
+const readLock = (from: ByteReader): LockWait => {
+  const flags = from.u8();
+  const [leave, mayReturn] = [(flags & LOCK_FLAG.leave) !== 0, (flags & LOCK_FLAG.mayReturn) !== 0];
+  return { waiter: from.blob(), ticket: from.varint(), waitMs: from.varint(), leave, mayReturn };
+};
+
 export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: ForwardedOperation): Uint8Array => {
   const operations = operation.kind === 'write' ? operation.operations : [];
   let bytes = operation.kind === 'txn' ? 256 + txnBytes(operation.txn) : 256;
@@ -147,6 +161,8 @@ export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: Forw
     to.u8(hasWrites ? KIND.txn : KIND.readOnlyTxn);
     if (hasWrites) writeIdentity(operation.identity, to);
     encodeTxn(operation.txn, to);
+    // Older nodes ignore the bytes after the transaction.
+    if (operation.txn.lock !== undefined) writeLock(operation.txn.lock, to);
     return to.view();
   }
   to.u8(KIND[operation.kind]);
@@ -181,7 +197,8 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
   }
   if (kind === KIND.txn || kind === KIND.readOnlyTxn) {
     const identity = kind === KIND.txn ? readIdentity(from) : undefined;
-    const txn = decodeTxn(from);
+    let txn = decodeTxn(from);
+    if (kind === KIND.txn && from.remaining > 0) txn = { ...txn, lock: readLock(from) };
     if (kind === KIND.readOnlyTxn && txn.writes.length > 0) throw new RangeError('a read-only transaction has writes');
     return { ...common, operation: { kind: 'txn', txn, identity } };
   }
@@ -241,10 +258,10 @@ const readPage = (from: ByteReader, withExpiry: boolean): ScanPage => {
   return { entries: withExpiry ? readExpiries(entries, from) : entries, nextToken };
 };
 
-const readTxnResult = (from: ByteReader): TxnResult => {
+const readTxnResult = (from: ByteReader, isLast: boolean): TxnResult => {
   const verdict = decodeVerdict(from);
   if (isTxnError(verdict)) throw new RangeError(`${verdict.reason} is not a result of a transaction`);
-  return verdict;
+  return isLast && !verdict.ok && from.remaining > 0 ? { ...verdict, ticket: from.varint() } : verdict;
 };
 
 export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array => {
@@ -267,6 +284,7 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
   // Older nodes ignore the bytes after the last result.
   const last = results.at(-1);
   if (last?.kind === 'value' && last.expiresAtMs !== 0) to.varint(last.expiresAtMs);
+  if (last?.kind === 'txn' && !last.result.ok && last.result.ticket) to.varint(last.result.ticket);
   return to.view();
 };
 
@@ -286,7 +304,7 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     } else if (kind === RESULT.written) {
       results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
     } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });
-    else if (kind === RESULT.txn) results.push({ kind: 'txn', result: readTxnResult(from) });
+    else if (kind === RESULT.txn) results.push({ kind: 'txn', result: readTxnResult(from, left === 1) });
     else throw new RangeError(`unknown result kind ${kind}`);
   }
   return results;

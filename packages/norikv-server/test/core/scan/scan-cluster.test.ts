@@ -10,7 +10,7 @@ import { NodeError } from '../../../src/domain/node-error.js';
 import { decodePartRequest, decodePartResponse, encodePartRequest } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { ScanQuery } from '../../../src/ports/kv.js';
-import { type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
+import { locksOf, type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
 const GROUPS = 15;
@@ -66,6 +66,7 @@ const start = async (nodeCount: number) => {
     service.open({
       ...contextOf(nodeId),
       features: { requireTransactions: unused, allowReadOnlyTransactions: unused },
+      locks: locksOf(cluster.node(nodeId).store, clock),
       watch: unused,
       decommission: unused,
       check: unused,

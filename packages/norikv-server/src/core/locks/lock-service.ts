@@ -1,0 +1,222 @@
+import type { Clock, TimerHandle } from 'nori-io';
+import type { Gauge, Meter } from 'nori-observe';
+import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { FeatureGate } from '../../ports/feature-gate.js';
+import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
+import type { ApplyResult } from '../store/group-state-machine.js';
+import type { Store } from '../store/store.js';
+import { txnOf } from '../store/txn-write.js';
+import { sleep } from '../time/waiting.js';
+import { Leadership } from './leadership.js';
+import { LockKey, type RecentHolders, readKey } from './lock-key.js';
+import { LockQueue, notAcquired } from './lock-queue.js';
+
+const TICK_MS = 50;
+/** An empty queue stays this long, because it is also empty for a moment while two clients take turns. */
+const IDLE_MS = 200;
+const KEY_WAITERS_MAX = 10_000;
+const NODE_WAITERS_MAX = 65_536;
+const POLL_BYTES_MAX = 64 * 1024 * 1024;
+const RETRY_AFTER_MS = 250;
+const RAISE_INTERVAL_MS = 1_000;
+
+export interface LockServiceDependencies {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly meter: Meter;
+  readonly features: Pick<FeatureGate, 'requireExpiries'>;
+  /** The cluster's feature level. */
+  readonly level: () => number;
+}
+
+export const shuttingDown = (): NodeError =>
+  new NodeError('UNAVAILABLE', 'The node is shutting down. Nothing was written. Wait for the lock on another node.');
+
+const tooMany = (what: string): NodeError =>
+  new NodeError('RESOURCE_EXHAUSTED', `${what}, which is the limit. Nothing was written. Retry later.`, {
+    retryAfterMs: RETRY_AFTER_MS,
+  });
+
+const isRejected = (result: ApplyResult): boolean =>
+  typeof result === 'object' && !(result instanceof NodeError) && result.verdict?.ok === false;
+
+/**
+ * The lock queues of the groups that this node leads (docs/rules.md, 17).
+ *
+ * 1. {@link LockService.claim} reads the key, which also confirms the leadership. A retry whose result is in the
+ *    deduplication table gets that result.
+ * 2. Any other claim joins the key's {@link LockQueue}, which proposes it when it is the first and the key is free.
+ * 3. The queue learns that from a delete on its way to the log, from an applied write, or from the key's expiry time.
+ * 4. The polls end with the leadership. The waiters' tickets rebuild the queue on the next leader.
+ */
+export class LockService {
+  readonly #deps: LockServiceDependencies;
+  readonly #queues = new Map<string, LockQueue>();
+  readonly #leaderships = new Map<GroupId, Leadership>();
+  readonly #holders: RecentHolders = new Map();
+  readonly #gauge: Gauge;
+  /** Those counted at the last tick, and those that have joined since. */
+  #waiters = 0;
+  #pollBytes = 0;
+  #anonymousClaims = 0;
+  #raiseFailedMs: number | undefined;
+  #timer: TimerHandle | undefined;
+  #isClosed = false;
+
+  constructor(deps: LockServiceDependencies) {
+    this.#deps = deps;
+    this.#gauge = deps.meter.gauge('norikv_lock_waiters', undefined, {
+      help: 'Waiters in the lock queues of this node.',
+    });
+    deps.store.onProposalApplied = (requests, results) => this.#onApplied(requests, results);
+  }
+
+  /** @param unqueued executes the claim as an ordinary transaction */
+  async claim(group: GroupId, request: TxnRequest, unqueued: () => Promise<TxnResult>): Promise<TxnResult> {
+    const { store, clock } = this.#deps;
+    const { txn, identity, deadlineMs } = request;
+    const lock = txn.lock!;
+    if (!this.#isEnabled) await this.#raiseLevel();
+    if (!this.#isEnabled) return lock.leave ? notAcquired(undefined) : unqueued();
+    const { key } = txn.writes[0]!;
+    let state = await readKey(store, group, key, deadlineMs);
+    // A `tryLock` cannot wait in the queue, and must not report a free lock as held.
+    const graceMs = state === undefined && lock.waiter.length === 0 ? this.#leadershipOf(group).graceMs : 0;
+    if (graceMs > 0) {
+      await sleep(clock, Math.max(0, Math.min(graceMs, (deadlineMs - clock.monotonic()) / 2)));
+      state = await readKey(store, group, key, deadlineMs);
+    }
+    if (this.#isClosed && isLongPoll(txn)) throw shuttingDown();
+    const queue = this.#queueOf(group, key);
+    const id = this.#idOf(request);
+    if (lock.leave) {
+      queue.leave(id, !lock.mayReturn);
+      if (!lock.mayReturn) queue.key.releaseFor(id);
+      return notAcquired(state?.version);
+    }
+    const verdict = identity && store.settledMachine(group)?.outcomeOf(identity)?.verdict;
+    if (verdict?.ok) return queue.key.claim(id, txn, request);
+    const bytes = isLongPoll(txn) ? txnBytes(txn) : 0;
+    if (this.#pollBytes + bytes > POLL_BYTES_MAX)
+      throw tooMany(`Lock waiters hold ${POLL_BYTES_MAX} bytes on this node`);
+    // A free lock needs no place.
+    if (lock.waiter.length > 0 && !queue.has(id) && (state !== undefined || queue.size > 0)) this.#admit(queue);
+    this.#pollBytes += bytes;
+    try {
+      return await queue.poll(id, request, state);
+    } finally {
+      this.#pollBytes -= bytes;
+    }
+  }
+
+  /** Call it right after a write was queued for the log. */
+  onWrite({ operations }: WriteRequest): void {
+    if (this.#queues.size === 0 || operations.length !== 1) return;
+    const { kind, key, ifVersion } = operations[0]!;
+    if (kind === 'delete') this.#queues.get(keyText(key))?.onRelease(ifVersion);
+  }
+
+  /** Starts the grace period of each new leadership. */
+  onLeadersChanged(): void {
+    const { store } = this.#deps;
+    for (const group of store.activeGroups()) if (store.log.mayLead(group)) this.#leadershipOf(group);
+  }
+
+  /** Ends the open polls and refuses further ones, which would delay a shutdown. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#tick();
+    for (const queue of this.#queues.values()) queue.fail(shuttingDown());
+  }
+
+  get #isEnabled(): boolean {
+    return this.#deps.level() >= EXPIRY_LEVEL;
+  }
+
+  /** Locks work without the level. Once raising it has failed, claims therefore no longer wait for an attempt. */
+  #raiseLevel(): Promise<void> | undefined {
+    const { clock, features } = this.#deps;
+    const failedMs = this.#raiseFailedMs;
+    if (failedMs !== undefined && clock.monotonic() - failedMs < RAISE_INTERVAL_MS) return undefined;
+    this.onLeadersChanged();
+    const raising = features.requireExpiries()?.catch(() => {
+      this.#raiseFailedMs = clock.monotonic();
+    });
+    return failedMs === undefined ? raising : undefined;
+  }
+
+  /** The retries of a `tryLock` count as one waiter. */
+  #idOf({ txn, identity }: TxnRequest): string {
+    const { waiter } = txn.lock!;
+    if (waiter.length > 0) return `waiter ${keyText(waiter)}`;
+    return identity === undefined ? `${++this.#anonymousClaims}` : `${identity.clientId} ${identity.sequence}`;
+  }
+
+  #admit(queue: LockQueue): void {
+    if (queue.size >= KEY_WAITERS_MAX) throw tooMany(`The lock has ${KEY_WAITERS_MAX} waiters`);
+    if (this.#waiters >= NODE_WAITERS_MAX) throw tooMany(`This node has ${NODE_WAITERS_MAX} lock waiters`);
+    this.#waiters++;
+  }
+
+  #leadershipOf(group: GroupId): Leadership {
+    let leadership = this.#leaderships.get(group);
+    if (leadership === undefined || leadership.isOver) {
+      leadership = new Leadership(group, this.#deps.store, this.#deps.clock, this.#isEnabled);
+      this.#leaderships.set(group, leadership);
+    }
+    return leadership;
+  }
+
+  #queueOf(group: GroupId, key: Uint8Array): LockQueue {
+    const { store, clock } = this.#deps;
+    const leadership = this.#leadershipOf(group);
+    const text = keyText(key);
+    let queue = this.#queues.get(text);
+    if (queue?.key.leadership === leadership) return queue;
+    queue?.endPolls();
+    queue = new LockQueue(new LockKey(key, leadership, store, this.#holders), clock);
+    this.#queues.set(text, queue);
+    this.#schedule();
+    return queue;
+  }
+
+  #onApplied(requests: readonly WriteRequest[], results: readonly ApplyResult[]): void {
+    if (this.#queues.size === 0) return;
+    for (let i = 0; i < requests.length; i++) {
+      const request = requests[i]!;
+      const txn = txnOf(request);
+      for (const { kind, key } of txn?.writes ?? request.operations) {
+        // A plain put cannot free the key. The next poll reads its expiry.
+        const queue = txn === undefined && kind === 'put' ? undefined : this.#queues.get(keyText(key));
+        if (queue === undefined) continue;
+        if (txn && txn.lock === undefined && claimOf(txn) && isRejected(results[i]!)) queue.onUnqueuedWaiter();
+        // The log is still applying.
+        queueMicrotask(() => void queue.refresh());
+      }
+    }
+  }
+
+  #schedule(): void {
+    if (!this.#isClosed) this.#timer ??= this.#deps.clock.setTimer(TICK_MS, () => this.#tick(), { unref: true });
+  }
+
+  #tick(): void {
+    const nowMs = this.#deps.clock.monotonic();
+    this.#timer = undefined;
+    this.#waiters = 0;
+    for (const [text, queue] of this.#queues) {
+      const { isOver } = queue.key.leadership;
+      if (isOver) queue.endPolls();
+      else queue.tick(nowMs);
+      if (isOver || nowMs - queue.usedMs > IDLE_MS) this.#queues.delete(text);
+      else this.#waiters += queue.size;
+    }
+    this.#gauge.set(this.#waiters);
+    if (this.#queues.size > 0) this.#schedule();
+  }
+}

@@ -8,6 +8,7 @@ import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness
 import { ClientScope, type Clock } from './common/client-scope.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import { putKeepingTtl } from './common/keep-ttl.js';
+import { LockSession } from './common/lock-session.js';
 import type { WriteRow } from './common/rows.js';
 import type {
   BatchOperation,
@@ -28,6 +29,7 @@ import type {
 } from './common/types.js';
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
+import { LockDispatcher } from './lock-dispatcher.js';
 import { Operation } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
@@ -48,14 +50,17 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   readonly #hasher: KeyHasher;
   readonly #scope: ClientScope;
   readonly #watchRoutes: WatchRoutes;
+  readonly #locks: LockSession;
 
   private constructor(dispatcher: Dispatcher, hasher: KeyHasher) {
     // `private` is not enforced for JavaScript callers.
     if (!(dispatcher instanceof Dispatcher)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     const scope = new ClientScope(scopeClock(dispatcher.options), dispatcher.options.timeoutMs, warn);
     const watchRoutes = new WatchRoutes(dispatcher.link, dispatcher.options, hasher);
+    const locks = new LockSession(new LockDispatcher(dispatcher, hasher));
     super({
       scope,
+      locks,
       checkCall,
       rows: pooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
@@ -66,6 +71,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     this.#hasher = hasher;
     this.#scope = scope;
     this.#watchRoutes = watchRoutes;
+    this.#locks = locks;
   }
 
   /**
@@ -174,6 +180,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     this.#scope.close();
     this.#watchRoutes.close();
     this.#dispatcher.close();
+    await this.#locks.close(this.#scope.clock);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

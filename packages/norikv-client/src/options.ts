@@ -69,6 +69,8 @@ export type ResolvedOptions = Readonly<
     connectRetryMs: number;
     /** Opens a plaintext socket. Simulations replace it. */
     dial: typeof connect;
+    /** How long a healthy node may now hold all pending operations. Default: 0. */
+    expectedSilenceMs?: () => number;
   }
 >;
 
@@ -86,6 +88,13 @@ const NUMBERS = {
   reconnectDelayMinMs: [50, 1, TIMEOUT_MAX_MS],
   reconnectDelayMaxMs: [1_000, 1, TIMEOUT_MAX_MS],
   retryBudget: [1_000, 0, COUNT_MAX],
+} as const;
+
+export const DEFAULT_LIMITS = {
+  pendingOperationsMax: NUMBERS.pendingOperationsMax[0],
+  pendingBytesMax: NUMBERS.pendingBytesMax[0],
+  inFlightBytesMax: NUMBERS.inFlightBytesMax[0],
+  retryBudget: NUMBERS.retryBudget[0],
 } as const;
 
 /** The non-numeric options. */

@@ -2,6 +2,7 @@ import { type CallChecker, LIVE_MAP, LOCK, UPDATE, WATCH } from './call-options.
 import type { ClientScope } from './client-scope.js';
 import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
+import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
@@ -35,6 +36,7 @@ interface ClientBackend {
   readonly checkCall: CallChecker;
   readonly rows: RowBuilders;
   readonly sendTxn: TxnSender;
+  readonly locks: LockSession;
   readonly watch: RecipeClient['watch'];
   /** Returns the operations for one update. They all join the trace that is active at this call. */
   updateHost(): UpdateHost;
@@ -53,7 +55,7 @@ export abstract class BaseClient {
       scope: backend.scope,
       get: (...args) => this.get(...args),
       delete: (...args) => this.delete(...args),
-      txn: (...args) => this.txn(...args),
+      locks: backend.locks,
       watch: backend.watch,
     };
   }
@@ -191,15 +193,16 @@ export abstract class BaseClient {
 
   /**
    * Waits until it has the lock on `key`, also through an outage. The lock renews itself until it is released or lost.
-   * A holder can be paused beyond its TTL, so protect its writes with `lock.check`.
+   * Waiters are served in order. A holder can be paused beyond its TTL, so protect its writes with `lock.check`.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` or `CANCELLED` if `timeoutMs` or `signal` ends the wait
    */
   async lock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock> {
-    return new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra)).lock(options);
+    const acquisition = new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra));
+    return this.#recipes.locks.track(acquisition.lock(options));
   }
 
-  /** Like {@link lock}, but resolves to undefined if the lock is held. */
+  /** Like {@link lock}, but resolves to undefined if the lock is held or has waiters. */
   async tryLock(key: Bytes, options: LockOptions = NO_OPTIONS, extra?: never): Promise<Lock | undefined> {
     return new LockAcquisition(this.#recipes, key, this.#backend.checkCall(options, LOCK, extra)).tryLock(options);
   }

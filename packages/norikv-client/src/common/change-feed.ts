@@ -18,7 +18,7 @@ const POLL_MS = 10;
 /** A response that nothing follows for this long was the last one that waited for the consumer. */
 const QUIET_MS = 50;
 /** How long only nodes of another cluster must respond before a watch ends. Its own may just be restarting. */
-const CLUSTER_GONE_MS = 15_000;
+export const CLUSTER_GONE_MS = 15_000;
 
 /** One `Kv.Watch` call. */
 export interface WatchStream {

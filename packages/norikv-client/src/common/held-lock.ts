@@ -1,37 +1,26 @@
 import type { ClientScope } from './client-scope.js';
 import { NoriError } from './errors.js';
+import { type Lease, LOST_AFTER, RENEW_AFTER, release, renew } from './lock-lease.js';
+import { untilLost } from './lock-watches.js';
 import type { RecipeClient } from './recipe-client.js';
 import { backoffMs } from './retry.js';
 import type { Bytes, Version } from './types.js';
 
-/** The parts of the TTL after which a lock is renewed, and after which its holder must assume that it is lost. */
-export const RENEW_AFTER = 1 / 3;
-export const LOST_AFTER = 0.9;
 const RETRY_MIN_MS = 20;
 const RETRY_MAX_MS = 250;
+/** How often the clocks are read, because timers stop during a suspend. A lock that is held for less needs no watch. */
+const TICK_MS = 250;
 
-/** A lock's key with the version of one holder, and when the request that last set its TTL was sent. */
-export interface Lease {
-  readonly key: Bytes;
-  readonly token: Version;
-  readonly ttlMs: number;
-  readonly sentMs: number;
-}
-
-/** Returns the renewed lease, or undefined if the key no longer has its token. */
-export const renew = async (client: RecipeClient, lease: Lease, signal?: AbortSignal): Promise<Lease | undefined> => {
-  const { key, token, ttlMs } = lease;
-  const sentMs = client.scope.clock.now();
-  const txn = { checks: [{ key, version: token }], writes: [{ type: 'touch', key, ttlMs }] } as const;
-  return (await client.txn(txn, { signal })).ok ? { ...lease, sentMs } : undefined;
-};
-
-/** Deletes the key unless another holder has it. */
-export const release = async (client: RecipeClient, { key, token }: Lease): Promise<void> => {
-  try {
-    await client.delete(key, { ifVersion: token });
-  } catch (error) {
-    if ((error as NoriError).code !== 'VERSION_MISMATCH') throw error;
+/** Calls `refresh` before each read of the signal's state, so that the state is right before any timer has run. */
+const refreshOnRead = (signal: AbortSignal, refresh: () => void): void => {
+  for (const name of ['aborted', 'reason', 'throwIfAborted']) {
+    // Older Cloudflare Workers have these on the instance.
+    if (Object.hasOwn(signal, name)) continue;
+    const get = (): unknown => {
+      refresh();
+      return Reflect.get(Object.getPrototypeOf(signal), name, signal);
+    };
+    Reflect.defineProperty(signal, name, { get, configurable: true });
   }
 };
 
@@ -52,20 +41,24 @@ export class HeldLock {
   readonly #ended = new AbortController();
   readonly #leave: () => void;
   #lease: Lease;
-  #stopLeaseTimer: (() => void) | undefined;
-  #stopRenewalTimer: (() => void) | undefined;
+  #isRenewing = false;
+  #isWatching = false;
+  #isEnded = false;
+  #stopTimer: (() => void) | undefined;
+  #stopRetryTimer: (() => void) | undefined;
   /** Why the latest renewal failed, until one succeeds. */
   #failure: unknown;
   #released: Promise<void> | undefined;
 
   /** @throws NoriError `CLIENT_CLOSED` */
-  constructor(client: RecipeClient, lease: Lease) {
+  constructor(client: RecipeClient, lease: Lease, key: Bytes) {
     this.#client = client;
     this.#scope = client.scope;
     this.#lease = lease;
     this.token = Object.freeze(lease.token);
-    this.check = Object.freeze({ key: lease.key, version: lease.token });
+    this.check = Object.freeze({ key, version: lease.token });
     this.#leave = this.#scope.join('lock', undefined, (error) => this.#end(error));
+    refreshOnRead(this.#ended.signal, () => this.#endIfOverdue());
     this.#schedule();
   }
 
@@ -92,14 +85,28 @@ export class HeldLock {
 
   /** Milliseconds until this part of the TTL has passed. */
   #leftMs(part: number): number {
-    return Math.ceil(this.#lease.sentMs + this.#lease.ttlMs * part - this.#scope.clock.now());
+    return Math.ceil(this.#lease.ttlMs * part - this.#lease.ageMs());
   }
 
   #schedule(): void {
-    const { clock } = this.#scope;
-    this.#stopLeaseTimer?.();
-    this.#stopLeaseTimer = clock.after(Math.max(0, this.#leftMs(LOST_AFTER)), () => this.#lapse());
-    this.#stopRenewalTimer = clock.after(Math.max(0, this.#leftMs(RENEW_AFTER)), () => void this.#renew(1));
+    const delayMs = Math.min(TICK_MS, this.#leftMs(this.#isRenewing ? LOST_AFTER : RENEW_AFTER));
+    this.#stopTimer?.();
+    this.#stopTimer = this.#scope.clock.after(Math.max(0, delayMs), () => this.#tick());
+  }
+
+  #tick(): void {
+    if (this.signal.aborted) return;
+    const isDue = !this.#isRenewing && this.#leftMs(RENEW_AFTER) <= 0;
+    this.#isRenewing ||= isDue;
+    this.#schedule();
+    if (isDue) void this.#renew(1);
+    if (this.#isWatching || this.#isEnded) return;
+    this.#isWatching = true;
+    this.#client.locks.transport.prepare?.();
+    untilLost(this.#client, this.#lease, this.#ended.signal).then(
+      () => this.#loseKey(),
+      () => {},
+    );
   }
 
   async #renew(attempt: number): Promise<void> {
@@ -108,22 +115,27 @@ export class HeldLock {
       const lease = await renew(this.#client, this.#lease, this.signal);
       if (this.signal.aborted) return;
       if (lease === undefined) {
-        this.#end(new NoriError('VERSION_MISMATCH', 'The lock was lost: its key has expired or was changed'));
+        this.#loseKey();
         return;
       }
       this.#lease = lease;
       this.#failure = undefined;
+      this.#isRenewing = false;
       this.#schedule();
     } catch (error) {
       if (this.signal.aborted) return;
       this.#failure = error;
       const delayMs = backoffMs(attempt, RETRY_MIN_MS, RETRY_MAX_MS, this.#scope.clock.random);
-      this.#stopRenewalTimer = this.#scope.clock.after(delayMs, () => void this.#renew(attempt + 1));
+      this.#stopRetryTimer = this.#scope.clock.after(delayMs, () => void this.#renew(attempt + 1));
     }
   }
 
   #endIfOverdue(): void {
-    if (!this.#ended.signal.aborted && this.#leftMs(LOST_AFTER) <= 0) this.#lapse();
+    if (!this.#isEnded && this.#leftMs(LOST_AFTER) <= 0) this.#lapse();
+  }
+
+  #loseKey(): void {
+    this.#end(new NoriError('VERSION_MISMATCH', 'The lock was lost: its key has expired or was changed'));
   }
 
   #lapse(): void {
@@ -132,8 +144,9 @@ export class HeldLock {
   }
 
   #end(reason: NoriError): void {
-    this.#stopLeaseTimer?.();
-    this.#stopRenewalTimer?.();
+    this.#isEnded = true;
+    this.#stopTimer?.();
+    this.#stopRetryTimer?.();
     this.#leave();
     this.#ended.abort(reason);
   }

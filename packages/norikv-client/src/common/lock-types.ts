@@ -25,8 +25,8 @@ export interface Lock extends AsyncDisposal {
   /** A transaction check that holds only while this holder has the lock. */
   readonly check: { readonly key: Bytes; readonly version: Version };
   /**
-   * Aborted when the lock is lost or released, with a `NoriError` as the reason. Reading this property consults the
-   * clock, so `lock.signal.aborted` is right even straight after a pause of the process.
+   * Aborted when the lock is lost or released, with a `NoriError` as the reason. Its `aborted`, `reason` and
+   * `throwIfAborted` consult the clocks, so they are right even straight after a pause of the process.
    */
   readonly signal: AbortSignal;
   /**

@@ -1,78 +1,100 @@
+import type { TxnResultFields } from 'norikv-protocol';
+import { CLUSTER_GONE_MS } from './change-feed.js';
 import { checkInteger, checkSignal, checkTimeout, TIMEOUT_MAX_MS } from './checks.js';
 import { NoriError } from './errors.js';
-import { HeldLock, type Lease, LOST_AFTER, RENEW_AFTER, release, renew } from './held-lock.js';
+import { HeldLock } from './held-lock.js';
+import { discard, type Lease, LOST_AFTER, RENEW_AFTER, renew, stopwatch } from './lock-lease.js';
+import type { LocalWaiter } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
-import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
+import { ReleaseWatch } from './lock-watches.js';
+import type { RecipeClient } from './recipe-client.js';
 import { backoffMs, isTransient } from './retry.js';
 import { unpooledRows } from './rows.js';
 import type { Bytes } from './types.js';
 import { Wait } from './wait.js';
+import { randomId } from './write-identity.js';
 
 const TTL_MIN_MS = 1_000;
 const TTL_DEFAULT_MS = 10_000;
-/** The shortest time between two gets of a waiter. */
-const POLL_MIN_MS = 100;
-const RETRY_MAX_MS = 1_000;
+/** The part of the TTL that a poll may last. A lock that it acquires then needs no renewal first. */
+const POLL_PART = 1 / 4;
+/** The least timeout of a poll, whatever the client's own is. */
+const POLL_TIMEOUT_MS = 10_000;
+/** The pause between polls that may not wait on the leader. */
+const SHORT_POLL_MS = 250;
+/** The same for a waiter behind others of its client, which an edge runtime may have stopped without notice. */
+const PARKED_POLL_MS = 10_000;
+const RETRY_MIN_MS = 50;
+const RETRY_MAX_MS = 250;
 
 /**
  * One call of `lock` or `tryLock`, following the protocol in docs/locks.md.
  *
  * 1. Claim the key with a transaction. If that took more than a third of the TTL, renew it.
- * 2. If the key exists, watch it until it is deleted, or until a get finds that it has expired. The holder's expiry
- *    only says when to get the key, because the local clock may be wrong.
+ * 2. If the rejection has a ticket, claim again with it. The leader holds that poll until it is this waiter's turn.
+ *    Without a ticket, first wait for a {@link ReleaseWatch}.
  * 3. Repeat, also after a transient error.
  *
  * A wait that ends does not abort a claim in flight, which would leave its outcome unknown and block the lock for a
- * TTL. It releases that claim instead. Nothing renews a claim until the caller gets the lock.
+ * TTL. It leaves the queue, and releases a claim that still succeeds. Nothing renews one until the caller gets the lock.
  */
 export class LockAcquisition {
   readonly #client: RecipeClient;
-  readonly #key: Bytes;
+  readonly #key: Uint8Array;
+  /** The key as `lock.check` has it. */
+  readonly #checkKey: Bytes;
   readonly #value: Uint8Array;
   readonly #ttlMs: number;
   readonly #wait: Wait;
-  /** Aborts the watch and the gets. */
-  readonly #ended = new AbortController();
+  /** Aborts a renewal. */
+  #renewal: AbortController | undefined;
+  #isEnded = false;
+  /** Empty for `tryLock`. */
+  #id: Uint8Array = new Uint8Array(0);
+  #place: LocalWaiter | undefined;
+  /** The leader may have this waiter in its queue, or may have given it the lock unnoticed. */
+  #mustLeave = false;
   /** The claim that has not been handed to the caller. */
   #lease: Lease | undefined;
-  #isWatching = false;
-  /** What the watch has reported since the last claim was sent. */
-  #isFree = false;
-  #expiresAtMs = Number.POSITIVE_INFINITY;
+  #watch: ReleaseWatch | undefined;
+  #wasRejected = false;
   #failure: NoriError | undefined;
+  /** Since when the failures have had the code of the latest. */
+  #failingSinceMs = 0;
 
   /** @throws NoriError `INVALID_ARGUMENT` */
   constructor(client: RecipeClient, key: Bytes, { ttlMs = TTL_DEFAULT_MS, value = '' }: LockOptions) {
-    const bytes = unpooledRows.toKey(key);
     this.#client = client;
-    this.#key = typeof key === 'string' ? key : bytes;
+    this.#key = unpooledRows.toKey(key);
+    this.#checkKey = typeof key === 'string' ? key : this.#key;
     this.#value = unpooledRows.toValue(value);
     this.#ttlMs = checkInteger('ttlMs', ttlMs, TTL_MIN_MS, TIMEOUT_MAX_MS);
     this.#wait = new Wait(client.scope.clock);
   }
 
   lock({ timeoutMs, signal }: LockOptions): Promise<Lock> {
+    this.#id = randomId();
     return this.#bounded(timeoutMs, signal, async () => {
       for (let failures = 0; ; ) {
         try {
-          const lock = await this.#attempt();
+          for (; this.#lease === undefined; failures = 0) await this.#poll();
+          const lock = await this.#take();
           if (lock !== undefined) return lock;
-          failures = 0;
-          this.#failure = undefined;
-          await this.#untilFree();
+          this.#id = randomId();
         } catch (error) {
-          const { code } = error as NoriError;
           if (this.#wait.error !== undefined) throw this.#wait.error;
-          if (!isTransient(code) && code !== 'OUTCOME_UNKNOWN') throw error;
-          this.#failure = error as NoriError;
-          await this.#wait.sleep(backoffMs(++failures, POLL_MIN_MS, RETRY_MAX_MS, this.#client.scope.clock.random));
+          if (!this.#outlasts(error as NoriError)) throw error;
+          await this.#wait.sleep(backoffMs(++failures, RETRY_MIN_MS, RETRY_MAX_MS, this.#client.scope.clock.random));
         }
       }
     });
   }
 
   tryLock({ timeoutMs = this.#client.scope.timeoutMs, signal }: LockOptions): Promise<Lock | undefined> {
-    return this.#bounded(timeoutMs, signal, () => this.#attempt());
+    return this.#bounded(timeoutMs, signal, async () => {
+      await this.#wait.for(this.#claim(0, false));
+      return this.#take();
+    });
   }
 
   /** Runs `task` until the deadline, an abort or the end of the client, and then cleans up. */
@@ -85,7 +107,7 @@ export class LockAcquisition {
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     const leave = scope.join('wait for the lock', checkSignal(signal), (error) => this.#wait.stop(error));
     const timeOut = (): void => {
-      const why = this.#failure?.message ?? (this.#isWatching ? 'it is held' : 'no response');
+      const why = this.#failure?.message ?? (this.#wasRejected ? 'it is held' : 'no response');
       this.#wait.stop(new NoriError('DEADLINE_EXCEEDED', `The lock was not acquired within ${timeoutMs} ms: ${why}`));
     };
     const stopTimer = timeoutMs === undefined ? undefined : scope.clock.after(timeoutMs, timeOut);
@@ -94,82 +116,100 @@ export class LockAcquisition {
     } finally {
       stopTimer?.();
       leave();
-      this.#ended.abort();
+      this.#isEnded = true;
+      this.#renewal?.abort();
+      this.#watch?.close();
       this.#abandon();
+      this.#setTicket(0);
     }
   }
 
-  /** Returns undefined if another holder has the lock. */
-  async #attempt(): Promise<Lock | undefined> {
-    const { clock } = this.#client.scope;
-    const isOlder = ({ sentMs }: Lease, part: number): boolean => clock.now() - sentMs > this.#ttlMs * part;
-    this.#isFree = false;
-    if (this.#lease === undefined) await this.#wait.for(this.#claim());
+  /** Records a failure, and returns whether the wait continues. Once it has begun, it outlasts what a watch does. */
+  #outlasts(failure: NoriError): boolean {
+    const { code } = failure;
+    const nowMs = this.#client.scope.clock.now();
+    const isNew = code !== this.#failure?.code;
+    if (isNew) this.#failingSinceMs = nowMs;
+    this.#failure = failure;
+    if (code === 'UNAUTHENTICATED') return this.#wasRejected && isNew;
+    if (code === 'CLUSTER_MISMATCH') return this.#wasRejected && nowMs - this.#failingSinceMs < CLUSTER_GONE_MS;
+    return isTransient(code) || code === 'OUTCOME_UNKNOWN';
+  }
+
+  /** Claims once. After a rejection, waits until the next claim is due. */
+  async #poll(): Promise<void> {
+    const { locks } = this.#client;
+    const place = this.#place;
+    const waitMs = place && locks.mustPoll(place) ? Math.min(locks.pollMs, Math.floor(this.#ttlMs * POLL_PART)) : 0;
+    if (this.#watch !== undefined) this.#watch.wasFree = false;
+    const result = await this.#wait.for(this.#claim(waitMs, false));
+    this.#failure = undefined;
+    this.#setTicket(result.ok ? 0 : (result.ticket ?? 0));
+    if (result.ok) return;
+    this.#wasRejected = true;
+    if (this.#place === undefined) {
+      this.#watch ??= new ReleaseWatch(this.#client, this.#key, this.#wait);
+      return this.#watch.untilReleased(result.current, this.#ttlMs);
+    }
+    this.#watch?.close();
+    this.#watch = undefined;
+    if (!locks.mustPoll(this.#place)) await this.#wait.sleep(PARKED_POLL_MS);
+    else if (locks.pollMs === 0) await this.#wait.sleep(SHORT_POLL_MS);
+  }
+
+  #setTicket(ticket: number): void {
+    const { locks } = this.#client;
+    if (ticket === this.#place?.ticket) return;
+    if (this.#place !== undefined) locks.remove(this.#place);
+    this.#place = ticket === 0 ? undefined : { name: this.#key.join(), ticket, wake: () => this.#wait.wake() };
+    if (this.#place !== undefined) locks.add(this.#place);
+  }
+
+  /** Hands the claim to the caller. Returns undefined if there is none, or if it has expired. */
+  async #take(): Promise<Lock | undefined> {
     // The margin is for the first renewal. On a slow link, one renewal here is enough if the lease has not ended.
-    for (let part = RENEW_AFTER; this.#lease !== undefined && isOlder(this.#lease, part); part = LOST_AFTER) {
-      this.#lease = await this.#wait.for(renew(this.#client, this.#lease, this.#ended.signal));
+    for (let part = RENEW_AFTER; this.#lease && this.#lease.ageMs() > this.#ttlMs * part; part = LOST_AFTER) {
+      this.#renewal ??= new AbortController();
+      this.#lease = await this.#wait.for(renew(this.#client, this.#lease, this.#renewal.signal));
     }
     if (this.#wait.error !== undefined) throw this.#wait.error;
     const lease = this.#lease;
     this.#lease = undefined;
     // The compiler cannot see that the computed method is `Symbol.asyncDispose`.
-    return lease && (new HeldLock(this.#client, lease) as unknown as Lock);
+    return lease && (new HeldLock(this.#client, lease, this.#checkKey) as unknown as Lock);
   }
 
-  async #claim(): Promise<void> {
+  #claim(waitMs: number, leave: boolean): Promise<TxnResultFields> {
+    return this.#client.locks.track(this.#sendClaim(waitMs, leave));
+  }
+
+  async #sendClaim(waitMs: number, leave: boolean): Promise<TxnResultFields> {
+    const { scope, locks } = this.#client;
     const [key, value, ttlMs] = [this.#key, this.#value, this.#ttlMs];
-    const sentMs = this.#client.scope.clock.now();
-    const txn = { checks: [{ key, absent: true }], writes: [{ type: 'put', key, value, ttlMs }] } as const;
-    const result = await this.#client.txn(txn, {});
-    if (result.ok) this.#lease = { key, token: result.writes[0]!.version, ttlMs, sentMs };
-    if (this.#ended.signal.aborted) this.#abandon();
+    const lock = { waiter: this.#id, ticket: this.#place?.ticket ?? 0, waitMs, leave };
+    const ageMs = stopwatch(scope.clock);
+    try {
+      const result = await locks.send(
+        { checks: [{ kind: 'absent', key }], reads: [], writes: [{ kind: 'put', key, value, ttlMs }], lock },
+        waitMs > 0 ? { timeoutMs: Math.max(scope.timeoutMs, POLL_TIMEOUT_MS) } : {},
+      );
+      if (result.ok) this.#lease = { key, token: result.writes[0]!.version, ttlMs, ageMs };
+      this.#mustLeave = !leave && !result.ok && result.ticket !== undefined;
+      return result;
+    } catch (error) {
+      this.#mustLeave ||= !leave && this.#id.length > 0 && (error as NoriError).code === 'OUTCOME_UNKNOWN';
+      throw error;
+    } finally {
+      if (this.#isEnded) this.#abandon();
+    }
   }
 
-  /** Releases a claim that the caller will not get. If that fails, the claim expires. */
+  /** Leaves the queue, and releases a claim that the caller will not get. If that fails, both expire. */
   #abandon(): void {
-    if (this.#lease !== undefined) release(this.#client, this.#lease).catch(() => {});
+    const [lease, mustLeave] = [this.#lease, this.#mustLeave];
     this.#lease = undefined;
-  }
-
-  async #untilFree(): Promise<void> {
-    const { clock } = this.#client.scope;
-    if (!this.#isWatching) this.#watch().catch((error: NoriError) => this.#wait.stop(error));
-    for (let polledMs = clock.now(); !this.#isFree; ) {
-      const sinceMs = clock.now() - polledMs;
-      const hintMs = this.#expiresAtMs - clock.wallNow();
-      const delayMs = Math.min(Math.max(hintMs, POLL_MIN_MS - sinceMs), this.#ttlMs - sinceMs);
-      if (delayMs > 0) {
-        await this.#wait.sleep(Math.ceil(delayMs));
-        continue;
-      }
-      const entry = await this.#wait.for(this.#client.get(this.#key, { signal: this.#ended.signal }));
-      if (entry === undefined) return;
-      this.#expiresAtMs = entry.expiresAtMs ?? Number.POSITIVE_INFINITY;
-      polledMs = clock.now();
-    }
-  }
-
-  /** Starts with the key's state, so it cannot miss a release that follows the failed claim. */
-  async #watch(): Promise<void> {
-    this.#isWatching = true;
-    const options = {
-      key: this.#key,
-      initial: true,
-      progressIntervalMs: RECIPE_PROGRESS_MS,
-      signal: this.#ended.signal,
-    };
-    let isAbsent = false;
-    for await (const { changes, cursor, reset } of this.#client.watch(options, { reloads: true, isPatient: true })) {
-      const last = changes.at(-1);
-      if (reset) isAbsent = true;
-      if (last !== undefined) {
-        isAbsent = last.kind === 'delete';
-        this.#isFree = false;
-        this.#expiresAtMs = last.expiresAtMs ?? Number.POSITIVE_INFINITY;
-      }
-      // Until there is a cursor, the key may still arrive. Each absence causes one claim.
-      if (isAbsent && cursor !== undefined) [this.#isFree, isAbsent] = [true, false];
-      this.#wait.wake();
-    }
+    this.#mustLeave = false;
+    if (lease !== undefined) this.#client.locks.track(discard(this.#client, lease)).catch(() => {});
+    else if (mustLeave) this.#claim(0, true).catch(() => {});
   }
 }

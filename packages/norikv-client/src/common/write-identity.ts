@@ -1,5 +1,9 @@
 import { LIMITS } from 'norikv-protocol';
 
+/** The ID of a client, or of a lock's waiter. */
+// biome-ignore lint/style/noRestrictedGlobals: clients with equally seeded random sources must not share an ID
+export const randomId = (): Uint8Array => crypto.getRandomValues(new Uint8Array(LIMITS.clientIdBytes));
+
 /**
  * Issues the idempotency keys of one client's writes: a client ID, a sequence per write, and the floor, which is the
  * lowest unresolved sequence. Nodes keep the outcomes from the floor upwards and return the first outcome to a retry.
@@ -15,8 +19,7 @@ export class WriteIdentity {
   /** A ring with one byte per sequence from the floor upwards; 1 means resolved. The length is a power of two. */
   #resolved = new Uint8Array(1024);
 
-  // biome-ignore lint/style/noRestrictedGlobals: clients with equally seeded random sources must not share an ID
-  constructor(clientId: Uint8Array = crypto.getRandomValues(new Uint8Array(LIMITS.clientIdBytes))) {
+  constructor(clientId: Uint8Array = randomId()) {
     this.clientId = clientId;
   }
 

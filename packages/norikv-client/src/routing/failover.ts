@@ -110,7 +110,7 @@ export class Failover {
     const channels = this.#routes.all();
     for (const { health, inFlightBytes, pending } of channels) {
       const wasFrozen = health.isFrozen;
-      if (health.tick(inFlightBytes)) this.watchHealth();
+      if (health.tick(inFlightBytes, this.#host.options.expectedSilenceMs?.())) this.watchHealth();
       if (health.isAvoided && pending > 0) this.#routes.openAdvertised();
       // The proxy connections that bypassed the node can be closed.
       if (wasFrozen && !health.isFrozen) this.#checkLeadersSoon();

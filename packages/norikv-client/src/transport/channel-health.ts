@@ -81,7 +81,7 @@ export class ChannelHealth {
   }
 
   /** Returns whether further ticks are needed. */
-  tick(inFlightBytes: number): boolean {
+  tick(inFlightBytes: number, expectedSilenceMs = 0): boolean {
     const connection = this.#connection;
     if (connection === undefined) return false;
     const isWaiting = inFlightBytes > 0 || this.#frozenAfterMs !== undefined;
@@ -90,7 +90,7 @@ export class ChannelHealth {
     this.isFrozen = this.#frozenAfterMs !== undefined && this.#quietMs >= this.#frozenAfterMs;
     if (this.isFrozen) this.avoid();
     else if (this.isAvoided) this.#avoidedMs += TICK_MS;
-    const isDue = this.#quietMs > QUIET_MS || this.#avoidedMs >= AVOID_MS;
+    const isDue = this.#quietMs > QUIET_MS + expectedSilenceMs || this.#avoidedMs >= AVOID_MS;
     if (isDue && this.#frozenAfterMs === undefined) void this.#probe(connection, inFlightBytes);
     return isWaiting || this.isAvoided;
   }

@@ -22,13 +22,20 @@ export class CallContext {
   readonly cluster: ClusterGuard;
   /** In creation order. */
   readonly pending = new Set<PendingCall>();
+  /** Whether these are the calls of locks, which wait for no others. */
+  readonly isUrgent: boolean;
+  /** Until when these calls let those of locks go first. */
+  lowPriorityUntilMs = 0;
+  isClosed = false;
   #pendingBytes = 0;
   #identity: WriteIdentity | undefined;
 
-  constructor(options: ResolvedOptions) {
+  /** @param parent for the calls of locks: the client's other context, whose knowledge of the nodes they share */
+  constructor(options: ResolvedOptions, parent?: CallContext) {
+    this.isUrgent = parent !== undefined;
     this.options = options;
-    this.endpoints = new Endpoints(options.endpoints);
-    this.cluster = new ClusterGuard(options.clusterId);
+    this.endpoints = parent?.endpoints ?? new Endpoints(options.endpoints);
+    this.cluster = parent?.cluster ?? new ClusterGuard(options.clusterId);
   }
 
   /**
@@ -64,6 +71,11 @@ export class CallContext {
     if (!this.pending.delete(call)) return false;
     this.#pendingBytes -= call.bytes;
     return true;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    for (const call of [...this.pending]) call.fail('CLIENT_CLOSED', 'The client was closed');
   }
 
   /** Created on the first write, because edge runtimes forbid random numbers while a module loads. */

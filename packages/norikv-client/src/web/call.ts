@@ -59,7 +59,7 @@ export class Call<Result> implements PendingCall {
   readonly #timeoutMs: number;
   readonly #connectRetryMs: number;
   readonly #elapsedMs = stopwatch();
-  readonly #limiter = RequestLimiter.shared();
+  readonly #limiter: RequestLimiter;
   readonly #failover: Failover;
   /** The attempts in flight. */
   readonly #inFlight = new Map<Exchange, StallDetector>();
@@ -88,6 +88,7 @@ export class Call<Result> implements PendingCall {
       this.#reject = reject;
     });
     this.#context = context;
+    this.#limiter = context.isUrgent ? new RequestLimiter() : RequestLimiter.shared();
     this.#rpc = rpc;
     this.#traceparent = traceparent;
     this.#failover = new Failover(context.endpoints);

@@ -9,6 +9,7 @@ import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness
 import { ClientScope, type Clock } from '../common/client-scope.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
 import { putKeepingTtl } from '../common/keep-ttl.js';
+import { LockSession } from '../common/lock-session.js';
 import { unpooledRows } from '../common/rows.js';
 import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../common/scan-pages.js';
 import { withOwnValues } from '../common/transactions.js';
@@ -27,6 +28,7 @@ import type {
 import type { UpdateHost } from '../common/update.js';
 import { Call, type Rpc } from './call.js';
 import { CallContext, type PendingCall } from './call-context.js';
+import { LockCalls } from './lock-calls.js';
 import {
   deleteRequest,
   getRequest,
@@ -64,6 +66,7 @@ export class NoriClient extends BaseClient {
   readonly #aborts = new AbortRegistry<PendingCall>((call, reason) =>
     call.fail('CANCELLED', 'The operation was cancelled', {}, reason),
   );
+  readonly #locks: LockSession;
   readonly #scope: ClientScope;
 
   private constructor(context: CallContext) {
@@ -71,8 +74,14 @@ export class NoriClient extends BaseClient {
     if (!(context instanceof CallContext)) throw invalidArgument('Use await NoriClient.connect(…) instead of new');
     const scope = new ClientScope(CLOCK, context.options.timeoutMs, warn);
     const open: StreamOpener<FetchWatchStream> = (...args) => new FetchWatchStream(context, ...args);
+    const locks = new LockSession(
+      new LockCalls(context, (key, request, isWrite, options, via) =>
+        this.#sendTxn(key, request, isWrite, options, activeTraceparent(), via),
+      ),
+    );
     super({
       scope,
+      locks,
       checkCall,
       rows: unpooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
@@ -80,6 +89,7 @@ export class NoriClient extends BaseClient {
       updateHost: () => this.#updateHost(),
     });
     this.#context = context;
+    this.#locks = locks;
     this.#scope = scope;
   }
 
@@ -134,7 +144,8 @@ export class NoriClient extends BaseClient {
    */
   async close(): Promise<void> {
     this.#scope.close();
-    for (const call of [...this.#context.pending]) call.fail('CLIENT_CLOSED', 'The client was closed');
+    this.#context.close();
+    await this.#locks.close(CLOCK);
   }
 
   async #get(given: Bytes, options: GetOptions, traceparent: string): Promise<GetResult | undefined> {
@@ -165,10 +176,11 @@ export class NoriClient extends BaseClient {
     isWrite: boolean,
     options: OperationOptions,
     traceparent: string = activeTraceparent(),
+    context?: CallContext,
   ): Promise<TxnResultFields> {
     const request = isWrite ? (identity: Identity) => txnRequest(value, identity) : txnRequest(value, undefined);
     const decode = (response: Uint8Array) => withOwnValues(decodeTxnResponse(response));
-    return this.#call({ method: 'Txn', key, value, request, decode }, options, traceparent);
+    return this.#call({ method: 'Txn', key, value, request, decode }, options, traceparent, context);
   }
 
   #pages(range: ScanRange, timeoutMs: number | undefined): ScanSource {
@@ -191,14 +203,19 @@ export class NoriClient extends BaseClient {
     };
   }
 
-  async #call<Result>(rpc: Rpc<Result>, { timeoutMs, signal }: OperationOptions, traceparent: string): Promise<Result> {
+  async #call<Result>(
+    rpc: Rpc<Result>,
+    { timeoutMs, signal }: OperationOptions,
+    traceparent: string,
+    context: CallContext = this.#context,
+  ): Promise<Result> {
     checkSignal(signal);
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-    if (this.#scope.isClosed) throw new NoriError('CLIENT_CLOSED', 'The client is closed');
+    if (context.isClosed) throw new NoriError('CLIENT_CLOSED', 'The client is closed');
     if (signal?.aborted) {
       throw new NoriError('CANCELLED', 'The operation was cancelled before it was sent', {}, { cause: signal.reason });
     }
-    const call = new Call(this.#context, rpc, timeoutMs, traceparent);
+    const call = new Call(context, rpc, timeoutMs, traceparent);
     if (signal === undefined) return call.promise;
     this.#aborts.add(signal, call);
     try {

@@ -129,6 +129,7 @@ export class Exchange {
     try {
       const response = await this.context.options.fetch(`${url}/${path}`, {
         ...this.context.options.cacheOption,
+        ...(startedMs < this.context.lowPriorityUntilMs && { priority: 'low' }),
         method: 'POST',
         headers: {
           'content-type': 'application/proto',

@@ -47,8 +47,8 @@ export interface ResolvedOptions {
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const CONNECT_RETRY_DEFAULT_MS = 3_000;
-const PENDING_OPERATIONS_DEFAULT = 65_536;
-const PENDING_BYTES_DEFAULT = 64 * 1024 * 1024;
+export const PENDING_OPERATIONS_DEFAULT = 65_536;
+export const PENDING_BYTES_DEFAULT = 64 * 1024 * 1024;
 const EXAMPLE = 'http://127.0.0.1:7447';
 const NAMES = ['endpoints', 'timeoutMs', 'token', 'clusterId', 'pendingOperationsMax', 'pendingBytesMax', 'fetch'];
 

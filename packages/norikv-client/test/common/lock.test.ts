@@ -1,16 +1,22 @@
+import type { TxnResultFields as TxnResult } from 'norikv-protocol';
 import { expect, test, vi } from 'vitest';
 import { LockAcquisition } from '../../src/common/lock.js';
-import { type LockOptions, NoriError, type TxnResult } from '../../src/index.js';
+import { type LockOptions, NoriError } from '../../src/index.js';
 import { change, deferred, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
 
 const TTL_MS = 3_000;
-const COMMITTED: TxnResult = { ok: true, reads: [], writes: [{ version: VERSION }] };
-const REJECTED: TxnResult = { ok: false, failed: { reason: 'check', index: 0, key: 'k' }, current: undefined };
+const COMMITTED: TxnResult = {
+  ok: true,
+  reads: [],
+  writes: [{ version: VERSION, deleted: false, value: 0n, expiresAtMs: 0 }],
+};
+const REJECTED: TxnResult = { ok: false, reason: 'check', index: 0, current: VERSION };
+const queued = (ticket: number): TxnResult => ({ ...REJECTED, ticket });
 const HELD = { value: utf8(''), version: VERSION };
 
 const lock = (client: ScriptedClient, options: LockOptions = {}) =>
   new LockAcquisition(client, 'k', { ttlMs: TTL_MS }).lock(options);
-const writesOf = ({ txn }: ScriptedClient) => txn.mock.calls.map(([{ writes }]) => writes![0]!.type);
+const writesOf = ({ txn }: ScriptedClient) => txn.mock.calls.map(([{ writes }]) => writes[0]?.kind);
 const acquire = async () => {
   const client = new ScriptedClient();
   client.txn.mockResolvedValue(COMMITTED);
@@ -30,7 +36,7 @@ test('renews every third of the TTL, retries a failure, and stops at release', a
   expect(writesOf(client)).toEqual(['put', 'touch', 'touch', 'touch', 'touch']);
   expect(held.signal.aborted).toBe(false);
   await Promise.all([held.release(), held.release()]);
-  expect(client.delete.mock.calls).toEqual([['k', { ifVersion: VERSION }]]);
+  expect(client.delete.mock.calls).toEqual([[utf8('k'), { ifVersion: VERSION }]]);
   expect([held.signal.aborted, client.clock.pending]).toEqual([true, 0]);
 });
 
@@ -80,7 +86,7 @@ test('a claim that succeeds after the wait was cancelled is released', async () 
   await expect(waiting).rejects.toMatchObject({ code: 'CANCELLED' });
   claim.resolve(COMMITTED);
   await client.advance();
-  expect([client.delete.mock.calls.length, client.clock.pending]).toEqual([1, 0]);
+  expect([writesOf(client), client.clock.pending]).toEqual([['put', 'delete'], 0]);
 });
 
 test('a waiter outlasts outages and COMPACTED, and claims when the key is gone', async () => {
@@ -119,4 +125,102 @@ test('a permanent error of the watch fails the wait', async () => {
   const failed = expect(waiting).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
   await client.fail('PERMISSION_DENIED');
   await failed;
+});
+
+test.each(['pausedMs', 'suspendedMs'] as const)(
+  'a saved signal is right before any timer has run: %s',
+  async (clock) => {
+    const overdue = async () => {
+      const { client, held } = await acquire();
+      const { signal } = held;
+      client[clock] = TTL_MS;
+      return signal;
+    };
+    expect((await overdue()).aborted).toBe(true);
+    expect((await overdue()).reason).toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+    const signal = await overdue();
+    expect(() => signal.throwIfAborted()).toThrow('not renewed');
+  },
+);
+
+test('soon after a suspend, a lock is renewed or its listeners are told', async () => {
+  const { client, held } = await acquire();
+  const onAbort = vi.fn();
+  held.signal.addEventListener('abort', onAbort);
+  client.suspendedMs = TTL_MS / 2;
+  await client.advance(250);
+  expect([writesOf(client), onAbort.mock.calls.length]).toEqual([['put', 'touch'], 0]);
+  client.suspendedMs += TTL_MS;
+  await client.advance(250);
+  expect(onAbort).toHaveBeenCalledOnce();
+});
+
+const LATER = { term: 1, index: 2 };
+test.each([
+  ['a delete', { changes: [{ ...change('delete', 'k'), version: LATER }] }],
+  ['a put', { changes: [{ ...change('put', 'k'), version: LATER }] }],
+  ['its expiry', { changes: [change('expire', 'k', 1)] }],
+  ['a state without its key', { reset: true }],
+])('a holder loses the lock when its watch reports %s', async (_, batch) => {
+  const { client, held } = await acquire();
+  await client.advance(249);
+  expect(client.streams).toEqual([]);
+  await client.advance(1);
+  await client.send({ reset: true, cursor: '' });
+  const former = { ...change('expire', 'k', 1), version: { term: 1, index: 0 } };
+  await client.send({ changes: [former, change('put', 'k'), change('touch', 'k')] });
+  expect(held.signal.aborted).toBe(false);
+  await client.send(batch);
+  expect([held.signal.reason.code, client.clock.pending]).toEqual(['VERSION_MISMATCH', 0]);
+});
+
+test('a holder whose watch is refused checks its token instead', async () => {
+  const { client, held } = await acquire();
+  await client.advance(250);
+  await client.fail('UNIMPLEMENTED');
+  expect(held.signal.aborted).toBe(false);
+  client.txn.mockResolvedValue(REJECTED);
+  await client.advance(500);
+  expect([held.signal.aborted, writesOf(client)]).toEqual([true, ['put', undefined]]);
+});
+
+const locksOf = ({ txn }: ScriptedClient) => txn.mock.calls.map(([{ lock }]) => lock!);
+
+test('a waiter moves from its watch to a queue, and keeps its ticket through failures', async () => {
+  const { client, waiting } = wait();
+  client.txn.mockResolvedValueOnce(queued(7));
+  for (const code of ['OUTCOME_UNKNOWN', 'UNAUTHENTICATED', 'CLUSTER_MISMATCH'] as const) {
+    client.txn.mockRejectedValueOnce(new NoriError(code, 'scripted'));
+  }
+  await client.send({ changes: [change('delete', 'k'), change('put', 'k')], reset: true });
+  expect(client.streams[0]!.isClosed).toBe(true);
+  await client.advance(400);
+  await waiting;
+  const { waiter } = locksOf(client)[0]!;
+  expect(locksOf(client).slice(2)).toEqual(Array(4).fill({ waiter, ticket: 7, waitMs: TTL_MS / 4, leave: false }));
+});
+
+test.each(['UNAUTHENTICATED', 'CLUSTER_MISMATCH'] as const)('a lasting %s ends a queued wait', async (code) => {
+  const client = new ScriptedClient();
+  client.txn.mockResolvedValueOnce(queued(1)).mockRejectedValue(new NoriError(code, 'scripted'));
+  await Promise.all([expect(lock(client)).rejects.toMatchObject({ code }), client.advance(16_000)]);
+});
+
+test('only the first waiters of a client poll, and one that gives up leaves and wakes the next', async () => {
+  const client = new ScriptedClient();
+  let tickets = 0;
+  client.txn.mockImplementation(async ({ lock }) => (lock!.ticket === 0 ? queued(++tickets) : new Promise(() => {})));
+  const polls = () => locksOf(client).flatMap(({ ticket, leave }) => (ticket === 0 ? [] : [[ticket, leave]]));
+  const first = expect(lock(client, { timeoutMs: 100 })).rejects.toThrow('it is held');
+  for (let i = 0; i < 3; i++) void lock(client);
+  await client.advance(100);
+  await first;
+  expect(polls().join(' ')).toBe('1,false 2,false 1,true 3,false');
+
+  // These requests never end.
+  void client.locks.close(client.scope.clock);
+  await client.advance(999);
+  expect(client.locks.transport.close).not.toHaveBeenCalled();
+  await client.advance(1);
+  expect(client.locks.transport.close).toHaveBeenCalledOnce();
 });

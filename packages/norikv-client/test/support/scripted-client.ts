@@ -5,6 +5,7 @@ import { vi } from 'vitest';
 import { ChangeFeed, type FeedPolicy, type WatchStream } from '../../src/common/change-feed.js';
 import { ClientScope } from '../../src/common/client-scope.js';
 import { NoriError, type NoriErrorCode } from '../../src/common/errors.js';
+import { LockSession, type LockTransport } from '../../src/common/lock-session.js';
 import type { RecipeClient } from '../../src/common/recipe-client.js';
 import type { WatchRequest } from '../../src/common/watch-request.js';
 import type { ExpiryWatchOptions } from '../../src/common/watch-types.js';
@@ -58,10 +59,12 @@ export class ScriptedClient implements RecipeClient {
   readonly warn = vi.fn<(message: string) => void>();
   /** How far the monotonic clock is ahead of the timers, as after a pause. */
   pausedMs = 0;
+  /** The same for the wall clock, as after a suspend. */
+  suspendedMs = 0;
   readonly scope = new ClientScope(
     {
       now: () => this.clock.monotonic() + this.pausedMs,
-      wallNow: () => this.clock.now(),
+      wallNow: () => this.clock.now() + this.suspendedMs,
       after: (delayMs, callback) => {
         if (!(delayMs < 2 ** 31)) throw new RangeError(`A timer of ${delayMs} ms overflows`);
         const timer = this.clock.setTimer(delayMs, callback);
@@ -77,7 +80,15 @@ export class ScriptedClient implements RecipeClient {
   readonly streams: ScriptedStream[] = [];
   readonly get = vi.fn<RecipeClient['get']>();
   readonly delete = vi.fn<RecipeClient['delete']>(async () => ({ deleted: true, version: VERSION }));
-  readonly txn = vi.fn<RecipeClient['txn']>();
+  readonly txn = vi.fn<LockTransport['send']>();
+  readonly locks = new LockSession({
+    pollMsMax: 2_000,
+    pollsMax: 3,
+    keyPollsMax: 2,
+    watchesMax: 1,
+    send: this.txn,
+    close: vi.fn(),
+  });
 
   watch(options: Partial<ExpiryWatchOptions>, policy?: FeedPolicy): ChangeFeed {
     const open = (request: WatchRequest) =>

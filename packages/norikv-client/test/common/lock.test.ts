@@ -36,6 +36,7 @@ test('renews every third of the TTL, retries a failure, and stops at release', a
   expect(writesOf(client)).toEqual(['put', 'touch', 'touch', 'touch', 'touch']);
   expect(held.signal.aborted).toBe(false);
   await Promise.all([held.release(), held.release()]);
+  await client.advance();
   expect(client.delete.mock.calls).toEqual([[utf8('k'), { ifVersion: VERSION }]]);
   expect([held.signal.aborted, client.clock.pending]).toEqual([true, 0]);
 });
@@ -197,7 +198,7 @@ test('a waiter moves from its watch to a queue, and keeps its ticket through fai
   await client.advance(400);
   await waiting;
   const { waiter } = locksOf(client)[0]!;
-  expect(locksOf(client).slice(2)).toEqual(Array(4).fill({ waiter, ticket: 7, waitMs: TTL_MS / 4, leave: false }));
+  expect(locksOf(client).slice(2)).toEqual(new Array(4).fill({ waiter, ticket: 7, waitMs: TTL_MS / 4, leave: false }));
 });
 
 test.each(['UNAUTHENTICATED', 'CLUSTER_MISMATCH'] as const)('a lasting %s ends a queued wait', async (code) => {

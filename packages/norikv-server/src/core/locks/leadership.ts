@@ -4,6 +4,8 @@ import type { Store } from '../store/store.js';
 
 /** How long a new leader waits for the waiters of the previous one, before it gives a lock to anyone. */
 const GRACE_MS = 500;
+/** The term of a new group's first leader. */
+const FIRST_TERM = 2;
 const TICKETS_PER_MS = 1_000;
 /** A ticket that is further ahead of the group's time than this does not move later ones. */
 const SKEW_MAX_MS = 10_000;
@@ -25,7 +27,7 @@ export class Leadership {
     this.#term = store.log.leaderTerm(group);
     this.#store = store;
     this.#clock = clock;
-    this.#graceUntilMs = clock.monotonic() + (hasQueues && this.#term !== 1 ? GRACE_MS : 0);
+    this.#graceUntilMs = clock.monotonic() + (hasQueues && this.#term !== FIRST_TERM ? GRACE_MS : 0);
   }
 
   get isOver(): boolean {

@@ -5,7 +5,8 @@ import { NodeError } from '../../domain/node-error.js';
 import type { TxnRequest } from '../../ports/kv.js';
 import type { KeyState, LockKey } from './lock-key.js';
 
-const POLL_MAX_MS = 2_000;
+/** The SDKs resend a request through another node after 2 s. */
+const POLL_MAX_MS = 1_500;
 /** How long a waiter without an open poll keeps its place. */
 const ABSENCE_MAX_MS = 1_000;
 /** How long the key stays free when it is the turn of the waiters that do not queue. */

@@ -54,6 +54,7 @@ async function bundleCode(entries) {
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
     norikv: 'norikv-server/src/cli/launch.ts',
+    'lock-watchdog': 'norikv-server/src/cli/lock/watchdog-main.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
   // The test cluster's worker scripts keep their names too.

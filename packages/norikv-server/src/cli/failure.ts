@@ -7,6 +7,7 @@ import { StartupError, type StartupErrorCode } from '../domain/startup-error.js'
  * Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. `denied`: a node
  * refused the command for its token, or for want of TLS. `diverged` and `incomplete` are verdicts of `check`.
  * `rejected`: a condition of a transaction or the range of a counter does not hold. `compacted`: a watch cannot resume.
+ * The rest belong to `lock`, which shares the last two with shells.
  */
 export const EXIT = {
   done: 0,
@@ -19,6 +20,10 @@ export const EXIT = {
   incomplete: 7,
   rejected: 8,
   compacted: 9,
+  lockHeld: 10,
+  lockLost: 11,
+  commandNotExecutable: 126,
+  commandNotFound: 127,
 } as const;
 
 /** One of {@link EXIT}. */
@@ -68,6 +73,15 @@ export class CommandFailure extends Error {
     readonly exitCode: ExitCode = exitOfCode(code),
   ) {
     super(message);
+  }
+}
+
+/** Ends a command silently, with the exit code of another program or of a signal. */
+export class ExitStatus extends Error {
+  override readonly name = 'ExitStatus';
+
+  constructor(readonly status: number) {
+    super(`Exit code ${status}`);
   }
 }
 

@@ -1,6 +1,6 @@
 // Runs the norikv command and maps its result to an exit code.
 import { CommanderError } from 'commander';
-import { describeFailure, EXIT, type ExitCode, usageFailure } from './failure.js';
+import { describeFailure, EXIT, type ExitCode, ExitStatus, usageFailure } from './failure.js';
 import { endOnBrokenPipe, flushOut, writeError } from './output.js';
 import { buildProgram } from './program.js';
 
@@ -14,7 +14,10 @@ const EXCESS_ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Converts a parse error of Commander to a usage error. */
-const describeParseError = (error: CommanderError): { exitCode: ExitCode; line: string } => {
+const describeParseError = (
+  error: CommanderError,
+  commandName: string | undefined,
+): { exitCode: ExitCode; line: string } => {
   if (error.code === 'commander.help') {
     return describeFailure(usageFailure('a command is missing; `norikv --help` lists them'));
   }
@@ -26,18 +29,23 @@ const describeParseError = (error: CommanderError): { exitCode: ExitCode; line: 
   if (/^error: unknown option '--by[=']/.test(error.message)) {
     return describeFailure(usageFailure('--by is not an option; give the amount as in `norikv increment KEY -5`'));
   }
+  if (error.code === 'commander.unknownOption' && commandName === 'lock' && !process.argv.includes('--')) {
+    return describeFailure(usageFailure(`${error.message.replace(/^error: /, '')}; put -- before the command`));
+  }
   const advice = EXCESS_ADVICE[/^error: too many arguments for '(\w+)'/.exec(error.message)?.[1] ?? ''] ?? '';
   return describeFailure(usageFailure(`${error.message.replace(/^error: /, '')} ${advice}`));
 };
 
-const run = async (): Promise<ExitCode> => {
+const run = async (): Promise<number> => {
+  const program = buildProgram();
   try {
-    await buildProgram().parseAsync(process.argv);
+    await program.parseAsync(process.argv);
     return EXIT.done;
   } catch (error) {
+    if (error instanceof ExitStatus) return error.status;
     const isParseError = error instanceof CommanderError;
     if (isParseError && error.exitCode === 0) return EXIT.done;
-    const { exitCode, line } = isParseError ? describeParseError(error) : describeFailure(error);
+    const { exitCode, line } = isParseError ? describeParseError(error, program.args[0]) : describeFailure(error);
     writeError(line);
     return exitCode;
   }

@@ -16,6 +16,7 @@ import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
+import { lockCommand } from './lock.js';
 import { prepareCopyCommand } from './prepare-copy.js';
 import { putCommand } from './put.js';
 import { recoverCommand } from './recover.js';
@@ -40,7 +41,9 @@ const EXIT_CODES = `Exit codes:
   6  check: replicas differ
   7  check: not all replicas were checked
   8  txn, increment: a condition does not hold, or a counter would leave its range
-  9  watch: the changes since the cursor are no longer available`;
+  9  watch: the changes since the cursor are no longer available
+ 10  lock: the lock is held, and the command was not run
+ 11  lock: the lock was lost, and the command was stopped`;
 
 export const buildProgram = (): Command => {
   const program = addSessionOptions(new Command('norikv'))
@@ -58,6 +61,7 @@ export const buildProgram = (): Command => {
     touchCommand(),
     txnCommand(),
     watchCommand(),
+    lockCommand(),
     exportCommand(),
     importCommand(),
     backupCommand(),

@@ -13,6 +13,6 @@ test('docs/operations/troubleshooting.md lists each startup error with its exit 
 
 test('docs/operations/troubleshooting.md has each exit code', async () => {
   const section = (await readFile(MANUAL, 'utf8')).split('## Exit codes')[1]!.split('\n## ')[0]!;
-  const codes = [...section.matchAll(/^\| (\d) \|/gm)].map(([, code]) => Number(code));
+  const codes = [...section.matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code));
   expect(codes).toEqual(Object.values(EXIT));
 });

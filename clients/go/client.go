@@ -91,11 +91,13 @@ type core struct {
 	closing   <-chan struct{}
 	stopped   sync.WaitGroup
 	singles   sync.Pool
+	locks     lockSession
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
 	// decide ends the wait of Connect, when the first stream opens or the client is refused.
-	decide func()
+	decide  func()
+	decided <-chan struct{}
 	// attempted receives one token from each pipeline, after its first attempt to open a stream.
 	attempted chan struct{}
 	// wake holds a token while the shared queue has operations. Idle, preferred pipelines compete for it.
@@ -151,17 +153,35 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	if err != nil {
 		return nil, err
 	}
+	c, err := startCore(addresses, cluster, security, set.timeout, set.limits)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.awaitNodes(ctx); err != nil {
+		c.close()
+		return nil, err
+	}
+	client := &Client{core: c}
+	client.cleanup = runtime.AddCleanup(client, func(c *core) { go c.closeDropped() }, c)
+	return client, nil
+}
+
+// startCore starts to connect to the nodes. Operations may be submitted at once.
+func startCore(
+	addresses []string, cluster clusterID, security *security, timeout time.Duration, limits load,
+) (*core, error) {
 	running, stop := context.WithCancel(context.Background())
 	decided := make(chan struct{})
 	c := &core{
-		timeout:   set.timeout,
+		timeout:   timeout,
 		security:  security,
 		stop:      stop,
 		closing:   running.Done(),
 		decide:    sync.OnceFunc(func() { close(decided) }),
+		decided:   decided,
 		attempted: make(chan struct{}, len(addresses)),
 		wake:      make(chan struct{}, 1),
-		admission: admission{limits: set.limits},
+		admission: admission{limits: limits},
 		identity:  identity{first: 1},
 		cluster:   cluster,
 	}
@@ -178,24 +198,18 @@ func Connect(ctx context.Context, endpoints []string, options ...Option) (*Clien
 	for _, p := range c.pipelines {
 		c.stopped.Go(func() { p.run(running) })
 	}
-	if err := c.awaitNodes(ctx, decided); err != nil {
-		c.close()
-		return nil, err
-	}
-	client := &Client{core: c}
-	client.cleanup = runtime.AddCleanup(client, func(c *core) { go c.closeDropped() }, c)
-	return client, nil
+	return c, nil
 }
 
 // awaitNodes waits for the first responses, and returns the error of Connect.
-func (c *core) awaitNodes(ctx context.Context, decided <-chan struct{}) *Error {
+func (c *core) awaitNodes(ctx context.Context) *Error {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, defaultConnectWait)
 		defer cancel()
 	}
 	select {
-	case <-decided:
+	case <-c.decided:
 	case <-ctx.Done():
 	}
 	grace, cancel := context.WithTimeout(ctx, connectGrace)
@@ -229,7 +243,7 @@ func (c *core) awaitNodes(ctx context.Context, decided <-chan struct{}) *Error {
 }
 
 // Close closes all connections. Pending operations fail, so wait for them first. Watches end, and locks are lost
-// without being released.
+// without being released. Close takes up to a second if it has to withdraw a request for a lock.
 //
 // A client that is dropped without Close keeps its connections until the garbage collector closes it, with a warning.
 func (c *Client) Close() error {
@@ -246,6 +260,7 @@ func (c *core) closeDropped() {
 
 func (c *core) close() {
 	c.endLifetime(errClosed)
+	c.locks.close()
 	c.mu.Lock()
 	already := c.closed
 	c.closed = true

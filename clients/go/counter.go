@@ -30,6 +30,8 @@ func Increment(key string, by int64, options ...IncrementOption) Operation {
 	}
 	if increment.row.hasCondition() {
 		increment.err = invalid("IfAbsent and IfVersion do not apply to an increment; use a check in a transaction")
+	} else if increment.row.keepsTTL {
+		increment.err = invalid("KeepTTL does not apply to an increment, which always keeps the expiry")
 	} else if increment.min != nil && increment.max != nil && *increment.min > *increment.max {
 		increment.err = invalid("Min is %d, which is above Max, %d", *increment.min, *increment.max)
 	}

@@ -187,7 +187,7 @@ func (m *monitor) redirectOverdue() {
 		waited := m.clock - o.progress.clock - transfer
 		if m.state == silent && waited > 0 {
 			m.client.redirect(o, target)
-		} else if min(waited, m.clock-m.transferredAt) >= overdueAfter<<o.stalls && target.state > unready {
+		} else if min(waited-o.wait, m.clock-m.transferredAt) >= overdueAfter<<o.stalls && target.state > unready {
 			o.stalls++
 			m.avoid(avoided)
 			m.client.redirect(o, target)

@@ -9,23 +9,41 @@ import (
 	"time"
 )
 
+const (
+	// Timers stop while the machine is suspended, so a holder reads the clocks at this interval.
+	clockCheckInterval = 250 * time.Millisecond
+	// A lock that is released sooner costs no watch.
+	watchHolderAfter = 250 * time.Millisecond
+)
+
+// instant is a reading of both clocks. The monotonic one stops during a suspend, and the wall clock may be set back.
+type instant struct{ monotonic, wall time.Time }
+
+func currentInstant() instant {
+	now := time.Now()
+	return instant{now, now.Round(0)}
+}
+
+func (i instant) age() time.Duration { return max(time.Since(i.monotonic), time.Since(i.wall)) }
+
 // Lock is a held lock, from [Client.Lock] or [Client.TryLock]. It is safe for concurrent use.
 //
-// A goroutine renews the lock every third of its TTL, until [Lock.Unlock]. The lock is lost when a renewal finds that
-// the key has changed, or when 90 % of the TTL has passed since the last successful request was sent. A lost lock is
-// never held again.
+// A goroutine renews the lock every third of its TTL, until [Lock.Unlock]. The lock is lost when a watch or a
+// renewal finds that the key has changed, or when 90 % of the TTL has passed since the last successful request was
+// sent. A lost lock is never held again.
 //
 // A lock cannot stop a holder that is paused beyond the TTL. Protect writes with [Lock.Check] or [Lock.Token].
 type Lock struct {
-	client *Client
-	key    string
-	ttl    time.Duration
-	token  Version
+	// client is the application's, and session that of its lockSession.
+	client, session *Client
+	key             string
+	ttl             time.Duration
+	token           Version
 	// held ends with the cause that Err returns.
 	held context.Context
 	end  context.CancelCauseFunc
 	// confirmed is when the last successful request was sent.
-	confirmed atomic.Pointer[time.Time]
+	confirmed atomic.Pointer[instant]
 	unlock    sync.Once
 }
 
@@ -65,7 +83,7 @@ func (l *Lock) Unlock() (err error) {
 	l.unlock.Do(func() {
 		l.checkClock()
 		l.end(errUnlocked)
-		_, err = l.client.Delete(context.Background(), l.key, IfVersion(l.token))
+		_, err = l.session.Delete(context.Background(), l.key, IfVersion(l.token))
 	})
 	if errors.Is(err, ErrVersionMismatch) {
 		return nil
@@ -78,7 +96,7 @@ var errUnlocked = &Error{Code: ErrUnlocked, Message: "The lock was released"}
 // validFor is how long the lock is held after a successful request was sent. The margin covers clock drift.
 func (l *Lock) validFor() time.Duration { return l.ttl - l.ttl/10 }
 
-func (l *Lock) age() time.Duration { return time.Since(*l.confirmed.Load()) }
+func (l *Lock) age() time.Duration { return l.confirmed.Load().age() }
 
 func (l *Lock) checkClock() {
 	if l.held.Err() == nil && l.age() >= l.validFor() {
@@ -92,31 +110,101 @@ func (l *Lock) lose(reason string) {
 
 // touch renews the key, and reports whether it still had this holder's token.
 func (l *Lock) touch(ctx context.Context) (bool, error) {
-	result, err := l.client.Txn(ctx).If(l.Check()).Then(Touch(l.key, l.ttl)).Commit()
+	result, err := l.session.Txn(ctx).If(l.Check()).Then(Touch(l.key, l.ttl)).Commit()
 	return result.Succeeded, err
 }
 
-// renew runs until the lock is no longer held. The timer reports the loss even while a renewal hangs.
-func (l *Lock) renew() {
-	timer := time.AfterFunc(l.validFor()-l.age(), l.checkClock)
-	defer timer.Stop()
-	for failures := 0; ; {
-		delay := max(l.ttl/3-l.age(), backoffOf(failures, retryMin, min(retryMax, l.ttl/10)))
-		if l.client.sleep(l.held, delay) != nil || l.Err() != nil {
-			return
+// start begins to hold the lock, whose claim was sent at the given time. After a slow claim it renews first, so that
+// the caller does not get a lock that is about to be lost.
+func (l *Lock) start(ctx context.Context, sent instant) error {
+	if sent.age() > l.ttl/3 {
+		sent = currentInstant()
+		ctx, cancel := context.WithTimeout(ctx, min(l.validFor(), l.client.timeout))
+		defer cancel()
+		if isRenewed, err := l.touch(ctx); err != nil {
+			return err
+		} else if !isRenewed {
+			return lockedError(l.key, Version{})
 		}
-		sent := time.Now()
+	}
+	l.confirmed.Store(&sent)
+	l.held, l.end = context.WithCancelCause(l.client.lifetime)
+	renewed := make(chan struct{}, 1)
+	go l.renew(renewed)
+	go l.watch(renewed)
+	// This reports the loss even while a renewal hangs.
+	go l.awaitAge(l.validFor())
+	return nil
+}
+
+// awaitAge waits until the last successful request has this age. It reports whether the lock is still held.
+func (l *Lock) awaitAge(age time.Duration) bool {
+	for {
+		left := age - l.age()
+		if isHeld := l.Err() == nil; !isHeld || (left <= 0 && l.age() >= age) {
+			return isHeld
+		}
+		_ = l.client.sleep(l.held, min(left, clockCheckInterval))
+	}
+}
+
+// renew runs until the lock is no longer held.
+func (l *Lock) renew(renewed chan<- struct{}) {
+	for failures := 0; l.awaitAge(l.ttl / 3); {
+		sent := currentInstant()
 		switch isRenewed, err := l.touch(l.held); {
 		case l.Err() != nil:
 			return
 		case err != nil:
 			failures++
+			_ = l.client.sleep(l.held, backoffOf(failures, retryMin, min(retryMax, l.ttl/10)))
 		case !isRenewed:
-			l.lose("its key has expired, or was deleted or overwritten")
+			l.lose(keyIsGone)
 		default:
 			failures = 0
 			l.confirmed.Store(&sent)
-			timer.Reset(l.validFor() - l.age())
+			signal(renewed)
 		}
 	}
+}
+
+const keyIsGone = "its key has expired, or was deleted or overwritten"
+
+// watch ends the lock as soon as its key is gone. A watch that fails starts again after the next renewal.
+func (l *Lock) watch(renewed <-chan struct{}) {
+	_ = l.client.sleep(l.held, watchHolderAfter)
+	for l.held.Err() == nil {
+		err := l.awaitKeyGone(true)
+		if errors.Is(err, ErrUnimplemented) {
+			err = l.awaitKeyGone(false)
+		}
+		if err == nil {
+			l.lose(keyIsGone)
+		}
+		select {
+		case <-renewed:
+		case <-l.held.Done():
+		}
+	}
+}
+
+func (l *Lock) awaitKeyGone(withExpiries bool) error {
+	request := WatchRequest{Keys: []string{l.key}, Initial: true, ProgressInterval: time.Second, Expiries: withExpiries}
+	hasKey := false
+	for batch, err := range l.session.Watch(l.held, request) {
+		if err != nil {
+			return err
+		}
+		hasKey = hasKey && !batch.Reset
+		for _, change := range batch.Changes {
+			if order := change.Version.Compare(l.token); order >= 0 {
+				hasKey = order == 0 && change.Kind != ChangeExpire
+			}
+		}
+		// Until there is a cursor, the key may still arrive.
+		if !hasKey && batch.Cursor != "" {
+			break
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package norikv
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +12,7 @@ import (
 
 const (
 	lockTTL     = 3 * time.Second
-	acquisition = `checks {kind: KIND_ABSENT key: "l"} writes {kind: KIND_PUT key: "l" value: "me" ttl_ms: 3000}`
+	acquisition = `checks {kind: KIND_ABSENT key: "l"} writes {kind: KIND_PUT key: "l" value: "me" ttl_ms: 3000} lock {}`
 	renewal     = `checks {kind: KIND_VERSION key: "l" version {term: 1 index: 5}}
 		writes {kind: KIND_TOUCH key: "l" ttl_ms: 3000}`
 	granted  = "writes {version {term: 1 index: 5}}"
@@ -56,7 +57,7 @@ func (w *network) serveHolder(expiresAt time.Time) time.Time {
 		result.Statuses, result.Values = []byte{0}, [][]byte{nil}
 		result.ExpiryRows, result.ExpiriesMs = []uint32{0}, []float64{float64(expiresAt.UnixMilli())}
 	}
-	n.results <- result
+	n.respond(frame, result)
 	return time.Now()
 }
 
@@ -124,11 +125,19 @@ func TestLockEndsWithARejectedRenewalAPauseOrItsClient(t *testing.T) {
 		for _, query := range []func(*Lock) error{(*Lock).Err, func(l *Lock) error { return l.Context().Err() }} {
 			lock = w.hold(db)
 			synctest.Wait()
-			lock.confirmed.Store(new(time.Now().Add(-lockTTL)))
+			lock.confirmed.Store(&instant{monotonic: time.Now().Add(-lockTTL), wall: time.Now()})
 			if query(lock) == nil {
 				w.Error("the lock is held after a pause")
 			}
 		}
+
+		// After a suspend, only the wall clock has advanced.
+		lock = w.hold(db)
+		synctest.Wait()
+		since := time.Now()
+		lock.confirmed.Store(&instant{monotonic: since, wall: since.Add(-lockTTL)})
+		<-lock.Context().Done()
+		w.wantElapsed(since, clockCheckInterval)
 
 		lock = w.hold(db)
 		db.Close()
@@ -235,5 +244,54 @@ func TestWaitForALockEndsWithItsContextOrAPermanentError(t *testing.T) {
 		n.server.Stop()
 		wantCode(w.T, (<-result).err, ErrDeadlineExceeded)
 		w.wantElapsed(since, 3*defaultTimeout)
+	})
+}
+
+func TestRenewalsDoNotWaitForTheCallsOfTheApplication(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect(WithPendingOperationsMax(1))
+		lock := w.hold(db)
+		w.put(db, "unanswered")
+		w.arrival()
+		for range 4 {
+			w.serveTxn(renewal, granted)
+		}
+		w.wantSuccess(lock.Err())
+	})
+}
+
+// lockChange is a watch response with one change of the lock's key.
+func lockChange(kind, index int) string {
+	return fmt.Sprintf(`kinds: "\%d" keys: "l" values: "" terms: 1 indexes: %d expiries: true `, kind, index)
+}
+
+func TestHolderLearnsFromItsWatchThatTheKeyIsGone(t *testing.T) {
+	for _, last := range []string{lockChange(1, 6), lockChange(2, 6), lockChange(4, 5), "reset: true expiries: true"} {
+		simulate(t, oneNode, func(w *network) {
+			lock, stream := w.hold(w.connect()), w.nextWatch()
+			stream.send("reset: true expiries: true")
+			stream.send(lockChange(1, 5))
+			stream.send(lockChange(4, 4))
+			stream.send(lockChange(3, 5) + `cursor: "c1"`)
+			synctest.Wait()
+			w.wantSuccess(lock.Err())
+			stream.send(last + ` cursor: "c2"`)
+			synctest.Wait()
+			wantError(w.T, lock.Err(), ErrLockLost, "deleted")
+		})
+	}
+}
+
+func TestHolderOutlastsAnOldNodeAndAFailedWatch(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		lock := w.hold(w.connect())
+		w.nextWatch().send("reset: true")
+		plain := w.nextWatch()
+		plain.fail(norikvpb.ErrorCode_ERROR_CODE_COMPACTED)
+		w.serveTxn(renewal, granted)
+		if again := w.nextWatch(); plain.request.Expiries || !again.request.Expiries {
+			w.Errorf("the requests are %v and %v", plain.request, again.request)
+		}
+		w.wantSuccess(lock.Err())
 	})
 }

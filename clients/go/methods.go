@@ -50,6 +50,9 @@ type Result struct {
 // Put writes a value and returns its version.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
 	put := Put(key, value, options...)
+	if put.err == nil && put.row.keepsTTL {
+		return c.putKeepingTTL(ctx, put.row)
+	}
 	result, err := c.write(ctx, put)
 	return result.Version, err
 }
@@ -148,6 +151,9 @@ func Put(key string, value []byte, options ...PutOption) Operation {
 	if put.row.ifAbsent && put.row.hasVersion {
 		put.err = invalid("IfAbsent and IfVersion are mutually exclusive")
 	}
+	if put.row.keepsTTL && put.row.ttlMs > 0 {
+		put.err = invalid("TTL and KeepTTL are mutually exclusive")
+	}
 	return put
 }
 
@@ -241,13 +247,16 @@ func (c *Client) runEach(ctx context.Context, rows []row, like operation) []oper
 }
 
 // exchange runs a row that carries an encoded request, and decodes its result into response.
-func (c *Client) exchange(ctx context.Context, kind byte, key string, request, response proto.Message) error {
+func (c *Client) exchange(
+	ctx context.Context, kind byte, key string, demands demands, request, response proto.Message,
+) error {
 	encoded, err := proto.Marshal(request)
 	if err != nil {
 		return &Error{Code: ErrInternal, Message: "Cannot encode the request: " + err.Error()}
 	}
 	s := c.newSingle(row{kind: kind, key: key, value: encoded})
 	defer c.free(s)
+	s.operation.demands = demands
 	if s.operation.bytes() > atomicBytesMax {
 		return invalid("The request has %d bytes; the limit is 2 MiB", s.operation.bytes())
 	}
@@ -272,6 +281,9 @@ func rowsOf(operations []Operation) ([]row, error) {
 		}
 		if !each.row.isPutOrDelete() {
 			return nil, invalid("operation %d is an increment or a touch, which a batch cannot hold; use Txn", i)
+		}
+		if each.row.keepsTTL {
+			return nil, invalid("operation %d has KeepTTL, which a batch does not support; use Txn or Put", i)
 		}
 		rows[i] = each.row
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,6 +33,8 @@ type node struct {
 	address string
 	frames  chan *norikvpb.OperationFrame
 	results chan *norikvpb.ResultFrame
+	// origins maps each frame to the origin of its stream. A client with locks has two streams.
+	origins sync.Map
 	// views takes the views after the first. nil ends the watch.
 	views chan *norikvpb.ClusterView
 	// cut ends the stream.
@@ -119,18 +122,24 @@ func (n *node) serve(_ any, stream grpc.ServerStream) error {
 	if err := stream.SendHeader(nil); err != nil {
 		return err
 	}
+	results := make(chan *norikvpb.ResultFrame)
 	go func() {
 		for {
 			frame := new(norikvpb.OperationFrame)
 			if stream.RecvMsg(frame) != nil {
 				return
 			}
+			n.origins.Store(frame, origin{results, stream.Context().Done()})
 			n.frames <- frame
 		}
 	}()
 	for {
 		select {
 		case response := <-n.results:
+			if err := stream.SendMsg(response); err != nil {
+				return err
+			}
+		case response := <-results:
 			if err := stream.SendMsg(response); err != nil {
 				return err
 			}
@@ -168,6 +177,23 @@ func (n *node) serveWatch(_ any, stream grpc.ServerStream) error {
 	}
 }
 
+type origin struct {
+	results chan<- *norikvpb.ResultFrame
+	ended   <-chan struct{}
+}
+
+// respond sends a result on the stream of the frame.
+func (n *node) respond(frame *norikvpb.OperationFrame, result *norikvpb.ResultFrame) {
+	from, ok := n.origins.Load(frame)
+	if !ok {
+		from = origin{results: n.results}
+	}
+	select {
+	case from.(origin).results <- result:
+	case <-from.(origin).ended:
+	}
+}
+
 // answer responds to a frame with one transaction.
 func (n *node) answer(frame *norikvpb.OperationFrame, response *norikvpb.TxnResponse) {
 	n.value(frame, must(proto.Marshal(response)))
@@ -183,15 +209,15 @@ func (n *node) done(frame *norikvpb.OperationFrame) {
 			response.Values = append(response.Values, []byte("value of "+string(frame.Keys[i])))
 		}
 	}
-	n.results <- response
+	n.respond(frame, response)
 }
 
 func (n *node) value(frame *norikvpb.OperationFrame, value []byte) {
-	n.results <- &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{0}, Indexes: []float64{6},
-		Term: 1, Values: [][]byte{value}}
+	n.respond(frame, &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{0}, Indexes: []float64{6},
+		Term: 1, Values: [][]byte{value}})
 }
 
 func (n *node) fail(frame *norikvpb.OperationFrame, detail *norikvpb.ErrorDetail) {
-	n.results <- &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{2}, Indexes: []float64{0},
-		Errors: []*norikvpb.ErrorDetail{detail}}
+	n.respond(frame, &norikvpb.ResultFrame{Ids: []uint32{frame.FirstId}, Statuses: []byte{2}, Indexes: []float64{0},
+		Errors: []*norikvpb.ErrorDetail{detail}})
 }

@@ -30,6 +30,7 @@ type row struct {
 	value []byte
 	// For writes.
 	ttlMs      uint64
+	keepsTTL   bool
 	ifAbsent   bool
 	hasVersion bool
 	ifVersion  Version
@@ -44,6 +45,14 @@ func (r *row) isPutOrDelete() bool { return r.kind == kindPut || r.kind == kindD
 
 func (r *row) hasCondition() bool { return r.ifAbsent || r.hasVersion }
 
+// demands is what an encoded request asks of a node.
+type demands struct {
+	// revision is the lowest protocol revision that supports the request.
+	revision uint32
+	// wait is how long a healthy node may hold it.
+	wait time.Duration
+}
+
 // operation is the unit of sending and retrying: one row, or the rows of an atomic batch.
 type operation struct {
 	rows           []row
@@ -52,6 +61,7 @@ type operation struct {
 	withExpiry     bool
 	deadline       time.Time
 	call           *call
+	demands
 
 	// Guarded by core.mu while the operation is queued or in flight.
 
@@ -95,10 +105,6 @@ type attempt struct {
 func (o *operation) mayBeApplied() bool { return o.ambiguous || (len(o.overdue) > 0 && o.isWrite()) }
 
 func (o *operation) isWrite() bool { return o.rows[0].isPutOrDelete() || o.rows[0].kind == kindTxn }
-
-func (o *operation) isTxn() bool {
-	return o.rows[0].kind == kindTxn || o.rows[0].kind == kindReadOnlyTxn
-}
 
 // returnsValue reports whether a successful result has an element in the column of values.
 func (o *operation) returnsValue() bool { return !o.rows[0].isPutOrDelete() }

@@ -6,7 +6,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// PutOption is [TTL], [IfAbsent] or [IfVersion].
+// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion].
 type PutOption interface {
 	// The embedding lets TTL apply to increments.
 	IncrementOption

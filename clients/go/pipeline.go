@@ -189,9 +189,10 @@ func (p *pipeline) take(now time.Time) *norikvpb.OperationFrame {
 			notify(c.settle(o, &Error{Code: ErrUnavailable, Message: message, final: true}, nil))
 			continue
 		}
-		if o.isTxn() && p.revision < txnRevision {
-			// The node would reject the whole frame and end the stream.
-			message := fmt.Sprintf("The node at %s does not support transactions; upgrade all nodes", p.address)
+		if p.revision < o.revision {
+			// The node would reject the request as invalid, or even end the stream.
+			message := fmt.Sprintf("The node at %s does not support %s; upgrade all nodes",
+				p.address, revisionFeatures[o.revision])
 			notify(c.settle(o, &Error{Code: ErrUnimplemented, Message: message}, nil))
 			continue
 		}

@@ -41,7 +41,7 @@ func (c *Client) Scan(ctx context.Context, keys Range, options ...ReadOption) it
 				request.Limit = uint32(min(left, pageEntries))
 			}
 			page := new(norikvpb.ScanResponse)
-			if err = c.exchange(ctx, kindScan, "", request, page); err != nil {
+			if err = c.exchange(ctx, kindScan, "", demands{}, request, page); err != nil {
 				break
 			}
 			if request.WithExpiry && len(page.Entries) > 0 && page.Entries[0].ExpiresAtMs == nil {

@@ -9,10 +9,13 @@ import (
 )
 
 const (
-	// txnRevision is the first protocol revision with transactions.
+	// The first protocol revisions with transactions, and with KeepTTL.
 	txnRevision      = 1
+	keepTTLRevision  = 2
 	txnOperationsMax = 1000
 )
+
+var revisionFeatures = [...]string{txnRevision: "transactions", keepTTLRevision: "KeepTTL"}
 
 // Check is a condition of a transaction. Create it with [HasVersion], [Absent], [Present] or [Lock.Check].
 type Check struct {
@@ -91,6 +94,8 @@ type Txn struct {
 	request norikvpb.TxnRequest
 	// err is the first invalid argument.
 	err error
+	// ticket is the place in a lock's queue that Commit has received.
+	ticket uint64
 }
 
 // Txn starts a transaction, which checks, reads and writes several keys in one atomic step. The keys must share a
@@ -144,6 +149,9 @@ func (o *Operation) encode(message *norikvpb.TxnWrite) error {
 	switch o.row.kind {
 	case kindPut:
 		message.Kind = norikvpb.TxnWrite_KIND_PUT
+		if o.row.keepsTTL {
+			message.Kind = norikvpb.TxnWrite_KIND_PUT_KEEP_TTL
+		}
 	case kindDelete:
 		message.Kind = norikvpb.TxnWrite_KIND_DELETE
 	case kindIncrement:
@@ -184,13 +192,24 @@ func (t *Txn) Commit() (TxnResult, error) {
 		kind = kindTxn
 	}
 	response := new(norikvpb.TxnResponse)
-	if err := t.client.exchange(t.ctx, kind, t.firstKey(), request, response); err != nil {
+	if err := t.client.exchange(t.ctx, kind, t.firstKey(), t.demands(), request, response); err != nil {
 		return TxnResult{}, err
 	}
 	if response.Failure != nil {
+		t.ticket = response.Failure.Ticket
 		return t.rejection(response.Failure)
 	}
 	return t.success(response)
+}
+
+func (t *Txn) demands() demands {
+	d := demands{revision: txnRevision, wait: waitOf(t.request.Lock)}
+	for _, write := range t.request.Writes {
+		if write.Kind == norikvpb.TxnWrite_KIND_PUT_KEEP_TTL {
+			d.revision = keepTTLRevision
+		}
+	}
+	return d
 }
 
 func (t *Txn) firstKey() string {

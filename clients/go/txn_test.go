@@ -29,6 +29,10 @@ func (w *network) serveTxn(request, response string) *norikvpb.OperationFrame {
 	}
 	got := new(norikvpb.TxnRequest)
 	w.wantSuccess(proto.Unmarshal(frame.Txns[0], got))
+	if got.Lock != nil {
+		// It is random.
+		got.Lock.Waiter = nil
+	}
 	if request != "" && !proto.Equal(got, parsed(new(norikvpb.TxnRequest), request)) {
 		w.Errorf("the transaction is %v, want %s", got, request)
 	}

@@ -21,8 +21,8 @@ const (
 // [ErrOutcomeUnknown].
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
-// [ErrInvalidArgument]; return []byte{} for an empty one. The only option is [TTL]. Without it, the key no longer
-// expires. current has the key's expiry, but the returned entry does not.
+// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL] and [KeepTTL]. Without either, the key
+// no longer expires. current has the key's expiry, but the returned entry does not.
 func (c *Client) Update(
 	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...PutOption,
 ) (Entry, error) {

@@ -29,6 +29,9 @@ type WatchRequest struct {
 	Cursor string
 	// ProgressInterval is how often an idle stream proves that it is alive: from 200ms to 1 minute. 0 means 5 seconds.
 	ProgressInterval time.Duration
+	// Expiries also delivers a [ChangeExpire] for each key that expires. The watch fails with [ErrUnimplemented] if a
+	// node is too old, or holds the feature level.
+	Expiries bool
 }
 
 // WatchBatch is one step of a watch. The caller may keep and modify it.
@@ -57,17 +60,19 @@ type ChangeKind string
 const (
 	// ChangePut is a put or an increment.
 	ChangePut ChangeKind = "put"
-	// ChangeDelete is the deletion of an existing key. Expiry causes no change.
+	// ChangeDelete is the deletion of an existing key.
 	ChangeDelete ChangeKind = "delete"
 	// ChangeTouch is a new expiry. The version stays the same.
 	ChangeTouch ChangeKind = "touch"
+	// ChangeExpire is the expiry of a key, with the version and expiry that it had. See [WatchRequest.Expiries].
+	ChangeExpire ChangeKind = "expire"
 )
 
 // changeKinds is indexed by the kind in a response.
-var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch}
+var changeKinds = [256]ChangeKind{1: ChangePut, 2: ChangeDelete, 3: ChangeTouch, 4: ChangeExpire}
 
-// Watch iterates over the changes of keys and prefixes. Order is per shard, and expiry causes no change: use
-// [Entry.ExpiresAt].
+// Watch iterates over the changes of keys and prefixes. Order is per shard, and expiry causes a change only with
+// [WatchRequest.Expiries].
 //
 //	for batch, err := range db.Watch(ctx, norikv.WatchRequest{Prefixes: []string{"config:"}, Initial: true}) {
 //		if err != nil {
@@ -117,6 +122,7 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 	}
 	message := &norikvpb.WatchRequest{
 		Initial:            r.Initial,
+		Expiries:           r.Expiries,
 		Cursor:             cursor,
 		ProgressIntervalMs: uint32(interval.Milliseconds()),
 	}
@@ -136,7 +142,7 @@ func (r WatchRequest) encode() (*norikvpb.WatchRequest, error) {
 }
 
 // batchOf converts a response, and takes over its keys and values.
-func batchOf(response *norikvpb.WatchResponse) (WatchBatch, *Error) {
+func batchOf(response *norikvpb.WatchResponse, withExpiries bool) (WatchBatch, *Error) {
 	count, expiries := len(response.Kinds), response.ExpiriesMs
 	if len(response.Keys) != count || len(response.Values) != count || len(response.Terms) != count ||
 		len(response.Indexes) != count || (len(expiries) != 0 && len(expiries) != count) {
@@ -145,7 +151,7 @@ func batchOf(response *norikvpb.WatchResponse) (WatchBatch, *Error) {
 	changes := make([]Change, 0, count)
 	for i, kind := range response.Kinds {
 		change := Change{Kind: changeKinds[kind]}
-		if change.Kind == "" {
+		if change.Kind == "" || (change.Kind == ChangeExpire && !withExpiries) {
 			continue
 		}
 		change.Key = stringOf(response.Keys[i])

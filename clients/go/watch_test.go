@@ -278,3 +278,58 @@ func TestInvalidWatchIsRejected(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchWithExpiriesRequiresTheConfirmationOnEveryStream(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		steps := w.watch(w.Context(), w.connect(), WatchRequest{Keys: []string{"l"}, Expiries: true})
+		stream := w.nextWatch()
+		stream.send(lockChange(4, 5) + `expiries_ms: 9 cursor: "c1"`)
+		w.wantBatch(steps, WatchBatch{Cursor: "c1", Changes: []Change{
+			{ChangeExpire, Entry{Key: "l", Version: Version{1, 5}, ExpiresAt: time.UnixMilli(9)}},
+		}})
+		stream.end <- nil
+		w.wantBatch(steps, WatchBatch{Cursor: "c1"})
+		w.nextWatch().send(`cursor: "c2"`)
+		wantError(w.T, (<-steps).err, ErrUnimplemented, "expiry events")
+	})
+}
+
+func TestBufferedBatchesAreNotSyncedAfterAPauseOfTheConsumer(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		steps, stream := w.watch(w.Context(), w.connect(), anyKey), w.nextWatch()
+		for _, pause := range []time.Duration{0, time.Second, 0} {
+			for i := range 10 {
+				stream.send(fmt.Sprintf(`cursor: "%d" synced: true`, i))
+			}
+			time.Sleep(pause)
+			for i := range 10 {
+				w.wantBatch(steps, WatchBatch{Cursor: fmt.Sprint(i), Synced: pause == 0 || i == 0 || i == 9})
+			}
+		}
+	})
+}
+
+func TestRunningWatchEndsOnlyWhenItsClusterStaysReplaced(t *testing.T) {
+	countWarnings(t)
+	simulate(t, oneNode, func(w *network) {
+		steps, n := w.watch(w.Context(), w.connect(), anyKey), w.nodes[0]
+		replace := func() {
+			stream := w.nextWatch()
+			stream.send(`cursor: "c" synced: true`)
+			w.wantBatch(steps, WatchBatch{Cursor: "c", Synced: true})
+			n.cluster.Store(foreignCluster)
+			n.cut <- struct{}{}
+			stream.end <- nil
+			w.wantBatch(steps, WatchBatch{Cursor: "c"})
+		}
+		replace()
+		time.Sleep(clusterGoneAfter * 2 / 3)
+		n.cluster.Store(ownCluster)
+		replace()
+		since := time.Now()
+		wantCode(w.T, (<-steps).err, ErrClusterMismatch)
+		if time.Since(since) < clusterGoneAfter {
+			w.Errorf("the watch has ended after %v", time.Since(since))
+		}
+	})
+}

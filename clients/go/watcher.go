@@ -22,6 +22,8 @@ const (
 	silentIntervals = 3
 	// Consecutive timeouts double that time, at most this often.
 	doublingsMax = 6
+	// A running watch ends when only nodes of another cluster have been reachable for this long.
+	clusterGoneAfter = 15 * time.Second
 )
 
 var (
@@ -35,8 +37,8 @@ var (
 //
 //  1. Choose a node whose pipeline has verified the cluster ID.
 //  2. Open Kv.Watch on a connection from the node's watchPool.
-//  3. Receive a response, yield it, and repeat. Nothing is read while the consumer runs, so HTTP/2 flow control stops
-//     the node, and that time does not count as silence.
+//  3. Receive a response, yield it, and repeat. The watchReader waits while the consumer runs, so HTTP/2 flow control
+//     stops the node, and that time does not count as silence.
 //  4. After a transient error, report the interruption, back off, and continue at step 1 with another node.
 //
 // Invariant: request.Cursor is the cursor of the last batch that was yielded, so a new stream neither skips nor repeats
@@ -58,6 +60,8 @@ type watcher struct {
 	// failures and timeouts are counted since the watch was last synced. On a slow link, each stream may deliver a
 	// small response before a large one times out.
 	failures, timeouts int
+	// foreignSince is since when every attempt has failed with ErrClusterMismatch, or zero.
+	foreignSince time.Time
 }
 
 // run returns the error that ends the watch, or nil if the consumer has left its loop.
@@ -77,7 +81,7 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		}
 		isUnauthenticated := failure.Code == ErrUnauthenticated
-		if !failure.isTransient() && (!isUnauthenticated || w.wasUnauthenticated) {
+		if !w.awaitsOwnCluster(failure) && !failure.isTransient() && (!isUnauthenticated || w.wasUnauthenticated) {
 			return failure
 		}
 		w.wasUnauthenticated = isUnauthenticated
@@ -93,6 +97,17 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// awaitsOwnCluster reports whether a running watch should outlast a cluster mismatch. One endpoint may be foreign while
+// the others restart.
+func (w *watcher) awaitsOwnCluster(failure *Error) bool {
+	if failure.Code != ErrClusterMismatch || w.last == nil {
+		w.foreignSince = time.Time{}
+		return false
+	}
+	w.foreignSince = cmp.Or(w.foreignSince, time.Now())
+	return time.Since(w.foreignSince) < clusterGoneAfter
 }
 
 // ending returns an error if the client is closed or ctx is done. failure is why the last stream has ended.
@@ -136,22 +151,28 @@ func (w *watcher) stream(ctx context.Context) *Error {
 	})
 	stream, err := w.open(ctx, connection.ClientConn, cluster)
 	opening.Stop()
-	for err == nil {
-		response := new(norikvpb.WatchResponse)
+	if err != nil {
+		return w.failureOf(ctx, err)
+	}
+	reader := readWatch(ctx, stream, connection.received)
+	for {
 		timer.Reset(silence << doublings)
-		err = stream.RecvMsg(response)
+		response, err := reader.next()
 		timer.Stop()
 		// gRPC returns buffered responses even after a cancellation.
 		if err = cmp.Or(err, ctx.Err(), w.client.lifetime.Err()); err != nil {
-			break
+			return w.failureOf(ctx, err)
 		}
-		batch, failure := batchOf(response)
+		if w.request.Expiries && !response.Expiries {
+			message := fmt.Sprintf("The node at %s does not support expiry events; upgrade all nodes", w.node.address)
+			return &Error{Code: ErrUnimplemented, Message: message}
+		}
+		batch, failure := batchOf(response, w.request.Expiries)
 		if failure != nil || !w.received(batch) {
 			return failure
 		}
 		doublings = min(w.timeouts, doublingsMax)
 	}
-	return w.failureOf(ctx, err)
 }
 
 // choose sets w.node to the node in the best state of health, other than the last one if possible. A watch of one key

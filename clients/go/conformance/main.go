@@ -26,6 +26,7 @@ type request struct {
 	Keys        [][]byte  `json:"keys"`
 	Value       []byte    `json:"value"`
 	TTLMs       *float64  `json:"ttlMs"`
+	KeepTTL     bool      `json:"keepTtl"`
 	IfAbsent    bool      `json:"ifAbsent"`
 	IfVersion   *string   `json:"ifVersion"`
 	Consistency string    `json:"consistency"`
@@ -52,6 +53,7 @@ type request struct {
 	Name               string   `json:"name"`
 	Prefixes           [][]byte `json:"prefixes"`
 	Initial            bool     `json:"initial"`
+	Expiries           bool     `json:"expiries"`
 	Cursor             string   `json:"cursor"`
 	ProgressIntervalMs int      `json:"progressIntervalMs"`
 	Try                bool     `json:"try"`
@@ -113,6 +115,9 @@ func (r request) forPut() ([]norikv.PutOption, error) {
 			return nil, err
 		}
 		options = append(options, norikv.TTL(ttl))
+	}
+	if r.KeepTTL {
+		options = append(options, norikv.KeepTTL())
 	}
 	if r.IfAbsent {
 		options = append(options, norikv.IfAbsent())

@@ -24,7 +24,7 @@ func openWatch(db *norikv.Client, r request) *watch {
 	w := &watch{batches: make(chan norikv.WatchBatch), cancel: cancel}
 	selection := norikv.WatchRequest{
 		Keys: stringsOf(r.Keys), Prefixes: stringsOf(r.Prefixes), Initial: r.Initial, Cursor: r.Cursor,
-		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond,
+		ProgressInterval: time.Duration(r.ProgressIntervalMs) * time.Millisecond, Expiries: r.Expiries,
 	}
 	go func() {
 		defer close(w.batches)

@@ -73,7 +73,7 @@ func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnCheck_Kind.Descriptor instead.
 func (TxnCheck_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{10, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type TxnWrite_Kind int32
@@ -86,6 +86,9 @@ const (
 	TxnWrite_KIND_INCREMENT TxnWrite_Kind = 3
 	// Replaces the expiry of an existing key, and keeps its value and version.
 	TxnWrite_KIND_TOUCH TxnWrite_Kind = 4
+	// A put that keeps the key's expiry, and has no `ttl_ms`. An absent key gets no expiry. A node whose ClusterView
+	// has a `protocol_revision` below 2 rejects it with INVALID_ARGUMENT.
+	TxnWrite_KIND_PUT_KEEP_TTL TxnWrite_Kind = 5
 )
 
 // Enum value maps for TxnWrite_Kind.
@@ -96,13 +99,15 @@ var (
 		2: "KIND_DELETE",
 		3: "KIND_INCREMENT",
 		4: "KIND_TOUCH",
+		5: "KIND_PUT_KEEP_TTL",
 	}
 	TxnWrite_Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED": 0,
-		"KIND_PUT":         1,
-		"KIND_DELETE":      2,
-		"KIND_INCREMENT":   3,
-		"KIND_TOUCH":       4,
+		"KIND_UNSPECIFIED":  0,
+		"KIND_PUT":          1,
+		"KIND_DELETE":       2,
+		"KIND_INCREMENT":    3,
+		"KIND_TOUCH":        4,
+		"KIND_PUT_KEEP_TTL": 5,
 	}
 )
 
@@ -130,7 +135,7 @@ func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnWrite_Kind.Descriptor instead.
 func (TxnWrite_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type TxnFailure_Reason int32
@@ -185,7 +190,7 @@ func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnFailure_Reason.Descriptor instead.
 func (TxnFailure_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{13, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type PutRequest struct {
@@ -834,7 +839,10 @@ type TxnRequest struct {
 	Reads  [][]byte    `protobuf:"bytes,2,rep,name=reads,proto3" json:"reads,omitempty"`
 	Writes []*TxnWrite `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
 	// See PutRequest. Ignored in an OperationFrame, which has columns for it.
-	Identity      *WriteIdentity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity *WriteIdentity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
+	// Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
+	// that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
+	Lock          *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -897,6 +905,86 @@ func (x *TxnRequest) GetIdentity() *WriteIdentity {
 	return nil
 }
 
+func (x *TxnRequest) GetLock() *LockWait {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+// One poll of a lock's queue. docs/locks.md has the protocol.
+type LockWait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 random bytes, the same in all polls of one wait. Empty: do not join the queue, and fail if it has waiters.
+	Waiter []byte `protobuf:"bytes,1,opt,name=waiter,proto3" json:"waiter,omitempty"`
+	// The waiter's place, from `TxnFailure.ticket`. With 0 it joins at the end, and `wait_ms` is ignored.
+	Ticket uint64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// How long the leader may hold the request until it is the waiter's turn. At most 2,000 ms are used.
+	WaitMs uint32 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// Leaves the queue, and releases the lock if this waiter was given it. The waiter must not use the lock afterwards.
+	Leave         bool `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockWait) Reset() {
+	*x = LockWait{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockWait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockWait) ProtoMessage() {}
+
+func (x *LockWait) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
+func (*LockWait) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LockWait) GetWaiter() []byte {
+	if x != nil {
+		return x.Waiter
+	}
+	return nil
+}
+
+func (x *LockWait) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
+func (x *LockWait) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *LockWait) GetLeave() bool {
+	if x != nil {
+		return x.Leave
+	}
+	return false
+}
+
 type TxnCheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          TxnCheck_Kind          `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.TxnCheck_Kind" json:"kind,omitempty"`
@@ -908,7 +996,7 @@ type TxnCheck struct {
 
 func (x *TxnCheck) Reset() {
 	*x = TxnCheck{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	mi := &file_norikv_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1008,7 @@ func (x *TxnCheck) String() string {
 func (*TxnCheck) ProtoMessage() {}
 
 func (x *TxnCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	mi := &file_norikv_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1021,7 @@ func (x *TxnCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnCheck.ProtoReflect.Descriptor instead.
 func (*TxnCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TxnCheck) GetKind() TxnCheck_Kind {
@@ -977,7 +1065,7 @@ type TxnWrite struct {
 
 func (x *TxnWrite) Reset() {
 	*x = TxnWrite{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[11]
+	mi := &file_norikv_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1077,7 @@ func (x *TxnWrite) String() string {
 func (*TxnWrite) ProtoMessage() {}
 
 func (x *TxnWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[11]
+	mi := &file_norikv_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1090,7 @@ func (x *TxnWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWrite.ProtoReflect.Descriptor instead.
 func (*TxnWrite) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TxnWrite) GetKind() TxnWrite_Kind {
@@ -1068,7 +1156,7 @@ type TxnResponse struct {
 
 func (x *TxnResponse) Reset() {
 	*x = TxnResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[12]
+	mi := &file_norikv_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1168,7 @@ func (x *TxnResponse) String() string {
 func (*TxnResponse) ProtoMessage() {}
 
 func (x *TxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[12]
+	mi := &file_norikv_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1181,7 @@ func (x *TxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse.ProtoReflect.Descriptor instead.
 func (*TxnResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TxnResponse) GetFailure() *TxnFailure {
@@ -1123,14 +1211,16 @@ type TxnFailure struct {
 	Reason TxnFailure_Reason      `protobuf:"varint,1,opt,name=reason,proto3,enum=norikv.v1.TxnFailure_Reason" json:"reason,omitempty"`
 	Index  uint32                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// The key's version. Absent if the key does not exist.
-	Current       *Version `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
+	Current *Version `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
+	// For a request with `lock`: the waiter's place in the queue, below 2^53. 0: it is not queued.
+	Ticket        uint64 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnFailure) Reset() {
 	*x = TxnFailure{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[13]
+	mi := &file_norikv_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1232,7 @@ func (x *TxnFailure) String() string {
 func (*TxnFailure) ProtoMessage() {}
 
 func (x *TxnFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[13]
+	mi := &file_norikv_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1245,7 @@ func (x *TxnFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnFailure.ProtoReflect.Descriptor instead.
 func (*TxnFailure) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TxnFailure) GetReason() TxnFailure_Reason {
@@ -1179,6 +1269,13 @@ func (x *TxnFailure) GetCurrent() *Version {
 	return nil
 }
 
+func (x *TxnFailure) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
+}
+
 type TxnWriteResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key's new version, the version of a deletion, or the unchanged version of a touched key.
@@ -1195,7 +1292,7 @@ type TxnWriteResult struct {
 
 func (x *TxnWriteResult) Reset() {
 	*x = TxnWriteResult{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[14]
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1304,7 @@ func (x *TxnWriteResult) String() string {
 func (*TxnWriteResult) ProtoMessage() {}
 
 func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[14]
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1317,7 @@ func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWriteResult.ProtoReflect.Descriptor instead.
 func (*TxnWriteResult) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TxnWriteResult) GetVersion() *Version {
@@ -1263,13 +1360,15 @@ type WatchRequest struct {
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// The longest time between two responses: from 200 to 60,000. 0 means the default of 5,000.
 	ProgressIntervalMs uint32 `protobuf:"varint,5,opt,name=progress_interval_ms,json=progressIntervalMs,proto3" json:"progress_interval_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Also sends a change when a key expires. An older node ignores this field: see `WatchResponse.expiries`.
+	Expiries      bool `protobuf:"varint,6,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1380,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1393,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchRequest) GetKeys() [][]byte {
@@ -1332,16 +1431,23 @@ func (x *WatchRequest) GetProgressIntervalMs() uint32 {
 	return 0
 }
 
+func (x *WatchRequest) GetExpiries() bool {
+	if x != nil {
+		return x.Expiries
+	}
+	return false
+}
+
 // Changes, encoded as columns with one element per change. A response may have none. The changes of one transaction or
 // atomic batch are in one response.
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One byte per change: 1 put, 2 delete, 3 touch. A caller must skip changes of other kinds.
+	// One byte per change: 1 put, 2 delete, 3 touch, 4 expire. A caller must skip changes of other kinds.
 	Kinds []byte   `protobuf:"bytes,1,opt,name=kinds,proto3" json:"kinds,omitempty"`
 	Keys  [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Empty except for a put.
 	Values [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
-	// Versions, as in TxnWriteResult.
+	// Versions, as in TxnWriteResult. An expire has the version and the expiry of the value that expired.
 	Terms   []float64 `protobuf:"fixed64,4,rep,packed,name=terms,proto3" json:"terms,omitempty"`
 	Indexes []float64 `protobuf:"fixed64,5,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
 	// Unix milliseconds of cluster time; 0 means never. The column is empty if no key expires.
@@ -1357,13 +1463,15 @@ type WatchResponse struct {
 	Reset_ bool `protobuf:"varint,9,opt,name=reset,proto3" json:"reset,omitempty"`
 	// The number of watched Raft groups whose changes are delayed because they have no reachable leader.
 	UnreachableGroups uint32 `protobuf:"varint,10,opt,name=unreachable_groups,json=unreachableGroups,proto3" json:"unreachable_groups,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Set in every response of a stream that sends expiries. If they were requested and it is not, the node is too old.
+	Expiries      bool `protobuf:"varint,11,opt,name=expiries,proto3" json:"expiries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1483,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1496,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchResponse) GetKinds() []byte {
@@ -1461,6 +1569,13 @@ func (x *WatchResponse) GetUnreachableGroups() uint32 {
 	return 0
 }
 
+func (x *WatchResponse) GetExpiries() bool {
+	if x != nil {
+		return x.Expiries
+	}
+	return false
+}
+
 // Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
 // row. A sparse column lists its rows in strictly ascending order.
 //
@@ -1520,7 +1635,7 @@ type OperationFrame struct {
 
 func (x *OperationFrame) Reset() {
 	*x = OperationFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1647,7 @@ func (x *OperationFrame) String() string {
 func (*OperationFrame) ProtoMessage() {}
 
 func (x *OperationFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1660,7 @@ func (x *OperationFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationFrame.ProtoReflect.Descriptor instead.
 func (*OperationFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OperationFrame) GetFirstId() uint32 {
@@ -1740,7 +1855,7 @@ type ResultFrame struct {
 
 func (x *ResultFrame) Reset() {
 	*x = ResultFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1867,7 @@ func (x *ResultFrame) String() string {
 func (*ResultFrame) ProtoMessage() {}
 
 func (x *ResultFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1880,7 @@ func (x *ResultFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultFrame.ProtoReflect.Descriptor instead.
 func (*ResultFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResultFrame) GetIds() []uint32 {
@@ -1890,13 +2005,19 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
-	"next_token\x18\x02 \x01(\fR\tnextToken\"\xb2\x01\n" +
+	"next_token\x18\x02 \x01(\fR\tnextToken\"\xdb\x01\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
 	"\x05reads\x18\x02 \x03(\fR\x05reads\x12+\n" +
 	"\x06writes\x18\x03 \x03(\v2\x13.norikv.v1.TxnWriteR\x06writes\x124\n" +
-	"\bidentity\x18\x04 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"\xcb\x01\n" +
+	"\bidentity\x18\x04 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\x12'\n" +
+	"\x04lock\x18\x05 \x01(\v2\x13.norikv.v1.LockWaitR\x04lock\"i\n" +
+	"\bLockWait\x12\x16\n" +
+	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
+	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +
+	"\await_ms\x18\x03 \x01(\rR\x06waitMs\x12\x14\n" +
+	"\x05leave\x18\x04 \x01(\bR\x05leave\"\xcb\x01\n" +
 	"\bTxnCheck\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.norikv.v1.TxnCheck.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12,\n" +
@@ -1905,7 +2026,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_VERSION\x10\x01\x12\x0f\n" +
 	"\vKIND_ABSENT\x10\x02\x12\x10\n" +
-	"\fKIND_PRESENT\x10\x03\"\xa6\x02\n" +
+	"\fKIND_PRESENT\x10\x03\"\xbd\x02\n" +
 	"\bTxnWrite\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.norikv.v1.TxnWrite.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -1913,25 +2034,27 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x04 \x01(\x04R\x05ttlMs\x12\x0e\n" +
 	"\x02by\x18\x05 \x01(\x12R\x02by\x12\x15\n" +
 	"\x03min\x18\x06 \x01(\x12H\x00R\x03min\x88\x01\x01\x12\x15\n" +
-	"\x03max\x18\a \x01(\x12H\x01R\x03max\x88\x01\x01\"_\n" +
+	"\x03max\x18\a \x01(\x12H\x01R\x03max\x88\x01\x01\"v\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_PUT\x10\x01\x12\x0f\n" +
 	"\vKIND_DELETE\x10\x02\x12\x12\n" +
 	"\x0eKIND_INCREMENT\x10\x03\x12\x0e\n" +
 	"\n" +
-	"KIND_TOUCH\x10\x04B\x06\n" +
+	"KIND_TOUCH\x10\x04\x12\x15\n" +
+	"\x11KIND_PUT_KEEP_TTL\x10\x05B\x06\n" +
 	"\x04_minB\x06\n" +
 	"\x04_max\"\x9f\x01\n" +
 	"\vTxnResponse\x12/\n" +
 	"\afailure\x18\x01 \x01(\v2\x15.norikv.v1.TxnFailureR\afailure\x12,\n" +
 	"\x05reads\x18\x02 \x03(\v2\x16.norikv.v1.GetResponseR\x05reads\x121\n" +
-	"\x06writes\x18\x03 \x03(\v2\x19.norikv.v1.TxnWriteResultR\x06writes\"\xe0\x01\n" +
+	"\x06writes\x18\x03 \x03(\v2\x19.norikv.v1.TxnWriteResultR\x06writes\"\xf8\x01\n" +
 	"\n" +
 	"TxnFailure\x124\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1c.norikv.v1.TxnFailure.ReasonR\x06reason\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12,\n" +
-	"\acurrent\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\acurrent\"X\n" +
+	"\acurrent\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\acurrent\x12\x16\n" +
+	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\"X\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fREASON_CHECK\x10\x01\x12\x11\n" +
@@ -1941,13 +2064,14 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\x12R\x05value\x12\"\n" +
-	"\rexpires_at_ms\x18\x04 \x01(\x04R\vexpiresAtMs\"\xa2\x01\n" +
+	"\rexpires_at_ms\x18\x04 \x01(\x04R\vexpiresAtMs\"\xbe\x01\n" +
 	"\fWatchRequest\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\fR\x04keys\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\fR\bprefixes\x12\x18\n" +
 	"\ainitial\x18\x03 \x01(\bR\ainitial\x12\x16\n" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x120\n" +
-	"\x14progress_interval_ms\x18\x05 \x01(\rR\x12progressIntervalMs\"\x97\x02\n" +
+	"\x14progress_interval_ms\x18\x05 \x01(\rR\x12progressIntervalMs\x12\x1a\n" +
+	"\bexpiries\x18\x06 \x01(\bR\bexpiries\"\xb3\x02\n" +
 	"\rWatchResponse\x12\x14\n" +
 	"\x05kinds\x18\x01 \x01(\fR\x05kinds\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x16\n" +
@@ -1960,7 +2084,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x06synced\x18\b \x01(\bR\x06synced\x12\x14\n" +
 	"\x05reset\x18\t \x01(\bR\x05reset\x12-\n" +
 	"\x12unreachable_groups\x18\n" +
-	" \x01(\rR\x11unreachableGroups\"\x83\x06\n" +
+	" \x01(\rR\x11unreachableGroups\x12\x1a\n" +
+	"\bexpiries\x18\v \x01(\bR\bexpiries\"\x83\x06\n" +
 	"\x0eOperationFrame\x12\x19\n" +
 	"\bfirst_id\x18\x01 \x01(\rR\afirstId\x12\x14\n" +
 	"\x05kinds\x18\x02 \x01(\fR\x05kinds\x12\x12\n" +
@@ -2025,7 +2150,7 @@ func file_norikv_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_norikv_v1_kv_proto_goTypes = []any{
 	(TxnCheck_Kind)(0),     // 0: norikv.v1.TxnCheck.Kind
 	(TxnWrite_Kind)(0),     // 1: norikv.v1.TxnWrite.Kind
@@ -2040,66 +2165,68 @@ var file_norikv_v1_kv_proto_goTypes = []any{
 	(*ScanEntry)(nil),      // 10: norikv.v1.ScanEntry
 	(*ScanResponse)(nil),   // 11: norikv.v1.ScanResponse
 	(*TxnRequest)(nil),     // 12: norikv.v1.TxnRequest
-	(*TxnCheck)(nil),       // 13: norikv.v1.TxnCheck
-	(*TxnWrite)(nil),       // 14: norikv.v1.TxnWrite
-	(*TxnResponse)(nil),    // 15: norikv.v1.TxnResponse
-	(*TxnFailure)(nil),     // 16: norikv.v1.TxnFailure
-	(*TxnWriteResult)(nil), // 17: norikv.v1.TxnWriteResult
-	(*WatchRequest)(nil),   // 18: norikv.v1.WatchRequest
-	(*WatchResponse)(nil),  // 19: norikv.v1.WatchResponse
-	(*OperationFrame)(nil), // 20: norikv.v1.OperationFrame
-	(*ResultFrame)(nil),    // 21: norikv.v1.ResultFrame
-	(*Version)(nil),        // 22: norikv.v1.Version
-	(*WriteIdentity)(nil),  // 23: norikv.v1.WriteIdentity
-	(Consistency)(0),       // 24: norikv.v1.Consistency
-	(*ErrorDetail)(nil),    // 25: norikv.v1.ErrorDetail
+	(*LockWait)(nil),       // 13: norikv.v1.LockWait
+	(*TxnCheck)(nil),       // 14: norikv.v1.TxnCheck
+	(*TxnWrite)(nil),       // 15: norikv.v1.TxnWrite
+	(*TxnResponse)(nil),    // 16: norikv.v1.TxnResponse
+	(*TxnFailure)(nil),     // 17: norikv.v1.TxnFailure
+	(*TxnWriteResult)(nil), // 18: norikv.v1.TxnWriteResult
+	(*WatchRequest)(nil),   // 19: norikv.v1.WatchRequest
+	(*WatchResponse)(nil),  // 20: norikv.v1.WatchResponse
+	(*OperationFrame)(nil), // 21: norikv.v1.OperationFrame
+	(*ResultFrame)(nil),    // 22: norikv.v1.ResultFrame
+	(*Version)(nil),        // 23: norikv.v1.Version
+	(*WriteIdentity)(nil),  // 24: norikv.v1.WriteIdentity
+	(Consistency)(0),       // 25: norikv.v1.Consistency
+	(*ErrorDetail)(nil),    // 26: norikv.v1.ErrorDetail
 }
 var file_norikv_v1_kv_proto_depIdxs = []int32{
-	22, // 0: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
-	23, // 1: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
-	22, // 2: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
-	24, // 3: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
-	22, // 4: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
-	22, // 5: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
-	23, // 6: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
-	22, // 7: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
-	24, // 8: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
-	22, // 9: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
+	23, // 0: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
+	24, // 1: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
+	23, // 2: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
+	25, // 3: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
+	23, // 4: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
+	23, // 5: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
+	24, // 6: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
+	23, // 7: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
+	25, // 8: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
+	23, // 9: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
 	10, // 10: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
-	13, // 11: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
-	14, // 12: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
-	23, // 13: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
-	0,  // 14: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
-	22, // 15: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
-	1,  // 16: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
-	16, // 17: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
-	6,  // 18: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
-	17, // 19: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
-	2,  // 20: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
-	22, // 21: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
-	22, // 22: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
-	25, // 23: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
-	3,  // 24: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
-	5,  // 25: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
-	7,  // 26: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
-	9,  // 27: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
-	12, // 28: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
-	18, // 29: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
-	20, // 30: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
-	20, // 31: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
-	4,  // 32: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
-	6,  // 33: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
-	8,  // 34: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
-	11, // 35: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
-	15, // 36: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
-	19, // 37: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
-	21, // 38: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
-	21, // 39: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
-	32, // [32:40] is the sub-list for method output_type
-	24, // [24:32] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	14, // 11: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
+	15, // 12: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
+	24, // 13: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
+	13, // 14: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
+	0,  // 15: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
+	23, // 16: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
+	1,  // 17: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
+	17, // 18: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
+	6,  // 19: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
+	18, // 20: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
+	2,  // 21: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
+	23, // 22: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
+	23, // 23: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
+	26, // 24: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
+	3,  // 25: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
+	5,  // 26: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
+	7,  // 27: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
+	9,  // 28: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
+	12, // 29: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
+	19, // 30: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
+	21, // 31: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
+	21, // 32: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
+	4,  // 33: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
+	6,  // 34: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
+	8,  // 35: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
+	11, // 36: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
+	16, // 37: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
+	20, // 38: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
+	22, // 39: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
+	22, // 40: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
+	33, // [33:41] is the sub-list for method output_type
+	25, // [25:33] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_kv_proto_init() }
@@ -2110,14 +2237,14 @@ func file_norikv_v1_kv_proto_init() {
 	file_norikv_v1_types_proto_init()
 	file_norikv_v1_kv_proto_msgTypes[6].OneofWrappers = []any{}
 	file_norikv_v1_kv_proto_msgTypes[7].OneofWrappers = []any{}
-	file_norikv_v1_kv_proto_msgTypes[11].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_kv_proto_rawDesc), len(file_norikv_v1_kv_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,4 +1,5 @@
-// "Protocol" in docs/locks.md. The keys of a scripted cluster never expire.
+// "Protocol" in docs/locks.md. The keys of a scripted cluster never expire, and it has no lock queues. Its watches do
+// not follow its keys, so scenarios refuse a holder's watch.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { Attempt, Reaction } from '../scripted-cluster.js';
@@ -13,6 +14,7 @@ export const LOCK_FAULTS: readonly Scenario[] = [
     name: 'a lock is lost while its renewal hangs',
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);
+      cluster.watches.script = () => 'UNIMPLEMENTED';
       // On a busy machine, a lock can be lost before its first renewal.
       for (let round = 0, hasHung = false; !hasHung; round++) {
         const key = `lock ${round}`;
@@ -31,12 +33,15 @@ export const LOCK_FAULTS: readonly Scenario[] = [
     async run(fixture) {
       const { cluster, db } = await fixture.connected(1);
       const session = new Session(db);
+      cluster.watches.script = () => 'UNIMPLEMENTED';
       for (let ttlMs = 1_500, renewals = 0; renewals < 2; ttlMs *= 2) {
         const key = `lock ${ttlMs}`;
         cluster.script = () => 'serve';
         const lock = (await session.lock(key, { ttlMs }))!;
         const sequences = new Set<number>();
         cluster.script = (attempt) => {
+          // A holder without a watch may check its token.
+          if (attempt.request?.txn.writes.length === 0) return 'UNAVAILABLE';
           if (!isRenewal(attempt) || attempt.key !== key) return 'serve';
           return sequences.add(attempt.identity!.sequence).size === 1 ? 'OUTCOME_UNKNOWN' : 'serve';
         };
@@ -54,7 +59,7 @@ export const LOCK_FAULTS: readonly Scenario[] = [
       const { cluster, db } = await fixture.connected(1);
       const { watches } = cluster;
       const session = new Session(db);
-      const holder = (await session.lock('lock', { ttlMs: 3_600_000 }))!;
+      await session.put('lock', '', 3_600_000);
       watches.publish(change('lock'));
       const refusals: Reaction[] = ['COMPACTED', 'UNAVAILABLE'];
       const outage: Reaction[] = ['QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'];
@@ -63,12 +68,13 @@ export const LOCK_FAULTS: readonly Scenario[] = [
       const release = async () => {
         await eventually(() => expect(watches.streams.length).toBeGreaterThan(2));
         outage.length = 0;
-        await holder.release();
+        await session.call({ op: 'delete', key: 'lock' });
         watches.end('COMPACTED');
         watches.publish(change('lock', { kind: 'delete', value: new Uint8Array(0) }));
       };
       const [lock] = await Promise.all([session.lock('lock', { ttlMs: 3_600_000 }), release()]);
       expect(await session.get('lock')).toMatchObject({ version: lock!.token });
+      await lock!.release();
       await eventually(() => expect(watches.streams.filter(({ feed }) => !feed.closed)).toEqual([]));
     },
   },

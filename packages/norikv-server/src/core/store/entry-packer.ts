@@ -160,7 +160,7 @@ const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefin
 
 const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
   if (requests.length === 0) return [];
-  if (requests.length === 1) return [requests];
+  if (requests.length === 1 && requests[0]!.marker === undefined) return [requests];
   const entries: WriteRequest[][] = [];
   let entry: WriteRequest[] = [];
   /** The keys that the entry writes, and those that its transactions check or read. */
@@ -190,6 +190,7 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
       observed ??= new Set();
       observed.add(key);
     }
+    if (request.marker !== undefined) entry.push(request.marker);
     entry.push(request);
   }
   entries.push(entry);

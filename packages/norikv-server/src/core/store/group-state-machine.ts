@@ -189,6 +189,11 @@ export class GroupStateMachine {
     return this.expiriesSince === undefined ? this.timeMs : this.#horizonMs;
   }
 
+  /** The parts of the deduplication table that are local to this replica. */
+  get dedup(): Pick<DedupTable, 'recent' | 'reconsider'> {
+    return this.#dedup;
+  }
+
   /** If so, unreadable data halts an apply instead of failing the request. */
   get hasOtherReplicas(): boolean {
     if (this.config === undefined) return false;

@@ -88,6 +88,8 @@ export class ProposalQueue {
   #failure: NodeError | undefined;
   #drain: Promise<void> | undefined;
   #drained: (() => void) | undefined;
+  /** Sees each write before it is queued. */
+  observer: { onWrite(group: GroupId, request: WriteRequest): void } | undefined;
 
   constructor({ log, storage, clock, meter, clocks, screen, level }: ProposalQueueDependencies) {
     this.#log = log;
@@ -150,6 +152,7 @@ export class ProposalQueue {
 
   /** Queues a write for the next batch, or fails it. */
   write(group: GroupId, request: WriteRequest): void {
+    this.observer?.onWrite(group, request);
     const refusal = this.#stopReason ?? this.#refusal;
     if (refusal !== undefined) {
       failRequest(request, refusal);

@@ -35,6 +35,7 @@ import { DurabilityTracker } from './durability-tracker.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import { GroupClocks } from './group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
+import { OvertakenWrites } from './overtaken-writes.js';
 import { ProposalQueue } from './proposal-queue.js';
 import { ReadPath } from './read-path.js';
 import { ReplicaDamage } from './replica-damage.js';
@@ -128,6 +129,7 @@ export class Store implements StoreStateMachine {
   #isClockBehind = false;
   #storage!: Storage;
   #writes!: ProposalQueue;
+  #overtaken!: OvertakenWrites;
   #reads!: ReadPath;
   #prefetcher!: ApplyPrefetcher;
   #reclaimer!: ExpiryReclaimer;
@@ -175,6 +177,8 @@ export class Store implements StoreStateMachine {
     const writes = new ProposalQueue({ ...deps, storage, clocks, screen });
     store.#storage = storage;
     store.#writes = writes;
+    store.#overtaken = new OvertakenWrites({ ...deps, writes, machineOf: (group) => store.settledMachine(group) });
+    writes.observer = store.#overtaken;
     store.#reads = new ReadPath({ ...deps, storage, writes, clocks, damage });
     store.#prefetcher = new ApplyPrefetcher(storage);
     const expiries = new Expiries({
@@ -373,6 +377,7 @@ export class Store implements StoreStateMachine {
   }
 
   #restoreGroup(machine: GroupStateMachine): void {
+    this.#overtaken.attach(machine);
     this.#groups[machine.group] = machine;
     this.#clocks.advanceTo(machine.group, machine.timeMs);
     this.#durability.restored(machine);
@@ -472,6 +477,7 @@ export class Store implements StoreStateMachine {
     const results = machine.apply(position, timeMs, format, commands, storage, this.#changes, pending);
     this.#clocks.advanceTo(position.group, machine.timeMs);
     if (pending === undefined) this.#expiries.open(machine);
+    this.#overtaken.onEntryApplied(machine, commands, results);
     this.timelines.onEntryApplied(machine, beforeMs);
     this.#changes.onEntryApplied(machine, entry);
     this.observer?.onEntryApplied(machine);
@@ -490,7 +496,10 @@ export class Store implements StoreStateMachine {
   onApplied(context: unknown, result: unknown): void {
     const requests = context as readonly WriteRequest[];
     const results = result as readonly ApplyResult[];
-    for (let i = 0; i < requests.length; i++) respond(requests[i]!, results[i]!);
+    for (let i = 0; i < requests.length; i++) {
+      if (results[i] === 'unknown') this.#overtaken.complete(requests[i]!, results);
+      else respond(requests[i]!, results[i]!);
+    }
     this.onProposalApplied?.(requests, results);
   }
 
@@ -524,6 +533,7 @@ export class Store implements StoreStateMachine {
     let machine = this.#groups[group];
     if (machine === undefined) {
       machine = new GroupStateMachine(group, this.#dedupLimits);
+      this.#overtaken.attach(machine);
       this.#groups[group] = machine;
     }
     return machine;
@@ -544,6 +554,7 @@ export class Store implements StoreStateMachine {
     this.#retention.run();
     this.#expiries.run();
     this.timelines.run();
+    this.#overtaken.age(this.#groups, MAINTENANCE_INTERVAL_MS);
     const done = () => this.#scheduleMaintenance();
     // A running flush will shorten the log, and a second one behind it would stall writes.
     const isLogTooLong = this.#log.stats().neededBytes > LOG_BYTES_MAX && this.#storage.stats().memtables === 1;

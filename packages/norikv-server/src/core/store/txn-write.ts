@@ -19,8 +19,8 @@ export class TxnWriteRequest implements WriteRequest {
   readonly deadlineMs: number;
   readonly trace: Trace | undefined;
   readonly fail: (error: NodeError) => void;
+  readonly resolve: (result: TxnResult) => void;
   readonly #request: TxnRequest;
-  readonly #resolve: (result: TxnResult) => void;
 
   constructor(request: TxnRequest, resolve: (result: TxnResult) => void, fail: (error: NodeError) => void) {
     this.txn = request.txn;
@@ -29,7 +29,7 @@ export class TxnWriteRequest implements WriteRequest {
     this.trace = request.trace;
     this.fail = fail;
     this.#request = request;
-    this.#resolve = resolve;
+    this.resolve = resolve;
   }
 
   get cancelled(): boolean {
@@ -40,7 +40,7 @@ export class TxnWriteRequest implements WriteRequest {
   settle({ verdict }: Outcome): void {
     const result = verdict && fits(verdict, this.txn) ? resultOfVerdict(this.txn, verdict) : sequenceReused();
     if (result instanceof NodeError) this.fail(result);
-    else this.#resolve(result);
+    else this.resolve(result);
   }
 }
 

@@ -4,6 +4,7 @@ import { hexToBytes, toHex } from '../codec/hex.js';
 import type { WriteIdentity } from '../kv/operation.js';
 import { type DedupLimits, SINGLE_SHARD_LIMITS } from './dedup-limits.js';
 import { EvictedClientHistory } from './evicted-clients.js';
+import type { EvictedOutcomes } from './evicted-outcomes.js';
 import { decodeOutcome, encodeOutcome, type Outcome, verdictBytes } from './outcome.js';
 import { OutcomeList } from './outcome-list.js';
 import { decodeRuns, encodeRuns } from './outcome-runs.js';
@@ -71,6 +72,8 @@ export class DedupTable {
   #oldestMs = 0;
   /** Undefined under rules 1 until the first entry of format 2. */
   #evicted: EvictedClientHistory | undefined;
+  /** Receives what the table evicts. It is not replicated, and only {@link reconsider} reads it. */
+  recent: EvictedOutcomes | undefined;
 
   constructor(limits: DedupLimits = SINGLE_SHARD_LIMITS) {
     this.#limits = limits;
@@ -129,6 +132,20 @@ export class DedupTable {
     return this.#find(clientId)?.outcomes.get(sequence);
   }
 
+  /**
+   * What this replica knows now about a write that {@link admit} reported as unknown at `timeMs`. Changes nothing.
+   * @returns for a write that was never applied, `overtaken` if the table refuses its sequence for good, and `new` if
+   * it refuses only its age
+   */
+  reconsider(identity: WriteIdentity, timeMs: number): Admission | 'overtaken' {
+    const { clientId, sequence } = identity;
+    const client = this.#find(clientId);
+    const found = client?.outcomes.get(sequence) ?? this.recent?.find(identity, timeMs) ?? 'unknown';
+    if (found !== 'not_applied') return found;
+    if (this.#evicted === undefined) return 'unknown';
+    return sequence > (client?.evictedSequence ?? this.#evictedSequenceOf(clientId)) ? 'new' : 'overtaken';
+  }
+
   /** Stores the outcome and the floor of a write that {@link admit} reported as new. */
   record(identity: WriteIdentity, outcome: Outcome): void {
     const { clientId, sequence, floor } = identity;
@@ -143,13 +160,14 @@ export class DedupTable {
       client.lastTimeMs = outcome.timeMs;
       if (floor > client.floor) this.#raiseFloor(client, floor);
     }
+    this.recent?.raiseFloor(clientId, client.floor);
     const { rules, outcomeSize, operationSize, verdictByteSize } = this.#limits;
     if (rules === 1 || (sequence >= client.floor && client.outcomes.get(sequence) === undefined)) {
       client.outcomes.add(sequence, outcome);
       this.#size += outcomeSize + outcome.existed.length * operationSize;
       if (outcome.status === 'txn') this.#size += verdictBytes(outcome) * verdictByteSize;
     }
-    this.#enforceLimits(client, outcome.timeMs);
+    this.#enforceLimits(clientId, client, outcome.timeMs);
     if (this.#evicted?.isDue(outcome.timeMs) === true) {
       const evictedMs = this.#evicted.rotate(outcome.timeMs);
       if (evictedMs > 0) this.forgetUntil(evictedMs);
@@ -198,14 +216,15 @@ export class DedupTable {
   }
 
   /** Evicts as needed after a write of `client`. */
-  #enforceLimits(client: ClientRecord, timeMs: number): void {
+  #enforceLimits(clientId: string, client: ClientRecord, timeMs: number): void {
     const { rules, clientSizeMax, totalSizeMax, slack } = this.#limits;
-    if (rules === 1) this.#dropOldest(client, clientSizeMax);
+    if (rules === 1) this.#dropOldest(clientId, client, clientSizeMax);
     else if (this.#size > totalSizeMax) {
       // Evict quiet clients first, then this client's own outcomes if it has many, and only then active clients.
       this.#evictIdle(timeMs, QUIET_MS);
       if (this.#size > totalSizeMax) {
         this.#dropOldest(
+          clientId,
           client,
           Math.max(clientSizeMax, this.#sizeOf(client.outcomes) - (this.#size - totalSizeMax + slack)),
         );
@@ -215,13 +234,16 @@ export class DedupTable {
   }
 
   /** Drops a client's oldest outcomes until the rest fit in `sizeMax`. */
-  #dropOldest(client: ClientRecord, sizeMax: number): void {
+  #dropOldest(clientId: string, client: ClientRecord, sizeMax: number): void {
     const { outcomes } = client;
     const size = this.#sizeOf(outcomes);
     if (size <= sizeMax) return;
+    this.recent?.beforeEviction(clientId, client);
     outcomes.dropOldest(
       () => this.#sizeOf(outcomes) <= sizeMax,
-      (sequence, { timeMs }) => {
+      (sequence, outcome) => {
+        const { timeMs } = outcome;
+        this.recent?.add(clientId, sequence, outcome);
         client.evictedSequence = Math.max(client.evictedSequence, sequence);
         if (this.#limits.rules === 1) client.watermarkMs = Math.max(client.watermarkMs, timeMs);
       },
@@ -245,6 +267,11 @@ export class DedupTable {
       if (client.lastTimeMs + (isOverLimit ? crowdedMs : CLIENT_RETENTION_MS) > timeMs) return;
       if (this.#clients.size === 1) return;
       this.#clients.delete(clientId);
+      if (client.lastTimeMs + QUIET_MS <= timeMs) this.recent?.forget(clientId);
+      else {
+        this.recent?.beforeEviction(clientId, client);
+        client.outcomes.forEach((outcome, sequence) => void this.recent?.add(clientId, sequence, outcome));
+      }
       this.#size -= clientSize + this.#sizeOf(client.outcomes);
       if (this.#evicted === undefined) this.forgetUntil(timeMs);
       else this.#evicted.add(clientId, greatestSequence(client));

@@ -49,6 +49,15 @@ export const verdictBytes = ({ verdict }: Outcome): number => {
   return bytes;
 };
 
+/** The approximate memory of a whole outcome, with values at their real size. */
+export const memoryBytes = (outcome: Outcome): number => {
+  let bytes = VERDICT_BYTES + 8 * outcome.existed.length + verdictBytes(outcome);
+  for (const read of outcome.verdict?.ok ? outcome.verdict.reads : []) {
+    bytes -= (VALUE_WEIGHT - 1) * (read?.value.length ?? 0);
+  }
+  return bytes;
+};
+
 export const encodeOutcome = (outcome: Outcome, to: ByteWriter): void => {
   to.u8(STATUSES.indexOf(outcome.status));
   if (outcome.verdict !== undefined) {

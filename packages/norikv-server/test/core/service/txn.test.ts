@@ -155,12 +155,12 @@ describe('stored results', () => {
   test.each([
     { hasGroupPerShard: true, count: 5 },
     { hasGroupPerShard: false, count: 260 },
-  ])('are evicted by their bytes, and never applied again (%o)', async ({ hasGroupPerShard, count }) => {
+  ])('outlast their eviction, and are never applied again (%o)', async ({ hasGroupPerShard, count }) => {
     const { node } = await open({ hasGroupPerShard });
     await put(node, '{t}value', 'x'.repeat(LIMITS.txnStoredReadBytesMax));
     const parts = { reads: ['{t}value'], writes: [incrementOf('{t}count')] };
     await Promise.all(Array.from({ length: count }, (_, i) => transact(node, parts, as(i + 1))));
-    await expect(transact(node, parts, as(1, 1))).rejects.toMatchObject(failure('OUTCOME_UNKNOWN'));
+    expect(await transact(node, parts, as(1, 1))).toMatchObject({ writes: [{ value: 1n }] });
     const newest = await transact(node, parts, as(count, 1));
     expect(newest.ok && newest.writes[0]!.value).toBe(BigInt(count));
     // A view of the memtable or of a block would keep more alive than the budget counts.

@@ -281,6 +281,20 @@ test('a cursor moves in both directions and reverses within its range', async ()
   await db.close();
 });
 
+test('expiringTablesOnly finds every expiring key, and skips the tables without one', async () => {
+  const db = await open({ clock: new TestClock(), autoCompact: false });
+  await db.put('flushed', 'v', { ttlMs: 100 });
+  await db.flush();
+  await db.put('permanent', 'v');
+  await db.flush();
+  await db.put('recent', 'v', { ttlMs: 100 });
+  const cursor = db.cursor({ expiringTablesOnly: true });
+  const keys = [];
+  for (; cursor.valid; cursor.next()) keys.push(Buffer.from(cursor.key).toString());
+  expect(keys).toEqual(['flushed', 'recent']);
+  await db.close();
+});
+
 test('showExpired returns the visible version with its expiry', async () => {
   const clock = new TestClock();
   const db = await open({ clock, autoCompact: false });

@@ -73,6 +73,8 @@ export interface FixtureOptions extends Partial<StoreSettings> {
   readonly absent?: readonly number[];
   /** The number of groups that the shards are routed to. Default: one for each */
   readonly groupCount?: number;
+  /** The cluster's feature level. Default: that of this build */
+  readonly level?: number;
 }
 
 /** A cluster with one running node, whose replica IDs the test chooses. */
@@ -97,7 +99,16 @@ export const clusterOf = (
 });
 
 export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture> => {
-  const { replicaIdOf, transport, absent, time, tableReads, groupCount = SHARD_COUNT, ...others } = options;
+  const {
+    replicaIdOf,
+    transport,
+    absent,
+    time,
+    tableReads,
+    groupCount = SHARD_COUNT,
+    level = FEATURE_LEVEL,
+    ...others
+  } = options;
   const { fs = new MemoryFileSystem(), clock = systemClock, meter = noopMeter, ...settings } = others;
   await fs.mkdir('/data/raft');
   await fs.mkdir('/data/tables');
@@ -114,7 +125,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
       executor: inlineExecutor(fs),
       tableReads,
     },
-    clusterOf(replicaIdOf, transport, absent),
+    { ...clusterOf(replicaIdOf, transport, absent), level: () => level },
   );
   return { ...opened, fs, node: await serviceOf(opened.store, clock, groupCount) };
 };

@@ -21,6 +21,7 @@ export interface TrackedWrite {
 }
 
 export class StoreCluster {
+  level = FEATURE_LEVEL;
   readonly clock = new VirtualClock();
   readonly network = new MemoryNodeNetwork({ schedule: (deliver) => void this.clock.setTimer(1, deliver) });
   /** Bytes per second of entries and snapshots that reach a node from each other node. Default: no limit. */
@@ -92,7 +93,7 @@ export class StoreCluster {
         transport: () => this.#transport(nodeId),
         placement: this.#placement(nodeId),
         onLeadersChanged: () => {},
-        level: () => FEATURE_LEVEL,
+        level: () => this.level,
         keepLogMs: 300_000,
       },
     );

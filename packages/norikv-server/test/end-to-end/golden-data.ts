@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import type { NodeProcess } from '../node-process.js';
+import { writeExpiries } from './golden-expiries.js';
 import { type GoldenTxns, writeTxns } from './golden-txns.js';
 import { launchNode } from './launch.js';
 import { clusterArguments, planCluster } from './launch-cluster.js';
@@ -135,14 +136,22 @@ const writeAll = async (
 };
 
 /** Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. */
-export const makeGolden = async (dir: string, count: number, path: string, withTxns: boolean): Promise<void> => {
+export const makeGolden = async (
+  dir: string,
+  count: number,
+  path: string,
+  withTxns: boolean,
+  withExpiries: boolean,
+): Promise<void> => {
   let nodes = await launchAll(dir, count);
   const writes = await writeAll(nodes, 1, FIRST);
   let txns = withTxns ? await writeTxns(nodes[0]!) : undefined;
+  const expiries = withExpiries ? await writeExpiries(nodes[0]) : undefined;
   await Promise.all(nodes.map((node) => node.stop()));
   nodes = await launchAll(dir, count);
   writes.push(...(await writeAll(nodes, 2, SECOND)));
   txns &&= await writeTxns(nodes[0]!, txns);
+  if (withExpiries) await writeExpiries(nodes[0], expiries);
   await Promise.all(nodes.map((node) => node.kill()));
   const names = (await readdir(dir, { recursive: true })).filter((name) => !name.includes('/LOCK')).sort();
   const files: [name: string, bytes: number][] = [];
@@ -153,7 +162,7 @@ export const makeGolden = async (dir: string, count: number, path: string, withT
     files.push([name, bytes.length]);
     contents.push(bytes);
   }
-  const head = Buffer.from(`${JSON.stringify({ count, writes, txns, files })}\n`);
+  const head = Buffer.from(`${JSON.stringify({ count, writes, txns, expiries, files })}\n`);
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, brotliCompressSync(Buffer.concat([head, ...contents])));
 };
@@ -162,6 +171,8 @@ interface Golden {
   readonly count: number;
   readonly writes: readonly GoldenWrite[];
   readonly txns?: GoldenTxns;
+  /** A cursor from before the keys that expire. */
+  readonly expiries?: string;
 }
 
 /** Unpacks the directories of a golden file into `dir`. */

@@ -10,6 +10,7 @@ import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
 import type { NodeProcess } from '../node-process.js';
 import { expectedEntries, type GoldenWrite, launchAll, makeGolden, send, unpackGolden } from './golden-data.js';
+import { checkExpiryEvents, EXPIRY_PREFIX } from './golden-expiries.js';
 import { checkTxns, TXN_PREFIX } from './golden-txns.js';
 import { temporaryDir } from './launch.js';
 
@@ -17,19 +18,22 @@ const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
 const level = process.env.NORI_UPDATE_GOLDEN;
 if (level?.startsWith('level-') === true) {
-  // Level 6 changes nothing that depends on the number of nodes.
-  const withTxns = Number.parseInt(level.slice('level-'.length), 10) >= 6;
+  // Levels 6 and 8 change nothing that depends on the number of nodes.
+  const number = Number.parseInt(level.slice('level-'.length), 10);
+  const withTxns = number >= 6;
   for (const count of withTxns ? [1] : [1, 3]) {
     const path = join(FOLDER, level, `${count === 1 ? 'one-node' : 'three-nodes'}.br`);
     if (existsSync(path)) continue;
     const dir = await temporaryDir();
-    await makeGolden(dir.path, count, path, withTxns);
+    await makeGolden(dir.path, count, path, withTxns, number >= 8);
     await dir.remove();
   }
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith(ENDING));
+
+const isPlain = (key: string): boolean => !key.startsWith(TXN_PREFIX) && !key.startsWith(EXPIRY_PREFIX);
 
 const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string, string][]> => {
   const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc) });
@@ -38,7 +42,7 @@ const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string
     for await (const { key, value, version } of client.scan({ timeoutMs: 20_000 })) {
       found.push([Buffer.from(key).toString(), Buffer.from(value).toString(), `${version.term},${version.index}`]);
     }
-    return found.filter(([key]) => !key.startsWith(TXN_PREFIX));
+    return found.filter(([key]) => isPlain(key));
   } finally {
     await client.close();
   }
@@ -51,7 +55,7 @@ const expiriesOf = async (dataDir: string): Promise<Map<string, number>> => {
     return [Buffer.from(stored.subarray(2)).toString(), tables.getEntry(stored)!.expiresAtMs] as const;
   });
   await tables.close();
-  return new Map(found.filter(([key, expiresAtMs]) => expiresAtMs > 0 && !key.startsWith(TXN_PREFIX)));
+  return new Map(found.filter(([key, expiresAtMs]) => expiresAtMs > 0 && isPlain(key)));
 };
 
 const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[]): Promise<void> => {
@@ -70,13 +74,14 @@ test.each(golden)(
   { timeout: 120_000 },
   async (name) => {
     const dir = await temporaryDir();
-    const { count, writes, txns } = await unpackGolden(join(FOLDER, name), dir.path);
+    const { count, writes, txns, expiries } = await unpackGolden(join(FOLDER, name), dir.path);
     const expected = expectedEntries(writes);
     let nodes = await launchAll(dir.path, count);
     expect(await entriesOf(nodes)).toEqual(expected);
     for (const write of writes) expect(await send(nodes, write, 5), JSON.stringify(write.rows)).toEqual(write.answer);
     expect(await entriesOf(nodes)).toEqual(expected);
     if (txns !== undefined) await checkTxns(nodes[0]!, txns);
+    if (expiries !== undefined) await checkExpiryEvents(nodes[0]!, expiries);
     const rows = [{ put: '~now', value: 'written now' }];
     const answer = await send(nodes, { client: 3, sequence: 1, rows }, 0);
     await Promise.all(nodes.map((node) => node.stop()));

@@ -45,6 +45,7 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
     if (watcher.error !== undefined) throw watcher.error;
     expect(Buffer.from(watcher.batches[0].cursor, 'base64url').includes('norikv-cursor-v2')).toBe(hold >= 7);
   },
+  8: () => write(cluster, 'n1', { ...put('a'), keepTtl: true }),
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {

@@ -5,6 +5,7 @@ import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
 import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
 import { Router } from '../../../src/core/service/router.js';
+import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { decodePartRequest, decodePartResponse, encodePartRequest } from '../../../src/domain/peer-calls/scan-part.js';
@@ -210,6 +211,8 @@ describe('a node with a replica of every group', () => {
 
   test('leaves an expiry that is not committed to the leader', async () => {
     const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3);
+    // At a higher level, a sweep would commit the expiry first.
+    cluster.level = TRANSACTIONS_LEVEL;
     await write([remoteKey], 'brief', { ttlMs: 500 });
     expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
     expect(calls.parts).toBe(0);

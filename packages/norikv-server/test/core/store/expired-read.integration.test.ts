@@ -2,6 +2,7 @@
 import { type Clock, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
+import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 
 let fixture: Fixture | undefined;
@@ -49,7 +50,10 @@ test('a scan does not miss a key that was replaced before it expired', async () 
   expect(await found).toEqual([['k', 'two']]);
 });
 
-/** The test sets the wall time. Every monotonic reading ends a time slice, and each yield notifies the test. */
+/**
+ * The test sets the wall time. Every monotonic reading ends a time slice, and each yield notifies the test. The scan
+ * must be the only one to yield, so these stores have no expiry index.
+ */
 class SlicedClock implements Clock {
   wallMs = 1_700_000_000_000;
   onTurn: (() => void) | undefined;
@@ -67,7 +71,7 @@ class SlicedClock implements Clock {
 
 test('a scan does not miss a key whose time to live is renewed while the page is read', async () => {
   const clock = new SlicedClock();
-  fixture = await openFixture({ clock });
+  fixture = await openFixture({ clock, level: TRANSACTIONS_LEVEL });
   const { node } = fixture;
   for (let i = 0; i < 200; i++) await put(node, `{t}${String(i).padStart(3, '0')}`, 'v');
   await put(node, '{t}999', 'session', { ttlMs: 1000 });
@@ -87,7 +91,7 @@ test('a scan does not miss a key whose time to live is renewed while the page is
 
 test('a scan does not miss a key whose time to live was renewed before its group was read', async () => {
   const clock = new SlicedClock();
-  fixture = await openFixture({ clock });
+  fixture = await openFixture({ clock, level: TRANSACTIONS_LEVEL });
   const { node } = fixture;
   for (let i = 0; i < 40; i++) await put(node, `other ${i}`, 'v');
   await put(node, '{t}999', 'session', { ttlMs: 1000 });

@@ -1,6 +1,7 @@
 // An idle store reclaims expired keys by itself, and stays idle when that is not worth it.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test } from 'vitest';
+import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 
 const TTL_MS = 10_000;
@@ -9,11 +10,13 @@ const MIB = 1024 * 1024;
 
 let clock: HeldClock;
 let fixture: Fixture;
+let level: number;
 
 const open = async (fs = new MemoryFileSystem()): Promise<void> => {
-  fixture = await openFixture({ fs, clock, memtableBytes: 16 * MIB });
+  fixture = await openFixture({ fs, clock, level, memtableBytes: 16 * MIB });
 };
-const start = (): Promise<void> => {
+const start = (hasEvents = false): Promise<void> => {
+  level = hasEvents ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
   clock = new HeldClock();
   return open();
 };
@@ -85,6 +88,19 @@ test.each([true, false])('keys that expired while the node was down are reclaime
   expect(fixture.log.stats().bytes).toBeLessThan(500_000);
 });
 
+test.each([true, false])('with expiry events, only their records stay; flushed: %s', async (flush) => {
+  await start(true);
+  await fill('session', 500, 2000, TTL_MS);
+  await fixture.store.close({ flush });
+  await open(fixture.fs);
+  await idleUntilBelow(40_000);
+  await idle(70);
+  expect(fixture.log.stats().bytes).toBeLessThan(500_000);
+  const writes = countWrites();
+  await idle(70);
+  expect(writes.count).toBe(0);
+});
+
 test('a few keys with a long TTL do not keep the expired ones', async () => {
   await start();
   await fill('session', 500, 2000, TTL_MS);
@@ -94,8 +110,8 @@ test('a few keys with a long TTL do not keep the expired ones', async () => {
   expect(await scanAll(fixture.node)).toHaveLength(10);
 });
 
-test('a few large expired values among many small live keys are reclaimed', async () => {
-  await start();
+test.each([false, true])('large expired values among small live keys are reclaimed; events: %s', async (hasEvents) => {
+  await start(hasEvents);
   await fill('upload', 20, 60_000, TTL_MS);
   await fill('user', 1000, 10, 0);
   await fixture.store.storage.flush();

@@ -50,6 +50,27 @@ describe('log entry bodies', () => {
     );
   });
 
+  test('round-trip with a sweep and a put that keeps the expiry, and throw when truncated', () => {
+    const bytes = fc.uint8Array({ maxLength: 8 });
+    const sweeps = fc.record({ horizonMs: count, keys: fc.array(bytes, { maxLength: 4 }) });
+    fc.assert(
+      fc.property(sweeps, bytes, bytes, (sweep, key, value) => {
+        const txn = { checks: [], reads: [], writes: [{ kind: 'put', key, value, ttlMs: 0, keepTtl: true }] };
+        const commands = [
+          { operations: [], txn },
+          { operations: [], sweep },
+        ];
+        const writer = new ByteWriter(16);
+        encodeCommands(commands, writer, 4);
+        expect(decode(new ByteReader(writer.view()))).toEqual(commands);
+        for (let length = 0; length < writer.length; length++) {
+          expect(() => decode(new ByteReader(writer.view(), 0, length))).toThrow(RangeError);
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+
   test('decode from arbitrary bytes to commands or a RangeError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, plausible) => {

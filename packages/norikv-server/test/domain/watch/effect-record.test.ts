@@ -59,10 +59,13 @@ test('refuses a record that does not fit its entry', () => {
   expect(() => changesOf({ ...ENTRY, commands: [] }, RECORD)).toThrow('too many effects');
 });
 
-test('damaged bytes give a RangeError, or a record that survives another round trip', () => {
+const WITH_EXPIRED = { ...RECORD, expired: [{ key: utf8('a'), version: { term: 1, index: 5 }, expiresAtMs: TIME_MS }] };
+
+test.each([RECORD, WITH_EXPIRED])('damaged bytes give a RangeError, or survive a round trip (%#)', (sample) => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
-  const intact = encodeEffectRecord(RECORD);
+  const intact = encodeEffectRecord(sample);
+  expect(decodeEffectRecord(intact)).toEqual(sample);
   for (let length = 0; length < intact.length; length++) {
     expect(() => decodeEffectRecord(intact.subarray(0, length))).toThrow(RangeError);
   }

@@ -70,13 +70,23 @@ const planPrune = async (
   if (pinned >= 0) warnings.push(`Backup ${listing[pinned]!.id} has expired, but a restore or export has pinned it.`);
   const manifests = listing.slice(0, pinned >= 0 ? pinned : expired);
   const kept = listing.slice(manifests.length);
-  const { needed, rebased, broken, oldestDamage, lacksIndex } = await findNeeds(store, kept, listing, lease);
+  const { needed, rebased, broken, oldestDamage, unreadable, lacksIndex } = await findNeeds(
+    store,
+    kept,
+    listing,
+    lease,
+  );
   if (oldestDamage !== undefined && manifests.length > 0) {
     // The oldest kept backup cannot be rebased, so it keeps its parents, unless an expired one is certainly damaged.
     const again = await loadState(store, kept[0]!, listing).catch(asDamage);
     const isCertain = again instanceof DamageError && !again.isUnread && again.file === oldestDamage.file;
     const at = listing.findIndex(({ name }) => name === oldestDamage.file);
     if (!isCertain || at === manifests.length) return planPrune(store, contents, Math.max(0, at - 1), lease);
+  }
+  // A later backup may have an expired parent too, and was not rebased if its manifest was only misread.
+  for (const [listed, { file }] of manifests.length > 0 ? unreadable : []) {
+    const again = await loadState(store, listed, listing).catch(asDamage);
+    if (!(again instanceof DamageError) || again.file !== file) return planPrune(store, contents, 0, lease);
   }
   let unneeded = [...objects.keys()].filter((name) => !needed.has(name));
   if (broken !== undefined) {
@@ -100,17 +110,20 @@ interface Needs {
   broken: string | undefined;
   /** Why the manifests of the first backup are unreadable. */
   oldestDamage?: DamageError;
+  /** The backups whose own manifest is unreadable. */
+  readonly unreadable: Map<Listing[number], DamageError>;
   /** An index object is unreadable, and may list any older object. */
   lacksIndex?: true;
 }
 
 const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing, lease?: Lease): Promise<Needs> => {
-  const needs: Needs = { needed: new Set(), rebased: [], broken: undefined };
+  const needs: Needs = { needed: new Set(), rebased: [], broken: undefined, unreadable: new Map() };
   const names = new Set(backups.map(({ name }) => name));
   for await (const { listed, parent, state, changes } of walkBackups(store, backups, listing)) {
     lease?.assertHeld();
     let found = state instanceof DamageError ? state : undefined;
     if (found !== undefined && listed === backups[0]) needs.oldestDamage = found;
+    if (found?.file === listed.name) needs.unreadable.set(listed, found);
     if (!(state instanceof DamageError) && parent !== undefined && !names.has(parent.name)) needs.rebased.push(state);
     for (const { snapshot, log, followed, damage } of changes.values()) {
       found ??= damage;

@@ -217,3 +217,30 @@ test('a writer can fall back to the newest whole backup, and build on it', async
   expect(writer.latest.id).toBe('b4');
   await archive.check((await archive.backUp(writer, (model) => model.append(G1))).id);
 });
+
+test('a wrong read keeps the expired parent that two kept backups share', async () => {
+  const archive = await prepare();
+  const { store } = archive;
+  const [put, get] = [store.put.bind(store), store.get.bind(store)];
+  const writer = await archive.open();
+  // The writer takes b7 for failed, so b8 follows b6 too.
+  store.put = async (name, ...rest) => {
+    await put(name, ...rest);
+    if (name.startsWith('backups/')) throw new Error('no response');
+  };
+  await expect(archive.backUp(writer)).rejects.toThrow('no response');
+  store.put = put;
+  const sibling = await archive.backUp(writer);
+  const { name } = (await store.all('backups/')).at(-1);
+  await archive.backUp(writer, async (model) => model.omit(G2));
+  store.get = async (each, part) => {
+    if (each !== name) return get(each, part);
+    store.get = get;
+    return Uint8Array.of(1);
+  };
+  await writer.prune(olderThan(7000));
+  await archive.check(sibling.id);
+  await writer.prune(olderThan(7000));
+  expect(await archive.ids()).toEqual(['b7', 'b8', 'b9']);
+  await archive.check(sibling.id);
+});

@@ -1,39 +1,33 @@
 // What the state machines really wrote, entry by entry. It is taken from their calls to the storage, so it depends
 // neither on the effect records nor on the code that derives changes from them.
 import { isDeepStrictEqual } from 'node:util';
-import { GroupStateMachine } from '../../src/core/store/group-state-machine.js';
+import type { Clock } from 'nori-io';
+import { type EffectSink, GroupStateMachine } from '../../src/core/store/group-state-machine.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
+import type { Command } from '../../src/domain/kv/command.js';
 import type { EntryPosition } from '../../src/ports/replicated-log.js';
 import type { ApplyStorage } from '../../src/ports/storage.js';
+import { fold, GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
 import { type Cell, textOf } from './txn-requests.js';
 
-/** `value` is empty except for a put. */
-export interface TextChange extends Cell {
-  readonly kind: 'put' | 'delete' | 'touch';
-  readonly key: string;
+interface AppliedEntry {
+  readonly staged: readonly TextChange[];
+  readonly changes: readonly TextChange[];
+  /** When the first replica applied it, on the monotonic clock. */
+  readonly atMs: number;
 }
 
 interface AppliedGroup {
   /** By index, in ascending order. */
-  readonly entries: Map<number, { readonly staged: readonly TextChange[]; readonly changes: readonly TextChange[] }>;
-  /** After the last entry. Expired keys stay. */
-  readonly state: Map<string, Cell>;
-  timeMs: number;
+  readonly entries: Map<number, AppliedEntry>;
+  readonly model: GroupModel;
 }
 
 export interface AppliedLogObserver {
-  /** The first replica has applied an entry. */
-  onEntry(format: number, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void;
-  onViolation(error: Error): void;
+  /** The first replica has applied an entry. @throws Error for a violation */
+  onEntry(entry: ObservedEntry, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void;
+  onViolation(error: unknown): void;
 }
-
-/** Updates `state` as a consumer of a watch does. */
-export const fold = (state: Map<string, Cell>, { kind, key, value, version, expiresAtMs }: TextChange): void => {
-  const before = state.get(key);
-  if (kind === 'put') state.set(key, { value, version, expiresAtMs });
-  else if (kind === 'delete') state.delete(key);
-  else if (before !== undefined) state.set(key, { ...before, expiresAtMs });
-};
 
 let recording: AppliedLog | undefined;
 
@@ -43,17 +37,36 @@ export const recordAppliesIn = (log: AppliedLog | undefined): void => {
 };
 
 const { apply } = GroupStateMachine.prototype;
-GroupStateMachine.prototype.apply = function (entry, entryTimeMs, format, commands, storage, effects) {
+GroupStateMachine.prototype.apply = function (...args) {
+  const [entry, entryTimeMs, format, commands, storage, effects, ...rest] = args;
   // The replay of a backup has no effect sink.
-  if (!recording || !effects) return apply.call(this, entry, entryTimeMs, format, commands, storage, effects);
+  if (!recording || !effects) return apply.apply(this, args);
   const staged: TextChange[] = [];
-  const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), effects);
-  recording.add(entry, this.timeMs, format, staged);
+  const reported: string[] = [];
+  const sink: EffectSink = {
+    stage: (position, record) => {
+      for (const { key } of record?.expired ?? []) reported.push(textOf(key));
+      effects.stage(position, record);
+    },
+  };
+  const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
+  const { group, index } = entry;
+  recording.add(group, { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) });
   return results;
 };
 
+const keysOf = (commands: readonly Command[]): Pick<ObservedEntry, 'named' | 'deleted' | 'swept'> => {
+  const writes = commands.flatMap(({ operations, txn }) => [...operations, ...(txn?.writes ?? [])]);
+  const read = commands.flatMap(({ txn }) => (txn ? [...txn.reads, ...txn.checks.map(({ key }) => key)] : []));
+  return {
+    named: new Set([...writes.map(({ key }) => key), ...read].map(textOf)),
+    swept: commands.flatMap(({ sweep }) => sweep?.keys.map(textOf) ?? []),
+    deleted: new Set(writes.filter(({ kind }) => kind === 'delete').map(({ key }) => textOf(key))),
+  };
+};
+
 const tap = (storage: ApplyStorage, entry: EntryPosition, staged: TextChange[]): ApplyStorage => ({
-  get: (group, key) => storage.get(group, key),
+  get: (...args) => storage.get(...args),
   commit: () => storage.commit(),
   stagePut: (group, key, value, term, index, expiresAtMs) => {
     // Only a touch stores a version other than that of its entry.
@@ -72,57 +85,60 @@ const tap = (storage: ApplyStorage, entry: EntryPosition, staged: TextChange[]):
 /** The first replica that applies an entry defines it. The others, and every replay, must write the same. */
 export class AppliedLog {
   readonly #observer: AppliedLogObserver;
+  readonly #clock: Clock;
   readonly #groups = new Map<GroupId, AppliedGroup>();
 
-  constructor(observer: AppliedLogObserver) {
+  constructor(observer: AppliedLogObserver, clock: Clock) {
     this.#observer = observer;
+    this.#clock = clock;
   }
 
-  add({ group, index }: EntryPosition, timeMs: number, format: number, staged: readonly TextChange[]): void {
-    const applied: AppliedGroup = this.#groups.get(group) ?? { entries: new Map(), state: new Map(), timeMs };
-    this.#groups.set(group, applied);
-    const known = applied.entries.get(index)?.staged;
-    if (known !== undefined) {
-      if (isDeepStrictEqual(known, staged)) return;
-      const both = `${JSON.stringify(known)} and ${JSON.stringify(staged)}`;
-      this.#observer.onViolation(new Error(`Replicas apply entry ${index} of group ${group} as ${both}`));
-      return;
+  #group(group: GroupId): AppliedGroup {
+    if (!this.#groups.has(group)) this.#groups.set(group, { entries: new Map(), model: new GroupModel() });
+    return this.#groups.get(group)!;
+  }
+
+  add(group: GroupId, entry: ObservedEntry): void {
+    const { entries, model } = this.#group(group);
+    const { index, staged, reported } = entry;
+    const known = entries.get(index)?.staged;
+    try {
+      if (known === undefined) {
+        const changes = model.apply(entry);
+        entries.set(index, { staged, changes, atMs: this.#clock.monotonic() });
+        this.#observer.onEntry(entry, changes, model.state);
+      } else if (!isDeepStrictEqual(known, staged)) {
+        const both = `${JSON.stringify(known)} and ${JSON.stringify(staged)}`;
+        throw new Error(`Replicas apply entry ${index} of group ${group} as ${both}`);
+      }
+      const expired = entries.get(index)!.changes.flatMap(({ kind, key }) => (kind === 'expire' ? key : []));
+      if (isDeepStrictEqual(reported.toSorted(), expired)) return;
+      throw new Error(`A replica expires [${reported}] instead of [${expired}] in entry ${index} of group ${group}`);
+    } catch (error) {
+      this.#observer.onViolation(error);
     }
-    const changes = staged.filter(({ kind, key }, at) => {
-      if (staged.findLastIndex((later) => later.key === key) !== at) return false;
-      return kind !== 'delete' || isLive(applied.state.get(key), timeMs);
-    });
-    for (const change of changes) fold(applied.state, change);
-    applied.entries.set(index, { staged, changes });
-    applied.timeMs = timeMs;
-    this.#observer.onEntry(format, changes, applied.state);
   }
 
-  /** The changes of the entries after the index `after`, up to the index `upTo`. */
-  changes(group: GroupId, after: number, upTo = Number.POSITIVE_INFINITY): TextChange[] {
-    if (upTo <= after) return [];
-    const entries = [...(this.#groups.get(group)?.entries ?? [])];
-    return entries.flatMap(([index, { changes }]) => (index > after && index <= upTo ? changes : []));
+  model(group: GroupId): GroupModel {
+    return this.#group(group).model;
   }
 
-  /** The group's keys after an entry, expired ones included. */
+  /** The changes of each entry after the index `after`, up to the index `upTo`. */
+  changes(group: GroupId, after: number, upTo: number): (readonly TextChange[])[] {
+    const { entries } = this.#group(group);
+    return Array.from({ length: upTo - after }, (_, i) => entries.get(after + 1 + i)?.changes ?? []);
+  }
+
+  /** The group's keys after an entry, including the expired ones that have had no event. */
   stateAt(group: GroupId, index: number): Map<string, Cell> {
     const state = new Map<string, Cell>();
-    for (const change of this.changes(group, 0, index)) fold(state, change);
+    for (const change of this.changes(group, 0, index).flat()) fold(state, change);
     return state;
   }
 
-  /** The index of the last entry that has changed a key that `matches`, or 0. */
-  lastChange(group: GroupId, matches: (key: string) => boolean): number {
-    const entries = [...(this.#groups.get(group)?.entries ?? [])];
-    return entries.findLast(([, { changes }]) => changes.some(({ key }) => matches(key)))?.[0] ?? 0;
-  }
-
-  /** Whether the group's time has reached the expiry of the cell by now. */
-  hasExpired(group: GroupId, cell: Cell): boolean {
-    return !isLive(cell, this.#groups.get(group)!.timeMs);
+  /** The index of the last entry that was applied by `untilMs` and has a change that `matches`, or 0. */
+  lastChange(group: GroupId, matches: (change: TextChange) => boolean, untilMs: number): number {
+    const entries = [...this.#group(group).entries];
+    return entries.findLast(([, { changes, atMs }]) => atMs <= untilMs && changes.some(matches))?.[0] ?? 0;
   }
 }
-
-const isLive = (cell: Cell | undefined, timeMs: number): boolean =>
-  cell !== undefined && (cell.expiresAtMs === 0 || cell.expiresAtMs > timeMs);

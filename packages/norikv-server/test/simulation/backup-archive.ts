@@ -98,7 +98,9 @@ export class BackupArchive {
     try {
       await node.start();
       if (node.failure !== undefined) throw new Error(`The restored node exited: ${node.failure.message}`);
-      this.#checkRows(await this.#scanAll(node.service!), expectation);
+      const rows = await this.#scanAll(node.service!);
+      this.#checkRows(rows, expectation);
+      await sim.transactions?.expiries.checkRestored(node, rows);
       await this.#checkNewVersions(shared);
     } finally {
       node.kill(false);

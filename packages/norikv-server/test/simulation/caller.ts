@@ -1,5 +1,6 @@
 // A simulated client: issues operations, records its history, and checks versions and expiry.
 import { FAILED, type Operation, type RegisterInput, type RegisterOutput, type Rng, UNKNOWN } from 'nori-testkit';
+import type { NoriClient } from '../../../norikv-client/src/index.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { CLIENTS_PER_SHARD_MAX } from '../../src/domain/dedup/dedup-table.js';
 import { keyViolation } from './event-log.js';
@@ -85,6 +86,11 @@ export class Caller {
   /** Call it once the cluster serves. */
   async connect(): Promise<void> {
     if (this.kind === 'sdk') this.#requester = await sdkRequester(this.#shared, this.#process);
+  }
+
+  /** Undefined for a caller without an SDK. */
+  get client(): NoriClient | undefined {
+    return this.#requester.client;
   }
 
   close(): void {

@@ -34,7 +34,13 @@ const REQUIRED = {
   txnShortHistory: { common: ['change checked'], rare: ['watch compacted'] },
   txnUpgrade: { common: ['node upgraded'], rare: ['hold released', 'transaction committed', 'change checked'] },
   txnCorruption: { common: ['change checked'], rare: ['effect records corrupted', 'replica repaired'] },
-  txnBackups: { common: ['restored total checked'], rare: [] },
+  txnExpiries: {
+    common: ['expired by a sweep', 'read after an event'],
+    rare: ['expiry checked', 'expired by a request', 'written before the activation', 'cursor before the activation'],
+  },
+  txnBrokenLink: { common: ['progress without a link'], rare: ['link broken one way'] },
+  txnLocks: { common: ['lock acquired', 'lock order checked'], rare: ['lock lost', 'lock not acquired'] },
+  txnBackups: { common: ['restored total checked'], rare: ['expired after a restore'] },
   txnRecovery: { common: ['restored total checked'], rare: [] },
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 

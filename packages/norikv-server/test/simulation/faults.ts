@@ -1,6 +1,7 @@
 // The faults that the simulation injects. Each draws its parameters from its own seed.
 import type { Rng } from 'nori-testkit';
 import { cutsAtDeposedLeader, linksStutter } from './backups.js';
+import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
 import { shardOf } from './requesters.js';
@@ -371,6 +372,7 @@ export const FAULTS = {
   coldKeysContended,
   clientReset,
   peerLinkHeld,
+  linkBroken,
   linksStutter,
   peersReset,
   partitioned,

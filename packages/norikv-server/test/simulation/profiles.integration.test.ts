@@ -5,7 +5,7 @@ import { FIRST_TXN_SEED, firstSeedOf, PROFILES, type ProfileName, QUICK_PROFILES
 import { testSeeds } from './test-seeds.js';
 
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !QUICK_PROFILES.includes(name));
-const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 11)] : [];
+const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 15)] : [];
 const seeds = [...new Set([...others.map(firstSeedOf), ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -6,7 +6,18 @@ import type { FaultName } from './faults.js';
 import type { Scenario } from './slow-follower.js';
 
 /** The workload that a caller runs in a loop. */
-export type Job = 'write' | 'watch' | 'scan' | 'scanLive' | 'batch' | 'chain' | 'transact' | 'history' | 'follow';
+export type Job =
+  | 'write'
+  | 'watch'
+  | 'scan'
+  | 'scanLive'
+  | 'batch'
+  | 'chain'
+  | 'transact'
+  | 'history'
+  | 'expire'
+  | 'lock'
+  | 'follow';
 
 export interface Profile {
   /** Cluster sizes to choose from. Default: 3. */
@@ -42,9 +53,9 @@ export interface Profile {
   readonly hasSmallTables?: boolean;
   /** The nodes are in three zones, from the bootstrap on or after a restart. */
   readonly hasZones?: boolean;
-  /** Allows the jobs `transact`, `history` and `follow`, and applies the oracles of transactions.ts. */
+  /** Allows the jobs of transactions.ts, and applies its oracles. */
   readonly hasTransactions?: boolean;
-  /** The nodes start as a release without transactions, and are upgraded during the faults. */
+  /** The nodes start as a release without transactions or expiry events, and are upgraded during the faults. */
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
   readonly historyBytes?: readonly number[];
@@ -107,7 +118,13 @@ const WIPES: readonly FaultName[] = [
 ];
 
 const KIB = 1024;
-const TXN_CALLERS = { write: ['forwarded'], transact: FEW, history: FEW, follow: ['sdk', 'plain', 'plain'] } as const;
+const TXN_CALLERS = {
+  write: ['forwarded'],
+  transact: FEW,
+  history: FEW,
+  expire: ['forwarded'],
+  follow: ['sdk', 'plain', 'plain'],
+} as const;
 const TXNS = {
   groups: 24,
   faults: [MIXED, [...MIXED, 'txnsContended', 'txnsContended', 'txnsAtDeposedLeader']],
@@ -118,6 +135,15 @@ const TXNS = {
 } satisfies Profile;
 /** For profiles whose faults last long. */
 const SLOW_TXNS = { ...TXNS, groups: 8, historyBytes: [0, 64 * KIB, 4096 * KIB], restMs: 600 } satisfies Profile;
+const LOCKS = {
+  ...TXNS,
+  groups: 2,
+  faults: [
+    ['killed', 'powerLost', 'allRestarted', 'stopped', 'partitioned', 'peerLinkHeld', 'slowDisk'],
+    ['requestsStalled', 'responsesHeld', 'clientReset', 'peersReset', 'jitter'],
+  ],
+  callers: { write: ['forwarded'], lock: ['sdk', 'sdk', 'sdk', 'sdk', 'forwarded'] },
+} satisfies Profile;
 
 export const PROFILES = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
@@ -283,6 +309,30 @@ export const PROFILES = {
   txnWipes: { ...SLOW_TXNS, nodes: [3, 3, 5], faults: [WIPES, ['jitter', 'paused', 'flushed']], repairsItself: true },
   txnBackups: { ...TXNS, faults: BACKUPS.faults, historyBytes: SLOW_TXNS.historyBytes, takesBackups: true },
   txnRecovery: { ...SLOW_TXNS, nodes: [3, 5], faults: [BACKUP_FAULTS], takesBackups: true, losesQuorum: true },
+  // Frequent flushes and compactions meet keys that have expired, and nodes that return need snapshots.
+  txnExpiries: {
+    ...TXNS,
+    groups: 2,
+    faults: [
+      ['killed', 'powerLost', 'allRestarted', 'partitioned', 'stopped'],
+      ['slowReads'],
+      ['slowDisk', 'jitter', 'slowLink'],
+    ],
+    callers: { write: ['forwarded'], expire: FEW, follow: TXN_CALLERS.follow },
+    historyBytes: [0, 0, 32 * KIB],
+    replaceAfterMs: 0,
+    restMs: 60,
+    hasSmallTables: true,
+  },
+  txnBrokenLink: {
+    ...TXNS,
+    nodes: [3, 3, 5],
+    groups: 8,
+    faults: [['linkBroken'], ['jitter', 'paused', 'flushed']],
+    callers: { write: ['sdk'], expire: ['sdk', 'plain'], follow: TXN_CALLERS.follow },
+  },
+  txnLocks: LOCKS,
+  txnLocksUpgrade: { ...LOCKS, upgrades: true },
 } satisfies Record<string, Profile>;
 
 export type ProfileName = keyof typeof PROFILES;
@@ -311,7 +361,8 @@ const RANGE = 100_000;
 export const FIRST_TXN_SEED = RANGE + 1;
 const TXN_ROTATION: readonly ProfileName[] = [
   ...(['txnMixed', 'txnRetries', 'txnShortHistory', 'txnUpgrade', 'txnBackups', 'txnCorruption'] as const),
-  ...(['txnPerShard', 'txnClocks', 'txnMoves', 'txnWipes', 'txnRecovery'] as const),
+  ...(['txnPerShard', 'txnClocks', 'txnMoves', 'txnWipes', 'txnRecovery', 'txnExpiries', 'txnBrokenLink'] as const),
+  ...(['txnLocks', 'txnLocksUpgrade'] as const),
 ];
 
 export const profileOf = (seed: number): ProfileName =>

@@ -79,6 +79,7 @@ export interface RetryPolicy {
 }
 
 export interface Requester {
+  readonly client?: NoriClient;
   send(request: Request, patience: RetryPolicy): Promise<Result>;
   watch(request: WatchRequest): WatchStream;
   close(): void;
@@ -114,13 +115,17 @@ const REFUSALS: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXIS
 /** An attempt that failed with one of these may have been applied. */
 const AMBIGUOUS: ReadonlySet<string> = new Set(['COMMIT_TIMEOUT']);
 
-/** Sends requests through the real norikv-client. */
-export const sdkRequester = async (shared: SharedState, process: Process): Promise<Requester> => {
+export const connectClient = async (shared: SharedState, process: Process): Promise<NoriClient> => {
   const options: NoriClientOptions = { endpoints: shared.nodeIds.map(clientAddress), timeoutMs: TIMEOUT_MS };
   const { connect } = shared.net.of(process);
   const dispatcher = new Dispatcher({ ...resolveOptions(options), dial: connect as never });
   await dispatcher.start();
-  const client: NoriClient = Reflect.construct(NoriClient, [dispatcher, shared.hasher]);
+  return Reflect.construct(NoriClient, [dispatcher, shared.hasher]);
+};
+
+/** Sends requests through the real norikv-client. */
+export const sdkRequester = async (shared: SharedState, process: Process): Promise<Requester> => {
+  const client = await connectClient(shared, process);
   const execute = async (request: Request, timeoutMs: number): Promise<Result> => {
     if (request.kind === 'get') {
       const found = await client.get(request.key, { consistency: request.consistency, timeoutMs });
@@ -138,7 +143,8 @@ export const sdkRequester = async (shared: SharedState, process: Process): Promi
     return { kind: 'written', version, existed: true };
   };
   return {
-    close: () => dispatcher.close(),
+    client,
+    close: () => void client.close(),
     watch: (request) => sdkWatch(client, request),
     send: async (request, { ms }) => {
       try {

@@ -7,6 +7,7 @@ import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/buil
 import { patch } from './mutant.js';
 import { sizePatches } from './scaled-sizes.js';
 import type { SeedResult, SeedWork } from './seeds-worker.js';
+import { SMALL_SWEEP_PATCHES } from './small-sweeps.js';
 import { TABLE_OPTIONS_PATCH } from './small-tables.js';
 
 /** Effect records are trimmed once a minute, and most runs are shorter. */
@@ -28,7 +29,8 @@ export const runSeeds = async ({ patches = [], workers = 1, onResult, ...work }:
   const threads: Worker[] = [];
   try {
     const bundle = join(dir, 'world.mjs');
-    await buildSimulator(bundle, [...patches, ...sizePatches(), TABLE_OPTIONS_PATCH, FREQUENT_TRIMS], 'world');
+    const scaling = [...sizePatches(), ...SMALL_SWEEP_PATCHES, TABLE_OPTIONS_PATCH, FREQUENT_TRIMS];
+    await buildSimulator(bundle, [...patches, ...scaling], 'world');
     const results: SeedResult[] = [];
     // Seeds differ widely in cost, so each worker takes the next one when it is free.
     const next = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));

@@ -83,7 +83,11 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
     'hash-includes-expired-keys',
     'corruption',
     'The consistency check hashes expired keys, which each replica drops at another time.',
-    patch('core/integrity/check-hash', 'if (entry.expiresAtMs === 0 || entry.expiresAtMs > timeMs) {', 'if (true) {'),
+    patch(
+      'core/integrity/check-hash',
+      'if (entry.expiresAtMs === 0 || entry.expiresAtMs > horizonMs) {',
+      'if (true) {',
+    ),
   ),
   mutant(
     'hash-of-keys-only',

@@ -43,7 +43,7 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
-const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history'];
+const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock'];
 
 export interface RunReport {
   readonly seed: number;

@@ -2,14 +2,23 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../src/backup/key-row.js';
-import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL, TRANSACTIONS_LEVEL } from '../../src/domain/cluster/features.js';
-import { AppliedLog, type AppliedLogObserver, recordAppliesIn, type TextChange } from './applied-log.js';
+import {
+  AUTOMATIC_LEVEL_MAX,
+  EXPIRY_LEVEL,
+  FEATURE_LEVEL,
+  TRANSACTIONS_LEVEL,
+} from '../../src/domain/cluster/features.js';
+import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from './applied-log.js';
 import type { Expectation } from './backup-oracles.js';
 import type { Caller } from './caller.js';
+import { Expiries, isShortLived } from './expiries.js';
+import { EXPIRY_FORMAT, type ObservedEntry, type TextChange } from './group-model.js';
+import { Locks } from './locks.js';
 import type { Simulation } from './simulation.js';
 import { TxnHistories } from './txn-histories.js';
 import { COUNTERS, checkInvariants, ROSTERS, TxnInvariants } from './txn-invariants.js';
 import { type Cell, TXN_PREFIX, textOf } from './txn-requests.js';
+import { plainWatch, type WatchRequest } from './watch-streams.js';
 import { Watcher } from './watcher.js';
 
 /** The longest pause between two transactions of a caller. */
@@ -19,22 +28,24 @@ const BURST_CALLS = 8;
 const HOLD_CHANCE = 0.4;
 
 /**
- * Runs the jobs `transact`, `history` and `follow`.
+ * Runs the jobs `transact`, `history`, `expire`, `lock` and `follow`.
  *
  * 1. From its construction on, {@link AppliedLog} records what the replicas apply. The invariants of the banks and
  *    rosters must hold after every entry.
  * 2. In some runs the nodes start as an older release, and {@link Transactions.upgrade} restarts them one by one.
  *    Some may hold the feature level, which must not rise above a hold until a second restart has released it.
- * 3. {@link Transactions.check} runs when the callers have stopped: the watchers catch up, the counters are read, and
- *    the histories are checked.
+ * 3. {@link Transactions.check} runs when the callers have stopped: the short TTLs end, lock waiters are served in
+ *    order, the watchers catch up, the counters are read, and the histories are checked.
  * 4. {@link Transactions.checkRestored} compares the keys of each backup with the applied log.
  */
 export class Transactions implements AppliedLogObserver {
   readonly invariants: TxnInvariants;
   readonly histories: TxnHistories;
+  readonly expiries: Expiries;
   readonly #sim: Simulation;
+  readonly #locks: Locks;
   readonly #rng: Rng;
-  readonly #log = new AppliedLog(this);
+  readonly #log: AppliedLog;
   readonly #watchers = new Map<Caller, Watcher>();
 
   constructor(sim: Simulation, rng: Rng) {
@@ -42,9 +53,16 @@ export class Transactions implements AppliedLogObserver {
     this.#rng = rng;
     this.invariants = new TxnInvariants(sim);
     this.histories = new TxnHistories(sim);
+    this.#locks = new Locks(sim);
+    this.#log = new AppliedLog(this, sim.clock);
+    this.expiries = new Expiries(sim, this.#log, rng.fork());
     recordAppliesIn(this.#log);
     if (!sim.profile.upgrades) return;
-    for (const node of sim.nodes) node.featureLevel = rng.range(AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL - 1);
+    const [oldest, newest] = rng.pick([
+      [AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL - 1],
+      [TRANSACTIONS_LEVEL, EXPIRY_LEVEL - 1],
+    ] as const);
+    for (const node of sim.nodes) node.featureLevel = rng.range(oldest, newest);
   }
 
   async upgrade(): Promise<void> {
@@ -78,35 +96,46 @@ export class Transactions implements AppliedLogObserver {
       throw new Error(`The feature level is ${level} while ${holder.nodeId} holds ${holder.holdFeatureLevel}`);
   }
 
-  async work(job: 'transact' | 'history' | 'follow', caller: Caller, rng: Rng): Promise<void> {
+  async work(job: 'transact' | 'history' | 'expire' | 'lock' | 'follow', caller: Caller, rng: Rng): Promise<void> {
     if (job === 'follow') {
       const watcher = this.#watchers.get(caller) ?? new Watcher(this.#sim, this.#log, caller, rng);
       this.#watchers.set(caller, watcher);
       return watcher.step();
     }
-    await (job === 'transact' ? this.invariants : this.histories).step(caller, rng);
+    const workloads = { transact: this.invariants, history: this.histories, expire: this.expiries, lock: this.#locks };
+    await workloads[job].step(caller, rng);
     await this.#sim.pause(rng.next() * (this.#sim.profile.restMs ?? REST_MS));
   }
 
-  onEntry(format: number, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void {
-    const old = this.#sim.nodes.find((node) => (node.holdFeatureLevel || node.featureLevel) < TRANSACTIONS_LEVEL);
-    try {
-      if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is old or held`);
-      if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
-    } catch (error) {
-      this.#sim.fail(error);
-    }
+  /** A watcher of all keys that uses only one node. */
+  newWatcher(nodeId: string, rng: Rng): Watcher {
+    const name = `a caller of ${nodeId}`;
+    const watch = (request: WatchRequest) => plainWatch(this.#sim.shared, name, nodeId, request);
+    return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] });
   }
 
-  onViolation(error: Error): void {
+  onEntry(entry: ObservedEntry, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void {
+    const { format } = entry;
+    const level = format >= EXPIRY_FORMAT ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
+    const old = this.#sim.nodes.find((node) => (node.holdFeatureLevel || node.featureLevel) < level);
+    if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is old or held`);
+    if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
+    this.expiries.onEntry(entry, changes);
+    this.#locks.onEntry(changes, state);
+  }
+
+  onViolation(error: unknown): void {
     this.#sim.fail(error);
   }
 
   /** @param isHealed false if the cluster has lost its quorum. @throws Error that describes the first violation */
   async check(isHealed: boolean): Promise<void> {
     const watchers = [...this.#watchers.values()];
-    if (isHealed) await Promise.all([...watchers.map((watcher) => watcher.finish()), this.invariants.check()]);
-    else for (const watcher of watchers) watcher.close();
+    if (isHealed) {
+      await this.expiries.drain();
+      await this.#locks.checkOrder(this.#rng);
+      await Promise.all([...watchers.map((watcher) => watcher.finish()), this.invariants.check()]);
+    } else for (const watcher of watchers) watcher.close();
     this.histories.check();
     // A restored node has another log.
     recordAppliesIn(undefined);
@@ -126,8 +155,8 @@ export class Transactions implements AppliedLogObserver {
     );
     for (const key of positions === undefined ? [] : new Set([...applied.keys(), ...restored.keys()])) {
       const cells = [restored.get(key), applied.get(key)];
-      // All TTLs of these workloads are short.
-      if (!key.startsWith(TXN_PREFIX) || cells.every((cell) => cell?.expiresAtMs !== 0)) continue;
+      // A restore may omit a key that has expired.
+      if (!key.startsWith(TXN_PREFIX) || (cells[0] === undefined && isShortLived(this.#sim, cells[1]!))) continue;
       if (isDeepStrictEqual(cells[0], cells[1])) continue;
       throw new Error(`${name} restores ${key} as ${JSON.stringify(cells[0])}, not ${JSON.stringify(cells[1])}`);
     }

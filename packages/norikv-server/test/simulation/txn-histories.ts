@@ -37,7 +37,7 @@ const holds = ({ is }: TextCheck, slot: Slot | undefined): boolean =>
 /** The key after the write, or the reason for a rejection. */
 const written = (write: TextWrite, slot: Slot | undefined, id: number): Slot | undefined | 'bounds' | 'absent' => {
   const ttl = write.ttlMs ? { expiresAtMs: undefined, ttlOf: id } : { expiresAtMs: 0, ttlOf: 0 };
-  if (write.kind === 'put') return { value: write.value, version: undefined, ...ttl };
+  if (write.kind === 'put') return { ...((write.keepTtl && slot) || ttl), value: write.value, version: undefined };
   if (write.kind === 'touch') return slot === undefined ? 'absent' : { ...slot, ...ttl };
   if (write.kind !== 'increment') return undefined;
   const sum = Number(slot?.value ?? 0) + write.by;
@@ -149,7 +149,8 @@ export class TxnHistories {
     });
     const write = (key: string): TextWrite => {
       const kind = rng.pick(['put', 'put', 'increment', 'increment', 'touch', 'delete'] as const);
-      if (kind === 'put') return this.#put(rng, key);
+      const keepTtl = this.#sim.transactions!.expiries.areInUse && rng.chance(0.3);
+      if (kind === 'put') return { ...this.#put(rng, key), ...(keepTtl && { keepTtl, ttlMs: 0 }) };
       if (kind === 'increment') return { kind, key, by: rng.range(-2, 4), min: 0, ttlMs: ttlOf(rng) };
       return kind === 'touch' ? { kind, key, ttlMs: ttlOf(rng) } : { kind, key };
     };

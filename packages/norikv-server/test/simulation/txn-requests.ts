@@ -13,7 +13,7 @@ export interface TextCheck {
 
 /** A `ttlMs` of 0 means no expiry. */
 export type TextWrite = { readonly key: string; readonly ttlMs?: number } & (
-  | { readonly kind: 'put'; readonly value: string }
+  | { readonly kind: 'put'; readonly value: string; readonly keepTtl?: boolean }
   | { readonly kind: 'increment'; readonly by: number; readonly min?: number }
   | { readonly kind: 'delete' | 'touch' }
 );
@@ -51,7 +51,8 @@ export const versionText = ({ term, index }: Version): string => `${term}.${inde
 
 const writeOf = (write: TextWrite): TxnWrite => {
   const [key, ttlMs] = [bytesOf(write.key), write.ttlMs ?? 0];
-  if (write.kind === 'put') return { kind: 'put', key, value: bytesOf(write.value), ttlMs };
+  if (write.kind === 'put')
+    return { kind: 'put', key, value: bytesOf(write.value), ttlMs, keepTtl: write.keepTtl === true };
   if (write.kind !== 'increment') return { kind: write.kind, key, ttlMs };
   const min = write.min === undefined ? undefined : BigInt(write.min);
   return { kind: 'increment', key, by: BigInt(write.by), min, max: undefined, ttlMs };
@@ -82,7 +83,7 @@ export const sendSdkTxn = async (client: NoriClient, txn: TextTxn, timeoutMs: nu
   });
   const writes = txn.writes?.map((write) => {
     const [key, ttlMs] = [write.key, write.ttlMs || undefined];
-    if (write.kind === 'put') return { type: write.kind, key, value: write.value, ttlMs };
+    if (write.kind === 'put') return { type: write.kind, key, value: write.value, ttlMs, keepTtl: write.keepTtl };
     if (write.kind === 'increment') return { type: write.kind, key, by: write.by, min: write.min, ttlMs };
     return write.kind === 'touch' ? { type: write.kind, key, ttlMs: ttlMs ?? null } : { type: write.kind, key };
   });

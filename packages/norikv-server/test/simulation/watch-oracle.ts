@@ -2,12 +2,18 @@
 import { isDeepStrictEqual } from 'node:util';
 import { decodeCursor } from '../../src/core/watch/cursor.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
-import { type AppliedLog, fold, type TextChange } from './applied-log.js';
+import type { AppliedLog } from './applied-log.js';
+import { byKey, fold, type TextChange } from './group-model.js';
 import { dataGroups, groupOf, plannedNodes } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 import { bytesOf, type Cell, versionText } from './txn-requests.js';
 import type { TextBatch, WatchRequest } from './watch-streams.js';
+
+/** The 2 s by which a `synced` batch may be behind (docs/watch.md), and the time that the proof takes. */
+const SYNCED_LAG_MS = 3000;
+/** Sweeps may be this late before their leader reports it. */
+const SWEEP_LAG_MS = 1000;
 
 const indexesOf = (cursor: string): number[] => decodeCursor(cursor).positions.map(({ index }) => index);
 
@@ -22,8 +28,11 @@ const describe = (change: TextChange | undefined): string =>
  *
  * - Before the first cursor, every change is real, and no key returns to an older version.
  * - At the first cursor of an `initial` watch, the folded changes are the state at its positions.
- * - A later batch has exactly the changes between the previous positions and its own, in their order.
+ * - A later batch has exactly the changes between the previous positions and its own, in their order. Only the
+ *   expiries of one entry may arrive in any order.
  * - A starting cursor, and that of a `synced` batch, are after every change that was applied before the watch opened.
+ * - At a `synced` batch, the consumer's state is the store's at the cursor. It lacks no change, and with `expiries`
+ *   has no expired value, that is older than the promised lag.
  */
 export class WatchOracle {
   readonly #sim: Simulation;
@@ -31,11 +40,12 @@ export class WatchOracle {
   readonly #name: string;
   readonly #request: WatchRequest;
   readonly #groups: readonly GroupId[];
-  readonly #openedAt: readonly number[];
+  readonly #openedAtMs: number;
   /** Undefined until the first cursor. */
   #indexes: readonly number[] | undefined;
-  /** Until the first cursor: the consumer's state, and the newest version that it has seen of each key. */
-  readonly #state = new Map<string, Cell>();
+  /** The consumer's state. Without an initial state, it starts as the store's at the first cursor. */
+  #state = new Map<string, Cell>();
+  /** Until the first cursor: the newest version that the consumer has seen of each key. */
   readonly #newest = new Map<string, number>();
 
   constructor(sim: Simulation, log: AppliedLog, name: string, request: WatchRequest) {
@@ -46,42 +56,67 @@ export class WatchOracle {
     const ofPrefixes = request.prefixes.map((prefix) => sim.shared.router.groupOfPrefix(bytesOf(prefix)));
     const named = new Set([...request.keys.map((key) => groupOf(sim, key)), ...ofPrefixes]);
     this.#groups = dataGroups(sim).filter((group) => named.has(group) || named.has(undefined));
-    this.#openedAt = this.#lastChanges();
+    this.#openedAtMs = sim.clock.monotonic();
     this.#indexes = request.cursor === undefined ? undefined : indexesOf(request.cursor);
+    if (this.#indexes !== undefined) this.#state = this.#startingState(this.#indexes);
   }
 
   readonly #matches = (key: string): boolean =>
     this.#request.keys.includes(key) || this.#request.prefixes.some((prefix) => key.startsWith(prefix));
 
-  #lastChanges(): number[] {
-    return this.#groups.map((group) => this.#log.lastChange(group, this.#matches));
-  }
+  readonly #wants = ({ kind, key }: TextChange): boolean =>
+    this.#matches(key) && (kind !== 'expire' || this.#request.expiries);
 
-  /** Whether the watch has delivered every change that any replica has applied. */
-  get isComplete(): boolean {
-    return this.#lastChanges().every((index, at) => index <= (this.#indexes?.[at] ?? -1));
+  /** An entry that was applied by `untilMs`, and whose changes the watch has not delivered. */
+  missedEntry(untilMs: number): string | undefined {
+    for (const [at, group] of this.#groups.entries()) {
+      const index = this.#log.lastChange(group, this.#wants, untilMs);
+      if (index > (this.#indexes?.[at] ?? -1)) return `entry ${index} of group ${group}`;
+    }
+    return undefined;
   }
 
   /** @throws Error that describes the first violation */
-  check({ changes, cursor, synced, reset }: TextBatch): void {
-    const foreign = changes.find(({ key }) => !this.#matches(key));
+  check({ changes, cursor, synced, reset, madeAtMs = 0 }: TextBatch): void {
+    const foreign = changes.find((change) => !this.#wants(change));
     if (foreign !== undefined) this.#fail(`received ${describe(foreign)}, which it does not watch`);
     const indexes = cursor === undefined ? undefined : indexesOf(cursor);
     const isFirst = this.#indexes === undefined;
     if (this.#indexes !== undefined) {
       if (indexes === undefined || reset) this.#fail('starts over although it has a cursor');
       this.#checkChanges(changes, this.#indexes, indexes);
-    } else if (this.#request.initial) {
-      this.#foldInitial(changes, reset);
-      if (indexes !== undefined) this.#checkState(indexes);
-    } else if (changes.length > 0) this.#fail(`received ${describe(changes[0])} before its starting cursor`);
+      for (const change of changes) fold(this.#state, change);
+    } else if (this.#request.initial) this.#foldInitial(changes, reset);
+    else if (changes.length > 0) this.#fail(`received ${describe(changes[0])} before its starting cursor`);
+    else if (indexes !== undefined) this.#state = this.#startingState(indexes);
     if (indexes === undefined) {
       if (synced) this.#fail('is synced without a cursor');
       return;
     }
+    const from = this.#indexes ?? indexes;
+    if (from.some((index, at) => (synced || indexes[at]! > index) && this.#precedesActivation(index, at))) {
+      this.#fail('runs from a position before the activation of expiry events');
+    }
     this.#indexes = indexes;
-    const at = synced || isFirst ? this.#openedAt.findIndex((index, at) => index > indexes[at]!) : -1;
-    if (at >= 0) this.#fail(`is up to date before entry ${this.#openedAt[at]} of group ${this.#groups[at]}`);
+    if (!synced && !isFirst) return;
+    this.#checkState(indexes);
+    if (isFirst && this.#request.initial) this.#sim.count('initial state checked');
+    const missed = this.missedEntry(Math.max(this.#openedAtMs, synced ? madeAtMs - SYNCED_LAG_MS : 0));
+    if (missed !== undefined) this.#fail(`is up to date before ${missed}`);
+    if (synced && this.#request.expiries) this.#checkNothingOverdue(madeAtMs);
+  }
+
+  #precedesActivation(index: number, at: number): boolean {
+    const { activation } = this.#log.model(this.#groups[at]!);
+    return this.#request.expiries && (activation === undefined || index < activation.index);
+  }
+
+  #checkNothingOverdue(madeAtMs: number): void {
+    const { clock, shared } = this.#sim;
+    const dueMs = clock.now() - (clock.monotonic() - madeAtMs) - shared.clocks.ms - SYNCED_LAG_MS - SWEEP_LAG_MS;
+    for (const [key, { expiresAtMs }] of this.#state) {
+      if (expiresAtMs > 0 && expiresAtMs < dueMs) this.#fail(`is synced with ${key}, which expired at ${expiresAtMs}`);
+    }
   }
 
   #checkChanges(changes: readonly TextChange[], from: readonly number[], to: readonly number[]): void {
@@ -89,12 +124,16 @@ export class WatchOracle {
     for (const [at, group] of this.#groups.entries()) {
       const where = `between the entries ${from[at]} and ${to[at]} of group ${group}`;
       if (to[at]! < from[at]!) this.#fail(`goes back ${where}`);
-      const received = changes.filter((_, i) => groups[i] === group);
-      const applied = this.#log.changes(group, from[at]!, to[at]).filter(({ key }) => this.#matches(key));
-      for (let i = 0; i < Math.max(received.length, applied.length); i++) {
-        if (isDeepStrictEqual(received[i], applied[i])) continue;
-        this.#fail(`received ${describe(received[i])} instead of ${describe(applied[i])} ${where}`);
+      const rest = changes.filter((_, i) => groups[i] === group);
+      for (const entry of this.#log.changes(group, from[at]!, to[at]!)) {
+        const applied = entry.filter(this.#wants);
+        const expiries = applied.filter(({ kind }) => kind === 'expire').length;
+        const received = [...rest.splice(0, expiries).sort(byKey), ...rest.splice(0, applied.length - expiries)];
+        const i = applied.findIndex((change, i) => !isDeepStrictEqual(received[i], change));
+        if (i >= 0) this.#fail(`received ${describe(received[i])} instead of ${describe(applied[i])} ${where}`);
+        this.#sim.count('expiry checked', expiries);
       }
+      if (rest.length > 0) this.#fail(`received ${describe(rest[0])} instead of nothing ${where}`);
     }
   }
 
@@ -103,8 +142,8 @@ export class WatchOracle {
     for (const change of changes) {
       const { kind, key, value, version } = change;
       // A key may have another expiry by the time that the scan reads it.
-      const origins = this.#log.changes(groupOf(this.#sim, key), version.index - 1, version.index);
-      const isReal = origins.some((origin) => origin.key === key && (kind === 'touch' || origin.value === value));
+      const origins = this.#log.changes(groupOf(this.#sim, key), version.index - 1, version.index).flat();
+      const isReal = origins.some((origin) => origin.key === key && (kind !== 'put' || origin.value === value));
       if (!isReal) this.#fail(`received ${describe(change)}, which was never applied`);
       const newest = this.#newest.get(key) ?? 0;
       if (version.index < newest) this.#fail(`received ${describe(change)} after the version of entry ${newest}`);
@@ -113,23 +152,42 @@ export class WatchOracle {
     }
   }
 
+  #storedAt(indexes: readonly number[]): Map<string, Cell> {
+    const cells = this.#groups.flatMap((group, at) => [...this.#log.stateAt(group, indexes[at]!)]);
+    return new Map(cells.filter(([key]) => this.#matches(key)));
+  }
+
+  /** Leaves out the values that have expired without an event. */
+  #startingState(indexes: readonly number[]): Map<string, Cell> {
+    const cells = [...this.#storedAt(indexes)].filter(([key, cell]) => {
+      const model = this.#log.model(groupOf(this.#sim, key));
+      return !this.#request.expiries || model.isLive(cell) || model.isCovered(cell);
+    });
+    return new Map(cells);
+  }
+
   #checkState(indexes: readonly number[]): void {
-    const applied = new Map(this.#groups.flatMap((group, at) => [...this.#log.stateAt(group, indexes[at]!)]));
-    for (const key of new Set([...applied.keys(), ...this.#state.keys()])) {
-      const [held, cell] = [this.#state.get(key), applied.get(key)];
-      if (!this.#matches(key) || isDeepStrictEqual(held, cell)) continue;
-      // An expiry causes no change, so the consumer may or may not have an expired key.
-      if ([held, cell].every((each) => !each || this.#log.hasExpired(groupOf(this.#sim, key), each))) continue;
-      this.#fail(`has ${key} = ${JSON.stringify(held)} at its first cursor, not ${JSON.stringify(cell)}`);
+    const stored = this.#storedAt(indexes);
+    for (const key of new Set([...stored.keys(), ...this.#state.keys()])) {
+      const [held, cell] = [this.#state.get(key), stored.get(key)];
+      if (isDeepStrictEqual(held, cell)) continue;
+      const model = this.#log.model(groupOf(this.#sim, key));
+      // An initial state omits expired values. Only a consumer without `expiries` may keep one after its event.
+      if (!model.isLive(cell) && (this.#request.expiries ? held === undefined : !model.isLive(held))) continue;
+      this.#fail(`has ${key} = ${JSON.stringify(held)} at its cursor, not ${JSON.stringify(cell)}`);
     }
-    this.#sim.count('initial state checked');
   }
 
   /**
    * @param isHealed all replicas are reachable. During the faults, one that lacks the history may be the only one
-   * @throws Error unless the history of a watched group really ends after the watch's position
+   * @throws Error unless the history of a watched group really ends after the watch's position, or its expiry
+   * events begin after it
    */
   checkCompacted(isHealed: boolean): void {
+    if (this.#indexes?.some((index, at) => this.#precedesActivation(index, at))) {
+      this.#sim.count('cursor before the activation');
+      return;
+    }
     const isShort = this.#groups.some((group, at) => {
       const index = this.#indexes?.[at];
       if (index === undefined) return false;

@@ -2,7 +2,7 @@
 import type { NoriClient } from '../../../norikv-client/src/index.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import type { ChangeFeed } from '../../src/ports/change-feed.js';
-import type { TextChange } from './applied-log.js';
+import type { TextChange } from './group-model.js';
 import type { SharedState } from './simulated-node.js';
 import { bytesOf, textOf } from './txn-requests.js';
 
@@ -10,6 +10,7 @@ export interface WatchRequest {
   readonly keys: readonly string[];
   readonly prefixes: readonly string[];
   readonly initial: boolean;
+  readonly expiries: boolean;
   readonly cursor: string | undefined;
   readonly progressIntervalMs: number;
 }
@@ -19,6 +20,8 @@ export interface TextBatch {
   readonly cursor: string | undefined;
   readonly synced: boolean;
   readonly reset: boolean;
+  /** When the node made it, on the monotonic clock. Unknown behind an SDK. */
+  readonly madeAtMs?: number;
 }
 
 export interface WatchStream {
@@ -77,7 +80,10 @@ export const plainWatch = (shared: SharedState, name: string, nodeId: string, re
       send(() => {
         feed ??= service!.watch(query);
         feed.next().then(
-          (batch) => respond(() => resolve(textBatchOf(batch))),
+          (batch) => {
+            const madeAtMs = clock.monotonic();
+            respond(() => resolve({ ...textBatchOf(batch), madeAtMs }));
+          },
           (error: unknown) => respond(() => reject(error)),
         );
       });

@@ -2,6 +2,7 @@
 import type { Rng } from 'nori-testkit';
 import type { AppliedLog } from './applied-log.js';
 import type { Caller } from './caller.js';
+import { LEASE_PREFIX } from './expiries.js';
 import { isExpectedError, shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
 import { BANKS, COUNTERS, ROSTERS } from './txn-invariants.js';
@@ -16,6 +17,9 @@ const CATCH_UP_MS = 60_000;
 /** A watch of all groups starts them all, which is costly with more groups than this. */
 const FEW_GROUPS = 24;
 
+type Ranges = Pick<WatchRequest, 'keys' | 'prefixes'>;
+type Source = Pick<Caller, 'name' | 'watch'>;
+
 interface OpenWatch {
   readonly stream: WatchStream;
   readonly oracle: WatchOracle;
@@ -23,22 +27,29 @@ interface OpenWatch {
   isSynced: boolean;
 }
 
-const pickRanges = (sim: Simulation, rng: Rng): Pick<WatchRequest, 'keys' | 'prefixes'> => {
+const pickRanges = (sim: Simulation, rng: Rng): Ranges => {
   if (rng.chance(sim.groups > FEW_GROUPS ? 0.05 : 0.5)) {
-    return { keys: [], prefixes: [rng.pick(['', TXN_PREFIX, `${TXN_PREFIX}{history`])] };
+    return { keys: [], prefixes: [rng.pick(['', TXN_PREFIX, LEASE_PREFIX, `${TXN_PREFIX}{history`])] };
   }
   const families = [...BANKS, ...ROSTERS, ...sim.families.slice(0, 2)];
   const keys = rng.shuffle([...families.flat(), ...COUNTERS]).slice(0, rng.range(0, 12));
   const tags = rng.shuffle(families).map(([key]) => shardOf(key!));
-  return { keys, prefixes: tags.slice(0, rng.range(keys.length === 0 ? 1 : 0, 3)) };
+  return {
+    keys,
+    prefixes: rng
+      .shuffle([...tags.slice(0, 3), `${LEASE_PREFIX} 0}`])
+      .slice(0, rng.range(keys.length === 0 ? 1 : 0, 3)),
+  };
 };
 
 export class Watcher {
   readonly #sim: Simulation;
   readonly #log: AppliedLog;
-  readonly #caller: Caller;
+  readonly #caller: Source;
   readonly #rng: Rng;
-  readonly #ranges: Pick<WatchRequest, 'keys' | 'prefixes'>;
+  readonly #ranges: Ranges;
+  /** From the time at which the run uses expiry events. */
+  readonly #wantsExpiries: boolean;
   /** All cursors that it has received. */
   readonly #cursors: string[] = [];
   /** Where the next stream starts. */
@@ -46,12 +57,13 @@ export class Watcher {
   #initial: boolean;
   #open: OpenWatch | undefined;
 
-  constructor(sim: Simulation, log: AppliedLog, caller: Caller, rng: Rng) {
+  constructor(sim: Simulation, log: AppliedLog, caller: Source, rng: Rng, ranges: Ranges = pickRanges(sim, rng)) {
     this.#sim = sim;
     this.#log = log;
     this.#caller = caller;
     this.#rng = rng;
-    this.#ranges = pickRanges(sim, rng);
+    this.#ranges = ranges;
+    this.#wantsExpiries = rng.chance(0.7);
     this.#initial = rng.chance(0.5);
   }
 
@@ -69,9 +81,9 @@ export class Watcher {
 
   /** The open watch must catch up, and so must one that resumes from an old cursor. @throws Error otherwise */
   async finish(): Promise<void> {
-    await this.#catchUp(false);
+    await this.catchUp(CATCH_UP_MS, 'after healing');
     this.#restart(this.#anyCursor());
-    await this.#catchUp(true);
+    await this.catchUp(CATCH_UP_MS, 'after healing', true);
     this.close();
   }
 
@@ -91,18 +103,21 @@ export class Watcher {
     this.#initial = this.#rng.chance(0.8);
   }
 
-  async #catchUp(isHealed: boolean): Promise<void> {
+  /** @throws Error unless the watch is synced in time, with every change that was applied before the call */
+  async catchUp(withinMs: number, when: string, isHealed = false): Promise<void> {
     const { clock } = this.#sim;
-    const untilMs = clock.monotonic() + CATCH_UP_MS;
-    while (!(this.#open?.isSynced && this.#open.oracle.isComplete)) {
-      if (clock.monotonic() > untilMs) throw new Error(`The watch of ${this.#caller.name} is not synced after healing`);
+    const startMs = clock.monotonic();
+    while (!this.#open?.isSynced || this.#open.oracle.missedEntry(startMs) !== undefined) {
+      if (clock.monotonic() + STEP_MS > startMs + withinMs)
+        throw new Error(`The watch of ${this.#caller.name} is not synced ${when}`);
       await this.#receive(isHealed);
     }
   }
 
   #connect(): OpenWatch {
     const progressIntervalMs = this.#rng.pick([200, 1000]);
-    const request = { ...this.#ranges, initial: this.#initial, cursor: this.#cursor, progressIntervalMs };
+    const expiries = this.#wantsExpiries && this.#sim.transactions!.expiries.areInUse;
+    const request = { ...this.#ranges, expiries, initial: this.#initial, cursor: this.#cursor, progressIntervalMs };
     const oracle = new WatchOracle(this.#sim, this.#log, this.#caller.name, request);
     if (request.cursor !== undefined) this.#sim.count('watch resumed');
     return { stream: this.#caller.watch(request), oracle, pending: undefined, isSynced: false };

@@ -68,6 +68,12 @@ export class Wires {
     this.#held.set(`${from}>${to}`, Math.max(untilMs, this.#held.get(`${from}>${to}`) ?? 0));
   }
 
+  /** Ends the holds between two hosts for new connections. */
+  lift(one: string, other: string): void {
+    this.#held.delete(`${one}>${other}`);
+    this.#held.delete(`${other}>${one}`);
+  }
+
   /** Limits the bandwidth of each connection in one direction. Infinity lifts the limit. */
   limit(from: string, to: string, bytesPerSecond: number): void {
     this.#bytesPerSecond.set(`${from}>${to}`, bytesPerSecond);

@@ -1,0 +1,29 @@
+// Shrinks the limits of sweeps and of the expiry index in the simulator's bundle, so that a few dozen keys reach them.
+import type { Patch } from '../../../nori-raft/test/mutants/build.js';
+import { patch } from './mutant.js';
+
+const INDEX = 'adapters/storage/lsm-expiry-index';
+
+/** Top-level constants, by file. */
+const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  'core/expiry/sweeper': {
+    SWEEP_KEYS: 3,
+    SWEEP_KEYS_MAX: 8,
+    SWEEP_BYTES_MAX: 16,
+    CONCURRENT_READS: 2,
+    OUTDATED_MAX: 4,
+  },
+  'core/expiry/due-keys': { AHEAD_MS: 1500, PAGE_ENTRIES: 4 },
+  'core/expiry/expiries': { DUE_KEYS_BYTES_MAX: 8192, TIDY_INTERVAL_MS: 2000, SHRINK_MARGIN_MS: 1000 },
+  [INDEX]: { BUILD_BATCH_ENTRIES: 4, TRIM_ENTRIES_MIN: 4, SHRINK_BYTES_MIN: 512 },
+};
+
+export const SMALL_SWEEP_PATCHES: readonly Patch[] = [
+  ...Object.entries(LIMITS).flatMap(([path, limits]) =>
+    Object.entries(limits).map(([name, value]) =>
+      patch(path, `const ${name} = `, `const ${name} = ${value}; const ${name}_FULL = `),
+    ),
+  ),
+  // No simulated index outgrows its group's keys.
+  patch(INDEX, '2 * this.#lsm.approximateSize(rangeOf(group))', '0'),
+];

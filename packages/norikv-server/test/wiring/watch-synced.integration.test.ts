@@ -97,3 +97,20 @@ test('a stalled watch misses no change that the live tail has filtered out meanw
   await cluster.clock.advanceAsync(1_000);
   expect([stalled.isSynced, stalled.changes]).toEqual([true, [`put ${tag} 1`, `put ${tag} 2`]]);
 });
+
+test('changes that follow a batch which the transport was slow to take are not synced', async () => {
+  const tag = await start();
+  await syncedWatcher(cluster, 'n1', { keys: [tag] });
+  const slow = await syncedWatcher(cluster, 'n1', { keys: [tag] });
+  slow.resume(1);
+  await write(cluster, 'n2', put(tag, '1'));
+  await cluster.clock.advanceAsync(1_100);
+  await write(cluster, 'n2', put(tag, '2'));
+  await cluster.clock.advanceAsync(50);
+  slow.resume();
+  await cluster.clock.advanceAsync(50);
+  expect(slow.batches.slice(-2)).toMatchObject([
+    { changes: [{}], synced: false },
+    { changes: [], synced: true },
+  ]);
+});

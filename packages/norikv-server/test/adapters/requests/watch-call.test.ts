@@ -1,0 +1,26 @@
+import { VirtualClock } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { WatchBudget } from '../../../src/adapters/requests/watch-budget.js';
+import { WatchCall } from '../../../src/adapters/requests/watch-call.js';
+import type { Caller } from '../../../src/core/access/caller.js';
+import { silentLogger } from '../../../src/ports/logger.js';
+import { queryOf } from '../../wiring/watcher.js';
+
+test('a batch that has waited long for the memory budget is not synced', async () => {
+  const clock = new VirtualClock();
+  const watches = { clock, budget: new WatchBudget(1, clock, silentLogger), open: new Map() };
+  const batch = { changes: [{ key: new Uint8Array(1), value: new Uint8Array(100_000) }], synced: true };
+  const feed = { next: async () => batch, close: () => {} };
+  const caller = { node: { watch: () => feed }, onRevoked: () => () => {} } as unknown as Caller;
+  const open = (): WatchCall => {
+    const call = new WatchCall(watches, { destroy: () => {} }, caller);
+    call.start(queryOf({ keys: ['k'] }));
+    return call;
+  };
+  const holder = open();
+  expect((await holder.next()).synced).toBe(true);
+  const waiting = open().next();
+  await clock.advanceAsync(1_000);
+  holder.close();
+  expect((await waiting).synced).toBe(false);
+});

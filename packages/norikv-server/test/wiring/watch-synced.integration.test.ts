@@ -114,3 +114,12 @@ test('changes that follow a batch which the transport was slow to take are not s
     { changes: [], synced: true },
   ]);
 });
+
+test('an idle watch stays synced through a leadership transfer', async () => {
+  const tag = await start();
+  const watcher = await syncedWatcher(cluster, 'n1', { keys: [tag] });
+  await cluster.clock.advanceAsync(2_900);
+  await cluster.settle(cluster.nodes.n2!.parts!.opened!.log.transferLeaderships());
+  await cluster.clock.advanceAsync(5_000);
+  expect(watcher.batches.filter(({ synced }) => !synced)).toEqual([]);
+});

@@ -2,17 +2,14 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdVersion } from './cluster/go-programs.mjs';
-import { openNori } from './cluster/nori-cluster.mjs';
+import { withNori } from './cluster/nori-cluster.mjs';
 import { openEtcd } from './cluster/peers.mjs';
-import { stopServers } from './cluster/servers.mjs';
 import { mean } from './compare.mjs';
 import { fineMilliseconds, percent, perSecond } from './figures.mjs';
 import { cpuSecondsOf, residentMibOf } from './process-stats.mjs';
-import { verdictOf } from './report.mjs';
 import { startEtcdClient, startGo } from './sdks/generators.mjs';
 import { fastestEtcdClient, inRounds } from './sdks/rounds.mjs';
-import { inEmptyDirectory } from './storage/directories.mjs';
-import { pairedRow, runWorkloads } from './workload-command.mjs';
+import { limitRow, pairedRow, runWorkloads } from './workload-command.mjs';
 
 const NODES = 3;
 const MB_PER_MIB = 2 ** 20 / 1e6;
@@ -28,15 +25,6 @@ They take about 9 minutes, and need Go.
   --quick        smoke test with short measurements
 `;
 
-const withCluster = (work) =>
-  inEmptyDirectory('transactions', async (dir) => {
-    try {
-      return await work(await openNori({ nodes: NODES, dir, servers: [] }), dir);
-    } finally {
-      stopServers();
-    }
-  });
-
 /** One caller is fastest on the leader, which is also the first to apply a write. */
 const leaderClient = async (etcd, plan) => startEtcdClient([await etcd.leaderEndpoint()], plan, 1);
 
@@ -44,7 +32,7 @@ const besideEtcd = (operation, callers, what, floor, goal) => {
   const isLatency = goal < floor;
   const format = isLatency ? fineMilliseconds : perSecond;
   const run = (shared) =>
-    withCluster(async ({ endpoints }, dir) => {
+    withNori(NODES, async ({ endpoints }, dir) => {
       const plan = { ...shared, callers };
       const etcd = await openEtcd({ nodes: NODES, dir: join(dir, 'etcd'), servers: [] });
       const peer = await (isLatency ? leaderClient : fastestEtcdClient)(etcd, plan, operation);
@@ -75,7 +63,7 @@ const idleUsage = async ({ servers }, { idleMs }) => {
 
 const idleWatches = (what) => ({
   run: (plan) =>
-    withCluster(async (cluster) => {
+    withNori(NODES, async (cluster) => {
       const nori = await startGo(cluster.endpoints, plan);
       // Starts all groups and loads the code, neither of which depends on the number of watches.
       await nori.run('fan-out', plan.windowMs);
@@ -83,12 +71,7 @@ const idleWatches = (what) => ({
       const openedPerSecond = await nori.run('idle', plan.idleWatches);
       return { before, openedPerSecond, after: await idleUsage(cluster, plan) };
     }),
-  rows: ({ before, after }) => {
-    const target = { figure: after.mb - before.mb, floor: 100, goal: 30, smallerIsBetter: true };
-    return [
-      [what, ...[target.figure, target.floor, target.goal].map((mb) => `${mb.toFixed(0)} MB`), verdictOf(target)],
-    ];
-  },
+  rows: ({ before, after }) => [limitRow(what, after.mb - before.mb, 100, 30, (mb) => `${mb.toFixed(0)} MB`)],
   note: ({ before, after, openedPerSecond }) =>
     `${what}: opened at ${perSecond(openedPerSecond)}; the nodes together use ${percent(after.cpuPercent)} of a ` +
     `core, and ${percent(before.cpuPercent)} without watches`,

@@ -1,6 +1,7 @@
 // A benchmark command that runs named workloads, and prints their results beside floors and goals.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { measureBaseline } from './baseline.mjs';
 import { pairedRatio, runComparison } from './compare.mjs';
@@ -14,6 +15,13 @@ export const failuresRow = (what, { done, failed }) => [
   '0',
   '0',
   failed === 0 ? 'goal' : '**below the floor**',
+];
+
+/** A figure that should be small. */
+export const limitRow = (what, figure, floor, goal, format) => [
+  what,
+  ...[figure, floor, goal].map(format),
+  verdictOf({ figure, floor, goal, smallerIsBetter: true }),
 ];
 
 export const ratioRow = (what, figure, floor, goal, error) => [
@@ -30,15 +38,26 @@ export const pairedRow = (what, peer, ours, floor, goal) => {
   return ratioRow(what, ratio, floor, goal, error);
 };
 
+/** Checks `--previous` before any of the workloads that need it runs. */
+const previousBuild = (dir, names) => {
+  if (names.length === 0) return undefined;
+  if (dir === undefined) throw new Error(`--previous DIR, a built checkout, is required for ${names.join(', ')}`);
+  if (existsSync(resolve(dir, 'packages/norikv-server/dist'))) return resolve(dir);
+  throw new Error(`--previous: ${resolve(dir)} is not a built checkout; run npm run build there`);
+};
+
 const main = async ({ name: command, usage, plans, workloads }) => {
   const options = { quick: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } };
+  const needsPrevious = (name) => workloads[name].needsPrevious;
+  if (Object.keys(workloads).some(needsPrevious)) options.previous = { type: 'string' };
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   if (values.help) return void process.stdout.write(usage);
   const names = positionals.length > 0 ? positionals : Object.keys(workloads);
   const unknown = names.find((name) => !Object.hasOwn(workloads, name));
   if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${Object.keys(workloads).join(', ')}`);
   for (const name of ['NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN_FILE']) delete process.env[name];
-  const plan = values.quick ? plans.quick : plans.full;
+  const previous = previousBuild(values.previous, names.filter(needsPrevious));
+  const plan = { ...(values.quick ? plans.quick : plans.full), previous };
   const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
   const report = { name: command, machine: describeMachine(), plan, baseline, results: {} };
   for (const name of names) {
@@ -56,5 +75,5 @@ const main = async ({ name: command, usage, plans, workloads }) => {
   );
 };
 
-/** @param command `workloads` maps each name to `{ run(plan), rows(result), note(result) }` */
+/** @param command `workloads` maps each name to `{ run(plan), rows(result), note(result), needsPrevious? }` */
 export const runWorkloads = (command) => runComparison(command.name, () => main(command));

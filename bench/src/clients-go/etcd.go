@@ -54,7 +54,7 @@ func connectEtcd(endpoints []string, value string, count int) store {
 			}
 		}()
 	}
-	return store{operations, watch}
+	return store{operations, watch, etcdLockWorkloads(clients)}
 }
 
 // compareAndSwap increments a key. A failed attempt returns the current value, so a retry needs only one request.

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log"
 	"math/rand/v2"
@@ -16,16 +17,22 @@ import (
 
 type operation func(ctx context.Context, caller int, key string) error
 
+// workload measures for a time, and returns a result that is printed as JSON.
+type workload func(time.Duration) any
+
 // store is what the workloads need from NoriKV or etcd.
 type store struct {
 	operations map[string]operation
 	// watch returns once the watch has started. It reports the number of events in each response until ctx ends.
-	watch func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(count int))
+	watch     func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(count int))
+	workloads map[string]workload
 }
 
 const prefix = "bench:"
 
 func keyAt(index int) string { return prefix + strconv.Itoa(index) }
+
+func indexOf(key string) int { return must(strconv.Atoi(key[len(prefix):])) }
 
 // companion is a second key in the shard of key.
 func companion(key string) string { return "{" + key + "}:2" }
@@ -76,13 +83,17 @@ func main() {
 	if len(os.Args) > 5 {
 		db = connectEtcd(endpoints, string(value), number(5))
 	} else {
-		db = connectNori(endpoints, value)
+		db = connectNori(endpoints, value, callers, keys)
 	}
 	for {
 		var name string
 		var amount int
 		if _, err := fmt.Scanln(&name, &amount); err != nil {
 			return
+		}
+		if run, ok := db.workloads[name]; ok {
+			fmt.Println(string(must(json.Marshal(run(time.Duration(amount) * time.Millisecond)))))
+			continue
 		}
 		end := time.Now().Add(time.Duration(amount) * time.Millisecond)
 		randomKey := func() (int, bool) { return rand.IntN(keys), time.Now().Before(end) }

@@ -4,16 +4,27 @@ import (
 	"context"
 	"errors"
 	"log"
+	"maps"
+	"time"
 
 	norikv "github.com/norikv/norikv/clients/go"
 )
 
-func connectNori(endpoints []string, value []byte) store {
+func connectNori(endpoints []string, value []byte, callers, keys int) store {
 	connect := func(int) *norikv.Client { return must(norikv.Connect(context.Background(), endpoints)) }
 	client := connect(0)
 	operations := map[string]operation{
 		"put": func(ctx context.Context, _ int, key string) error { _, err := client.Put(ctx, key, value); return err },
 		"get": func(ctx context.Context, _ int, key string) error { _, err := client.Get(ctx, key); return err },
+		"put-long-ttl": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Put(ctx, key, value, norikv.TTL(time.Hour))
+			return err
+		},
+		// Each key is new, so that none is overwritten before it expires.
+		"put-short-ttl": func(ctx context.Context, _ int, _ string) error {
+			_, err := client.Put(ctx, freshPrefix(), value, norikv.TTL(250*time.Millisecond))
+			return err
+		},
 		"txn": func(ctx context.Context, _ int, key string) error {
 			result, err := client.Txn(ctx).If(norikv.Present(key)).
 				Then(norikv.Put(key, value), norikv.Put(companion(key), value)).Commit()
@@ -51,5 +62,7 @@ func connectNori(endpoints []string, value []byte) store {
 		}(started)
 		<-started
 	}
-	return store{operations, watch}
+	workloads := expiryLoad{client, func() *norikv.Client { return clientOf(0) }, value, callers, keys}.workloads()
+	maps.Copy(workloads, noriLockWorkloads(connect, callers))
+	return store{operations, watch, workloads}
 }

@@ -7,7 +7,8 @@ import { createInterface } from 'node:readline';
 import { text as textOf } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
+import { inEmptyDirectory } from '../storage/directories.mjs';
+import { assertAlive, freePorts, startProcess, stopServers, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The memory options that `norikv` sets itself (docs/decisions.md, "Memory"). Runs with Node options need them. */
@@ -177,3 +178,13 @@ export const openNori = async ({
   await cluster.settle();
   return cluster;
 };
+
+/** Calls `work(cluster, dir)` with a new cluster, and then stops all servers and generators. */
+export const withNori = (nodes, work) =>
+  inEmptyDirectory('cluster', async (dir) => {
+    try {
+      return await work(await openNori({ nodes, dir, servers: [] }), dir);
+    } finally {
+      stopServers();
+    }
+  });

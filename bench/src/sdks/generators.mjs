@@ -1,7 +1,8 @@
 // The load generators in Go and Java. Their arguments are ENDPOINTS CALLERS KEYS VALUE_BYTES, and for etcd the number
 // of its clients. Each input line `put MS` or `get MS` runs a closed loop for that time, and `load 0` (Go only) writes
 // every key. The generator then prints the operations per second. It exits if an operation fails. The Go generator
-// also runs `txn MS` and `increment MS`, and the workloads of ../clients-go/watch.go.
+// also runs `txn MS` and `increment MS`, and the workloads of watch.go, expiry.go and locks.go in ../clients-go. Some
+// of those print a JSON object.
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { goSdkClient } from '../cluster/go-programs.mjs';
@@ -9,7 +10,7 @@ import { prepare, ROOT, startProgram } from './programs.mjs';
 
 const startGenerator = (name, command) => {
   let onResult;
-  const program = startProgram(name, command, (line) => onResult(Number(line)));
+  const program = startProgram(name, command, (line) => onResult(line.startsWith('{') ? JSON.parse(line) : Number(line)));
   const run = (operation, ms = 0) => {
     const result = new Promise((resolve) => (onResult = resolve));
     program.send(`${operation} ${ms}`);

@@ -10,7 +10,9 @@ import { prepare, ROOT, startProgram } from './programs.mjs';
 
 const startGenerator = (name, command) => {
   let onResult;
-  const program = startProgram(name, command, (line) => onResult(line.startsWith('{') ? JSON.parse(line) : Number(line)));
+  const program = startProgram(name, command, (line) =>
+    onResult(line.startsWith('{') ? JSON.parse(line) : Number(line)),
+  );
   const run = (operation, ms = 0) => {
     const result = new Promise((resolve) => (onResult = resolve));
     program.send(`${operation} ${ms}`);

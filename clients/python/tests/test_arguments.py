@@ -74,7 +74,7 @@ class ArgumentsTest(unittest.TestCase):
             with self.assertRaisesRegex((norikv.InvalidArgumentError, TypeError), pattern):
                 asyncio.run(wrong())
         self.assertTrue(asyncio.run(db.txn()))
-        self.assertFalse(db._engine.has_started)
+        self.assertFalse(any(engine.has_started for engine in db._sessions))
 
     def test_times_are_seconds_or_a_timedelta(self) -> None:
         self.assertEqual(Put("a", "b", ttl=0.0001).ttl_ms, 1)
@@ -127,7 +127,7 @@ class OptionsTest(unittest.TestCase):
             (lambda: db.put("a", "1", nx=True), "Use if_absent=True"),
             (lambda: db.delete("a", ifVersion="1.1"), "Use if_version="),
             (lambda: db.delete("a", if_absent=True), "an option of put"),
-            (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, if_absent"),
+            (lambda: db.put("a", "1", 60), "by keyword. The options are ttl, keep_ttl"),
             (lambda: put("a", "1", {"ttl": 60}), "by keyword"),
             (lambda: db.batch([], ttl=60), r"norikv.Put\(key, value, ttl=seconds\)"),
             (lambda: db.scan(gte="a"), "Use start=key"),

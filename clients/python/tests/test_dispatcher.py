@@ -79,6 +79,23 @@ class DispatcherTest(unittest.TestCase):
         self.assertEqual([len(self.take(stream).keys) for _ in range(3)], [512, 88, 1])
         self.assertIsNone(self.take(stream))
 
+    def test_keep_ttl_is_not_sent_to_a_node_of_revision_1(self) -> None:
+        (stream,) = self.start(1)
+        stream.revision = 1
+        refused = self.submit([Txn(writes=[Put("a", "", keep_ttl=True)])])
+        self.submit([Txn(writes=[Put("b", "")])])
+        self.assertEqual((list(self.take(stream).keys), self.codes(refused)), ([b"b"], ["UNIMPLEMENTED"]))
+
+    def test_a_held_poll_neither_counts_as_stalled_nor_hides_a_stalled_operation(self) -> None:
+        streams = first, second = self.start(2)
+        self.submit([Put("poll", "")]).operations[0].hold = 2
+        self.take(first)
+        self.assertEqual(self.run_for(1, streams), [])
+        self.submit([Put("renewal", "")])
+        self.take(first)
+        self.run_for(2.5, streams)
+        self.assertEqual(list(self.take(second).keys), [b"renewal"])
+
     def test_results_are_matched_in_any_order(self) -> None:
         (stream,) = self.start(1)
         found = self.submit([Get("found", "lease", None)])

@@ -1,10 +1,10 @@
 """Watches and locks, driven step by step on a virtual clock."""
 
-import time
 import unittest
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any, Optional
+from unittest import mock
 
 import norikv
 from norikv import Version
@@ -14,9 +14,11 @@ from norikv._feed import Feed
 from norikv._lease import Lease
 from norikv._messages import TxnRequest, WatchRequest, WatchResponse
 from norikv._operations import Call, Scope
+from norikv._polls import Polls
 from norikv._process import this_process
 from norikv._rows import Delete, Get
 from norikv._scheduler import Scheduler
+from norikv._transactions import Claimed
 
 
 class Stream:
@@ -50,10 +52,16 @@ def changes(*kinds: int) -> dict[str, Any]:
     return {"kinds": bytes(kinds), **columns}
 
 
+LARGE = changes(1) | {"values": [bytes(100_000)]}
+"""Fills the queue of a feed."""
+
+
 class TaskTest(unittest.TestCase):
     def setUp(self) -> None:
         self.now = 0.0
         self.scheduler = Scheduler(lambda: self.now)
+        self.wall_offset = 1e9
+        self.scheduler.wall_clock = lambda: self.now + self.wall_offset
         self.opened: list[Stream] = []
         self.streams: Any = SimpleNamespace(
             cluster_id="first",
@@ -110,7 +118,7 @@ class FeedTest(TaskTest):
 
     def test_silence_counts_only_while_reading_and_its_limit_doubles(self) -> None:
         stream = self.start()
-        stream.send(cursor="c", synced=True)
+        stream.send(cursor="c", **LARGE)
         self.run_for(100)
         self.assertFalse(stream.is_closed)
         self.batches()
@@ -141,6 +149,43 @@ class FeedTest(TaskTest):
             self.run_for(1)
         self.assertRaises(norikv.UnauthenticatedError, self.feed.take)
 
+    def test_every_stream_must_confirm_expiries(self) -> None:
+        self.start(expiries=True).send(cursor="c", expiries=True, **changes(4, 1))
+        self.opened[0].fail("UNAVAILABLE")
+        self.run_for(1)
+        self.assertEqual([batch[0] for batch in self.batches()], [["expire", "put"], []])
+        self.opened[1].send(cursor="d", **changes(1))
+        self.run_for()
+        self.assertRaises(norikv.UnimplementedError, self.feed.take)
+
+    def test_a_batch_is_not_synced_behind_an_older_backlog_or_before_an_interruption(self) -> None:
+        stream = self.start()
+        for pause, expected in ((0.1, [True, True]), (1, [False, True])):
+            for cursor in "cd":
+                stream.send(cursor=cursor, synced=True)
+            self.run_for(pause)
+            self.assertEqual([batch[2] for batch in self.batches()], expected)
+        stream.send(cursor="e", synced=True)
+        stream.fail("UNAVAILABLE")
+        self.assertEqual([batch[2] for batch in self.batches()], [False, False])
+
+    def test_responses_that_have_waited_in_the_transport_are_not_synced(self) -> None:
+        stream = self.start()
+        for cursor in "cde":
+            stream.send(cursor=cursor, synced=True, **LARGE)
+        self.run_for(10)
+        self.assertEqual({batch[2] for batch in self.batches()}, {False})
+        self.run_for(0.6)
+        self.assertEqual(self.batches(), [([], "e", True, False)])
+
+    def test_a_running_watch_ends_after_15_seconds_of_only_another_cluster(self) -> None:
+        self.start().send(cursor="c")
+        for code in [*["CLUSTER_MISMATCH"] * 10, "UNAVAILABLE", *["CLUSTER_MISMATCH"] * 15]:
+            self.assertFalse(self.feed.is_ended)
+            self.opened[-1].fail(code)
+            self.run_for(1.1)
+        self.assertRaises(norikv.ClusterMismatchError, self.batches)
+
     def test_a_watch_leaves_a_replaced_cluster(self) -> None:
         stream = self.start()
         stream.send(cursor="c", synced=True)
@@ -151,6 +196,7 @@ class FeedTest(TaskTest):
 
 TOKEN = Version(1, 7)
 COMMITTED = norikv.TxnResult([], [norikv.WriteResult(TOKEN, None, None, None)])
+GRANTED, QUEUED, NOT_QUEUED = Claimed(TOKEN), Claimed(None, 5, TOKEN), Claimed(None, 0, TOKEN)
 REJECTED = norikv.TxnResult([], [], norikv.Rejection("check", 0, b"a", TOKEN))
 
 
@@ -159,30 +205,42 @@ class LeaseTest(TaskTest):
         super().setUp()
         self.calls: list[Call] = []
         dispatcher = SimpleNamespace(submit=self.calls.extend, withdraw=self.calls.remove)
-        engine: Any = SimpleNamespace(
-            scheduler=self.scheduler, dispatcher=dispatcher, watch_streams=self.streams, process=this_process()
+        self.engine: Any = SimpleNamespace(
+            polls=Polls(),
+            scheduler=self.scheduler,
+            dispatcher=dispatcher,
+            watch_streams=self.streams,
+            process=this_process(),
         )
-        self.lease = Lease(engine, "a", 9, "", Scope(10, 10, None), waits=True)
-        self.scheduler.add(self.lease)
+        self.lease = self.add_waiter()
 
-    def respond(self, expected: str, result: Any) -> None:
+    def add_waiter(self) -> Lease:
+        lease = Lease(self.engine, "a", 9, "", Scope(10, 10, None), waits=True)
+        self.scheduler.add(lease)
+        return lease
+
+    def respond(self, expected: str, result: Any, others: int = 0) -> Any:
+        """Ends the latest call, beside which ``others`` are open. Returns its ``LockWait``."""
         self.run_for()
         call = self.calls.pop()
         row: Any = call.operations[0].rows[0]
-        kind = {Get: "get", Delete: "delete"}.get(type(row))
-        kind = kind or {1: "acquire", 4: "renew"}[TxnRequest.FromString(row._request).writes[0].kind]
-        self.assertEqual((kind, self.calls), (expected, []))
+        request = TxnRequest.FromString(getattr(row, "_request", b""))
+        kind = {Get: "get", Delete: "delete"}.get(type(row), "renew")
+        if request.HasField("lock"):
+            kind = "leave" if request.lock.leave else "poll" if request.lock.ticket else "acquire"
+        self.assertEqual((kind, len(self.calls)), (expected, others))
         call.results[0], call.missing = result, 0
         call.notify([call])
         self.run_for()
+        return request.lock
 
     def held(self, seconds: float) -> norikv.Entry:
         entry = norikv.Entry(b"a", b"", TOKEN)
-        entry.expires_at = time.time() + seconds
+        entry.expires_at = self.scheduler.wall_clock() + seconds
         return entry
 
     def test_a_lock_is_lost_on_time_while_a_renewal_hangs(self) -> None:
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
         lock = norikv.Lock(self.lease, self.fail)
         self.run_for(3.1)
         self.respond("renew", error("UNAVAILABLE", "as planned"))
@@ -201,7 +259,7 @@ class LeaseTest(TaskTest):
             raise error("UNAVAILABLE", "as planned")
 
         deletions: list[tuple[bytes, Version]] = []
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
         with norikv.Lock(self.lease, delete) as lock:
             self.run_for(3.1)
             self.respond("renew", REJECTED)
@@ -211,7 +269,7 @@ class LeaseTest(TaskTest):
 
     def test_a_slow_acquisition_is_renewed_before_it_counts(self) -> None:
         self.run_for(4)
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
         self.assertFalse(self.lease.is_ready())
         self.respond("renew", COMMITTED)
         self.assertTrue(self.lease.outcome())
@@ -219,14 +277,14 @@ class LeaseTest(TaskTest):
     def test_an_abandoned_acquisition_is_released(self) -> None:
         self.run_for()
         self.lease.abandon()
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
         self.respond("delete", None)
         self.assertEqual(self.scheduler.tasks, {})
 
     def test_a_waiter_survives_errors_and_wakes_for_a_deletion(self) -> None:
         self.respond("acquire", error("OUTCOME_UNKNOWN", "as planned"))
         self.run_for(0.2)
-        self.respond("acquire", REJECTED)
+        self.respond("acquire", NOT_QUEUED)
         self.opened[-1].fail("COMPACTED")
         for _ in range(2):
             self.respond("get", self.held(1e6))
@@ -234,18 +292,102 @@ class LeaseTest(TaskTest):
             self.run_for(0.15)
         self.respond("get", self.held(1e6))
         self.opened[-1].send(cursor="d", synced=True, **changes(2))
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
         self.assertTrue(self.lease.outcome() and all(stream.is_closed for stream in self.opened))
 
     def test_a_wrong_local_clock_neither_stalls_nor_rushes_a_waiter(self) -> None:
-        self.respond("acquire", REJECTED)
+        self.respond("acquire", NOT_QUEUED)
         for offset, seconds in ((1e6, 9), (-1e6, 0.1)):
             self.respond("get", self.held(offset))
             self.run_for(seconds - 0.03)
             self.assertEqual(self.calls, [])
             self.run_for(0.06)
         self.respond("get", None)
-        self.respond("acquire", COMMITTED)
+        self.respond("acquire", GRANTED)
+
+    def test_a_waiter_keeps_its_place_through_an_error(self) -> None:
+        first = self.respond("acquire", QUEUED)
+        self.respond("poll", error("OUTCOME_UNKNOWN", "as planned"))
+        self.run_for(0.25)
+        last = self.respond("poll", GRANTED)
+        self.assertEqual((len(first.waiter), last.waiter, last.ticket, last.wait_ms), (16, first.waiter, 5, 2000))
+        self.assertEqual((self.lease.outcome(), self.opened), (True, []))
+
+    def test_a_wait_ends_after_15_seconds_of_only_another_cluster(self) -> None:
+        self.respond("acquire", QUEUED)
+        for code in ["CLUSTER_MISMATCH", "UNAVAILABLE", *["CLUSTER_MISMATCH"] * 3]:
+            self.respond("poll", error(code, "as planned"))
+            self.run_for(8)
+        self.assertRaises(norikv.ClusterMismatchError, self.lease.outcome)
+
+    def test_a_watching_waiter_joins_the_queue_once_there_is_one(self) -> None:
+        self.respond("acquire", NOT_QUEUED)
+        self.respond("get", norikv.Entry(b"a", b"", Version(1, 9)))
+        self.respond("acquire", QUEUED)
+        self.assertTrue(self.opened[0].is_closed)
+        self.respond("poll", GRANTED)
+
+    def test_a_waiter_that_gives_up_leaves_and_releases_what_its_poll_got(self) -> None:
+        self.respond("acquire", QUEUED)
+        self.lease.abandon()
+        self.respond("leave", NOT_QUEUED, others=1)
+        self.respond("poll", GRANTED)
+        self.respond("delete", None)
+        self.assertEqual(self.scheduler.tasks, {})
+
+    def test_a_late_ticket_is_returned_also_to_a_node_that_takes_that_for_a_claim(self) -> None:
+        self.run_for()
+        self.lease.abandon()
+        self.respond("acquire", QUEUED)
+        self.respond("leave", GRANTED)
+        self.respond("delete", None)
+
+    def test_only_the_first_two_waiters_for_a_key_poll(self) -> None:
+        self.respond("acquire", QUEUED)
+        for others in (1, 2):
+            self.add_waiter()
+            self.respond("acquire", QUEUED._replace(ticket=5 + others), others)
+        self.assertEqual([self.respond("poll", GRANTED, others=1).ticket for _ in range(2)], [6, 7])
+
+    def test_a_poll_beyond_the_limit_is_not_held(self) -> None:
+        with mock.patch("norikv._polls._OPEN_MAX", 1):
+            self.respond("acquire", QUEUED)
+            self.add_waiter()
+            self.respond("acquire", QUEUED, others=1)
+            for _ in range(2):
+                self.assertEqual(self.respond("poll", QUEUED, others=1).wait_ms, 0)
+                self.assertEqual(len(self.calls), 1)
+                self.run_for(0.3)
+
+    def test_a_short_suspend_causes_a_renewal_and_a_long_one_loses_the_lock(self) -> None:
+        self.respond("acquire", GRANTED)
+        self.wall_offset += 5
+        self.run_for(0.3)
+        self.respond("renew", COMMITTED)
+        self.wall_offset += 9
+        self.run_for(0.3)
+        self.assertTrue(self.lease.is_ended)
+
+    def test_a_step_back_of_the_wall_clock_does_not_extend_a_lock(self) -> None:
+        self.respond("acquire", GRANTED)
+        self.wall_offset -= 100
+        self.now += 8.2
+        self.assertTrue(self.lease.is_lost())
+
+    def test_a_holder_outlives_its_watches_until_one_lacks_the_key(self) -> None:
+        self.respond("acquire", GRANTED)
+        self.run_for(0.3)
+        for code, seconds in (("UNIMPLEMENTED", 0), ("COMPACTED", 3.1)):
+            self.opened[-1].fail(code)
+            self.run_for(seconds)
+        self.assertEqual([stream.request.expiries for stream in self.opened], [True, False, True])
+        # The expiry of an earlier holder's key.
+        self.opened[-1].send(expiries=True, reset=True, **changes(4))
+        self.run_for()
+        self.assertFalse(self.lease.is_lost())
+        self.opened[-1].send(expiries=True, cursor="c")
+        self.run_for()
+        self.assertTrue(self.lease.is_lost() and self.opened[-1].is_closed)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ from ._rows import Delete, Get, Page, Put, Row, scan_request
 from ._scheduler import Task
 from ._tls import Tls
 from ._tokens import AsyncToken
-from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, touched, touching
+from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, Written
 from ._waiting import deadline_after, wait_async
 from ._watch import AsyncWatch
@@ -92,16 +92,19 @@ class AsyncClient(Core):
         value: Bytes,
         *,
         ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: Optional[VersionLike] = None,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
+        With ``keep_ttl``, an existing key keeps its expiry. With neither, the key no longer expires.
+
         :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
-        row = Put(key, value, ttl=ttl, if_absent=if_absent, if_version=if_version)
+        row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
         version: Version = (await self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
@@ -112,15 +115,16 @@ class AsyncClient(Core):
         function: Callable[[Optional[Entry]], Union[Bytes, Awaitable[Bytes]]],
         *,
         ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
         timeout: Optional[Seconds] = None,
     ) -> Entry:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
 
         ``function`` gets ``None`` if the key does not exist, and may be a coroutine function.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
-        Without ``ttl``, the key no longer expires. ``timeout`` covers all attempts.
+        Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
         """
-        update = Update(key, function, ttl, self._scope(timeout))
+        update = Update(key, function, ttl, keep_ttl, self._scope(timeout))
         while True:
             entry = (await self._run(update.read())).result()
             value = function(entry)
@@ -245,27 +249,32 @@ class AsyncClient(Core):
         prefix: Optional[Bytes] = None,
         prefixes: Iterable[Bytes] = (),
         initial: bool = False,
+        expiries: bool = False,
         cursor: Optional[str] = None,
         progress_interval: Seconds = 5.0,
         timeout: Optional[Seconds] = None,
     ) -> AsyncWatch:
-        """Streams the changes of keys and prefixes, in order per shard. Expiry causes no change.
+        """Streams the changes of keys and prefixes, in order per shard.
 
         The watch starts in ``async with`` or at its first iteration, and reconnects by itself. It raises
         :class:`CompactedError` if it cannot continue without a gap.
 
         :param initial: deliver the existing keys first, as puts
+        :param expiries: also deliver a change of kind ``expire`` when a key expires
         :param cursor: resume after the batch that had this cursor
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """
-        return AsyncWatch(self, watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval), timeout)
+        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries)
+        return AsyncWatch(self, request, timeout)
 
     @explained
     def lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
     ) -> Locking:
         """Waits for a lock: ``async with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
+
+        Waiters get the lock in the order of their arrival.
 
         :param ttl: how long the lock outlives a holder that has stopped; at least 1 second
         :param value: stored in the key, so that others can see who holds the lock
@@ -284,14 +293,14 @@ class AsyncClient(Core):
     async def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
     ) -> Optional[AsyncLock]:
-        """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held."""
+        """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
         with self._acquiring(key, ttl, value, self._scope(timeout), waits=False) as lease:
             await wait_async(lease, lease.is_ready)
             return AsyncLock(lease, self.delete) if lease.outcome() else None
 
     async def close(self) -> None:
         """Disconnects. Pending operations fail with ``CLIENT_CLOSED``, sent writes with ``OUTCOME_UNKNOWN``."""
-        if (threads := self._close()) is not None:
+        if threads := self._close():
             await asyncio.to_thread(join, threads)
 
     async def __aenter__(self) -> "AsyncClient":

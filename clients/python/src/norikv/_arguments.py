@@ -10,6 +10,7 @@ from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, Versi
 
 KEY_BYTES_MAX = 1024
 VALUE_BYTES_MAX = 1024 * 1024
+BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
 UINT32_MAX = 2**32 - 1
 
 Item = TypeVar("Item")
@@ -66,6 +67,12 @@ def to_flag(name: str, given: bool) -> bool:
     if given is None or given in (False, True):
         return bool(given)
     raise TypeError(f"{name} must be True or False, not {given!r}")
+
+
+def to_keep_ttl(keep_ttl: bool, ttl: Optional[Seconds]) -> bool:
+    if to_flag("keep_ttl", keep_ttl) and ttl is not None:
+        raise InvalidArgumentError("INVALID_ARGUMENT", "keep_ttl and ttl are mutually exclusive")
+    return bool(keep_ttl)
 
 
 def to_limit(name: str, given: int) -> int:

@@ -14,8 +14,8 @@ _RANGES_MAX = 1024
 _PROGRESS_MIN = 0.2
 _PROGRESS_MS_MAX = 60_000
 
-Kind = Literal["put", "delete", "touch"]
-_KINDS: dict[int, Kind] = {1: "put", 2: "delete", 3: "touch"}
+Kind = Literal["put", "delete", "touch", "expire"]
+_KINDS: dict[int, Kind] = {1: "put", 2: "delete", 3: "touch", 4: "expire"}
 
 
 class Change(NamedTuple):
@@ -26,9 +26,9 @@ class Change(NamedTuple):
     value: Optional[bytes]
     """``None`` except for a put."""
     version: Version
-    """A touch leaves it unchanged."""
+    """A touch leaves it unchanged. An expire has the version and the expiry of the value that expired."""
     expires_at: Optional[float]
-    """When the key expires, in Unix seconds of cluster time. The expiry itself causes no change."""
+    """When the key expires, in Unix seconds of cluster time."""
 
     @property
     def text(self) -> Optional[str]:
@@ -58,6 +58,7 @@ def watch_request(
     initial: bool = False,
     cursor: Optional[str] = None,
     progress_interval: Seconds = 5.0,
+    expiries: bool = False,
 ) -> Any:
     """Checks the arguments of the client's ``watch``, and returns a ``WatchRequest``."""
     keys = to_list("keys", keys) + ([] if key is None else [key])
@@ -78,14 +79,17 @@ def watch_request(
         keys=[to_key(each) for each in keys],
         prefixes=[to_bound("prefix", each) for each in prefixes],
         initial=to_flag("initial", initial),
+        expiries=to_flag("expiries", expiries),
         cursor=cursor,
         progress_interval_ms=round(seconds * 1000),
     )
 
 
-def read_batch(message: bytes) -> WatchBatch:
+def read_batch(message: bytes, expiries: bool) -> WatchBatch:
     """Decodes a ``WatchResponse``. Skips changes of unknown kinds."""
     response = WatchResponse.FromString(message)
+    if expiries and not response.expiries:
+        raise error("UNIMPLEMENTED", "A node is too old for expiry events. Upgrade all nodes, or omit expiries")
     columns = (response.kinds, response.keys, response.values, response.terms, response.indexes)
     if any(len(column) != len(response.kinds) for column in (*columns, response.expiries_ms or response.kinds)):
         raise error("INTERNAL", "The node sent a watch response whose columns differ in length")

@@ -11,7 +11,7 @@ from typing import Any, Optional, Union
 from ._arguments import to_limit, to_seconds
 from ._cluster_id import parse_cluster_id
 from ._endpoints import Endpoints
-from ._engine import Engine, Settings, Timer
+from ._engine import Engine, Sessions, Settings, Timer
 from ._errors import error
 from ._lease import Lease
 from ._operations import Call, Scope
@@ -27,7 +27,7 @@ from ._types import Bytes, Seconds
 class Core:
     """The options and the life cycle of a client. The two clients differ only in how a caller waits for its call.
 
-    A client has one engine in each process that uses it. A forked or unpickled client keeps the options and the
+    A client has its own sessions in each process that uses it. A forked or unpickled client keeps the options and the
     cluster ID, and gets a new client ID, new locks and no pending operations.
     """
 
@@ -57,20 +57,21 @@ class Core:
     @property
     def cluster_id(self) -> Optional[str]:
         """The ID of the client's cluster, or ``None`` while it is unknown."""
-        return self._engine.dispatcher.nodes.cluster_id
+        return self._sessions.calls.dispatcher.nodes.cluster_id
 
     def __getstate__(self) -> tuple[Settings, Optional[str], bool]:
         return self._settings, self.cluster_id, self._is_closed
 
     def __setstate__(self, state: tuple[Settings, Optional[str], bool]) -> None:
         self._settings: Settings = state[0]
-        self._engine: Engine = Engine(self._settings, state[1], this_process())
+        self._sessions: Sessions = Sessions.create(self._settings, state[1], this_process())
         self._is_closed = state[2]
 
     def __del__(self, is_finalizing: Any = sys.is_finalizing) -> None:
-        if not self._is_closed and not is_finalizing() and self._engine.process is this_process():
-            self._engine.suspend()
-            if self._engine.has_started:
+        if not self._is_closed and not is_finalizing() and self._sessions.calls.process is this_process():
+            for engine in self._sessions:
+                engine.suspend()
+            if any(engine.has_started for engine in self._sessions):
                 addresses = ",".join(self._settings.transport.addresses)
                 message = f"Unclosed NoriKV client for {addresses}; share one client, and close it when you are done"
                 warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
@@ -83,26 +84,28 @@ class Core:
         return Call((), self._scope(self._settings.connect_timeout))
 
     def _ready_engine(self) -> Engine:
-        """Returns the engine of this process."""
+        """Returns the engine for calls and watches in this process."""
         process = this_process()
         if not process.is_prepared() and not self._is_closed:
             process.prepare()
-        if self._engine.process is not process:
+        if self._sessions.calls.process is not process:
             with process.lock:
-                if self._engine.process is not process:
-                    self._engine = Engine(self._settings, self.cluster_id, process)
+                if self._sessions.calls.process is not process:
+                    self._sessions = Sessions.create(self._settings, self.cluster_id, process)
         if self._is_closed:
             raise error("CLIENT_CLOSED", "The client is closed")
-        return self._engine
+        return self._sessions.calls
 
     def _start(self, task: Task) -> None:
         """Starts a watch or lock, unless it is running."""
-        self._ready_engine().start(task)
+        engine = self._ready_engine()
+        (task.engine if isinstance(task, Lease) else engine).start(task)
 
     @contextlib.contextmanager
     def _acquiring(self, key: Bytes, ttl: Seconds, value: Bytes, scope: Scope, waits: bool) -> Iterator[Lease]:
         """Starts to acquire a lock. If the caller's wait fails or is interrupted, the lock is not kept."""
-        lease = Lease(self._ready_engine(), key, ttl, value, scope, waits)
+        self._ready_engine()
+        lease = Lease(self._sessions.locks, key, ttl, value, scope, waits)
         try:
             self._start(lease)
             yield lease
@@ -115,8 +118,8 @@ class Core:
         if engine.dispatcher.withdraw(call) and hasattr(interruption, "add_note"):
             interruption.add_note("OUTCOME_UNKNOWN: a NoriKV write had been sent, and may or may not be applied")
 
-    def _close(self) -> Optional[Timer]:
+    def _close(self) -> list[Timer]:
         process = this_process()
         with process.lock:
             self._is_closed = True
-        return self._engine.close() if self._engine.process is process else None
+        return [timer for engine in self._sessions if engine.process is process and (timer := engine.close())]

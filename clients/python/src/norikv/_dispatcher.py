@@ -1,4 +1,4 @@
-"""Queues, routes, retries and ends the operations of one client."""
+"""Queues, routes, retries and ends the operations of one session."""
 
 import contextlib
 import math
@@ -24,6 +24,9 @@ TICK = 0.05
 _TICK_MIN = 0.005
 CONNECT_GRACE = 0.5
 """How long connecting waits for the other endpoints after the first, to compare their cluster IDs."""
+_FEATURES = {1: "transactions", 2: "keep_ttl"}
+"""What a row needs each ``protocol_revision`` for."""
+_REVISION = max(_FEATURES)
 
 
 class Dispatcher:
@@ -54,6 +57,8 @@ class Dispatcher:
         self.nodes = nodes
         self.calls: dict[Call, None] = {}
         """All calls that have not ended."""
+        self.sessions = [self]
+        """The dispatchers of the same client. The first decides which cluster all of them use."""
         self.is_closed = False
         self.wake_timer: Callable[[], None] = lambda: None
         """Asks for an early ``tick``."""
@@ -138,13 +143,20 @@ class Dispatcher:
 
     def identify(self, cluster_id: str) -> bool:
         """Returns whether a node of this cluster may get operations. Follows a successor of the client's cluster."""
+        followed = cluster_id
+        for session in self.sessions:
+            followed = session._follow(followed)
+        return cluster_id == self.nodes.cluster_id
+
+    def _follow(self, cluster_id: str) -> str:
         with self._changing():
             former = self.nodes.cluster_id
             if former is None or is_successor(cluster_id, former):
                 self.nodes.cluster_id = cluster_id
                 if former is not None:
                     self._leave_cluster(error("UNAVAILABLE", f"Cluster {former} was replaced by {cluster_id}"))
-            return cluster_id == self.nodes.cluster_id
+                return cluster_id
+            return former
 
     def opened(self, stream: Stream, cluster_id: str, round_trip: float) -> bool:
         """Puts a stream to use, unless its cluster has been replaced since ``identify``."""
@@ -185,11 +197,11 @@ class Dispatcher:
             self._wake_sender()
             if not taken:
                 return None
-            if stream.revision == 0 and not (taken := self._refuse_unsupported(taken, stream)):
+            if stream.revision < _REVISION and not (taken := self._refuse_unsupported(taken, stream)):
                 stream.wake()
                 return None
             for operation in taken:
-                operation.node, operation.attempted_at = address, self._awake
+                operation.node, operation.attempted_at = address, self._awake + operation.hold
                 operation.unanswered += (address,)
             if not stream.frames.attempts:
                 stream.node.health.expect(self._awake)
@@ -258,6 +270,8 @@ class Dispatcher:
                 continue
             waited = self._awake - max(operation.attempted_at + allowance, node.health.uploaded_at)
             if not is_frozen and waited < STALL:
+                if operation.hold:
+                    continue
                 break
             target = self.nodes.for_retry(operation) if is_frozen or waited >= STALL * 2**operation.stalls else None
             if target is not None and (is_frozen or not target.node.health.is_unready):
@@ -307,12 +321,14 @@ class Dispatcher:
     # Failures.
 
     def _refuse_unsupported(self, operations: list[Operation], stream: Stream) -> list[Operation]:
-        """Ends the operations for which the node would reject the whole frame, and returns the others."""
-        message = f"{stream.node.address} is too old for transactions; upgrade all nodes. The request was not sent"
+        """Ends the operations that the node does not understand, and returns the others."""
         for operation in operations:
-            if operation.rows[0].revision > stream.revision:
+            if (revision := operation.rows[0].revision) > stream.revision:
+                cause = f"{stream.node.address} is too old for {_FEATURES[revision]}"
                 with self._changing():
-                    self._end(operation, error("UNIMPLEMENTED", message))
+                    self._end(
+                        operation, error("UNIMPLEMENTED", f"{cause}; upgrade all nodes. The request was not sent")
+                    )
         return [operation for operation in operations if operation.call is not None]
 
     def _drop(self, stream: Stream, reason: str) -> None:

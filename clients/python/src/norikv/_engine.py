@@ -5,15 +5,18 @@ import threading
 from collections.abc import Iterable
 from typing import NamedTuple, Optional, Union
 
-from ._admission import Admission
+from ._admission import BYTES_MAX, OPERATIONS_MAX, Admission
 from ._connection import Connection
 from ._dispatcher import Dispatcher
 from ._nodes import Nodes
 from ._operations import Call
+from ._polls import Polls
 from ._process import Process, Signal, wait_until
-from ._scheduler import Scheduler, Task
+from ._scheduler import Scheduler, Steps, Task
 from ._transport import Transport
 from ._watch_streams import WatchStreams
+
+_CLOSE_GRACE = 1.0
 
 
 class Settings(NamedTuple):
@@ -39,6 +42,7 @@ class Engine:
         self.dispatcher = Dispatcher(Nodes(settings.transport.addresses, cluster_id), admission)
         self.scheduler = Scheduler()
         self.watch_streams = WatchStreams(settings.transport, self.dispatcher, self.scheduler, process)
+        self.polls = Polls()
         self._transport = settings.transport
         self._timer: Optional[Timer] = None
         self.has_started = False
@@ -86,6 +90,16 @@ class Engine:
 
     def close(self) -> Optional["Timer"]:
         """Fails the pending calls and tasks, and stops the threads. Pass the result to :func:`join`."""
+        tasks, timer = list(self.scheduler.tasks.copy()), self._timer
+        for task in tasks:
+            task.shut_down()
+        if timer is None or all(task.is_ended for task in tasks):
+            return self.stop()
+        self.scheduler.add(_Closing(self, tasks))
+        return timer
+
+    def stop(self) -> Optional["Timer"]:
+        """Closes the engine without waiting for any task."""
         self.scheduler.close()
         self.dispatcher.close()
         with self.process.lock:
@@ -94,10 +108,42 @@ class Engine:
         return timer
 
 
-def join(timer: Optional["Timer"]) -> None:
+class _Closing(Task):
+    """Stops an engine when its last tasks have ended, or have had their time."""
+
+    def __init__(self, engine: Engine, tasks: list[Task]) -> None:
+        super().__init__(engine.scheduler)
+        self._engine = engine
+        self._tasks = tasks
+
+    def run(self) -> Steps:
+        deadline = self.scheduler.clock() + _CLOSE_GRACE
+        for task in self._tasks:
+            task.listeners.add(self.wake)
+            while not task.is_ended and self.scheduler.clock() < deadline:
+                yield deadline
+        self._engine.stop()
+
+
+class Sessions(NamedTuple):
+    """The engines of one client. Locks have their own connections, threads, client ID and limits, so that the
+    application's calls and watches cannot delay a renewal. Each engine connects on first use.
+    """
+
+    calls: Engine
+    locks: Engine
+
+    @classmethod
+    def create(cls, settings: Settings, cluster_id: Optional[str], process: Process) -> "Sessions":
+        for_locks = settings._replace(pending_operations_max=OPERATIONS_MAX, pending_bytes_max=BYTES_MAX)
+        calls, locks = Engine(settings, cluster_id, process), Engine(for_locks, cluster_id, process)
+        calls.dispatcher.sessions = locks.dispatcher.sessions = [calls.dispatcher, locks.dispatcher]
+        return cls(calls, locks)
+
+
+def join(timers: "list[Timer]") -> None:
     """Waits until the threads have ended, unless a token callback holds one up."""
-    if timer is not None:
-        wait_until(timer.is_finished)
+    wait_until(lambda: all(timer.is_finished() for timer in timers))
 
 
 class TaskRunner(threading.Thread):

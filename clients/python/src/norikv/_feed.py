@@ -3,7 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Generator
-from typing import Any, Optional
+from typing import Any, NamedTuple, Optional
 
 from ._changes import WatchBatch, read_batch
 from ._errors import NoriError, copy_error, error
@@ -17,19 +17,34 @@ RETRYABLE = frozenset(
 _DELAY_MIN = 0.05
 _DELAY_MAX = 1.0
 _SILENCE_DOUBLINGS_MAX = 6
+_QUEUE_BYTES = 64 * 1024
+_LAG_MAX = 0.5
+MISMATCH_TIME = 15.0
+"""A running watch or a wait for a lock ends when only other clusters have responded for this long."""
+
+
+class _Queued(NamedTuple):
+    batch: WatchBatch
+    arrived_at: float
+    offset: int
+    """The bytes of all responses that were queued before it."""
+    interruptions: int
+    """The number of interruptions before it."""
 
 
 class Feed(Task):
     """Supplies the batches of one watch.
 
     1. Connect to a node other than the last one, with the cursor of the last batch.
-    2. Read a response whenever the consumer has taken all batches, and queue it unless it says nothing new.
+    2. Read a response whenever the queue has room, and queue it unless it says nothing new.
     3. If the stream ends or is silent, queue one batch that is not synced, back off, and connect again.
 
     Invariants:
 
     - A queued batch is never withdrawn, so resuming from its cursor neither skips nor repeats a change.
-    - The queue holds at most one response. Flow control makes the node wait for a slow consumer.
+    - The queue exceeds ``_QUEUE_BYTES`` by at most one response. Flow control makes the node wait for a slow consumer.
+    - ``synced`` must still hold when the consumer takes a batch. It is cleared if the stream has been interrupted
+      since, or if the next batch has waited for ``_LAG_MAX``. A later batch then restores it.
     - Silence counts only while a response is requested. Only the first batch has a deadline.
     """
 
@@ -41,7 +56,9 @@ class Feed(Task):
         self._request = request
         self._timeout = timeout
         self._deadline = math.inf
-        self._batches: deque[WatchBatch] = deque()
+        self._batches: deque[_Queued] = deque()
+        self._offset = self._interruptions = 0
+        self._mismatch_since = math.inf
         self._last: Optional[WatchBatch] = None
         """The latest batch, without its changes and ``reset``."""
         self._last_failure: Optional[NoriError] = None
@@ -68,12 +85,21 @@ class Feed(Task):
     def take(self) -> Optional[WatchBatch]:
         """Returns the next batch if there is one."""
         self.check()
+        if self.is_closed:
+            return None
         try:
-            return None if self.is_closed else self._batches.popleft()
+            is_outdated = self._is_outdated(self._batches[0])
+            batch = self._batches.popleft().batch
+            return batch._replace(synced=False) if is_outdated else batch
         except IndexError:
             return None
         finally:
             self.wake()
+
+    def _is_outdated(self, first: _Queued) -> bool:
+        if self.is_ended or first.interruptions != self._interruptions:
+            return True
+        return len(self._batches) > 1 and self.scheduler.clock() - self._batches[1].arrived_at > _LAG_MAX
 
     def close(self) -> None:
         self.is_closed = True
@@ -97,15 +123,23 @@ class Feed(Task):
     def _attempts(self) -> Steps:
         while True:
             failure = yield from self._attempt()
-            # As for operations, a rejected token is fetched once more.
-            may_have_new_token = self._last_failure is None or self._last_failure.code != "UNAUTHENTICATED"
-            if failure.code not in RETRYABLE and not (failure.code == "UNAUTHENTICATED" and may_have_new_token):
+            if self._is_final(failure):
                 raise copy_error(failure)
-            if self._last is not None and self._failures == 0:
-                self._queue(self._last._replace(changes=[], synced=False))
+            if self._failures == 0:
+                self._interrupt()
             self._last_failure = failure
             self._failures += 1
             yield from self.sleep(max(failure.retry_after or 0, jittered(_DELAY_MIN, _DELAY_MAX, self._failures)))
+
+    def _is_final(self, failure: NoriError) -> bool:
+        if failure.code == "CLUSTER_MISMATCH":
+            self._mismatch_since = min(self._mismatch_since, self.scheduler.clock())
+            return self._last is None or self.scheduler.clock() - self._mismatch_since >= MISMATCH_TIME
+        self._mismatch_since = math.inf
+        if failure.code == "UNAUTHENTICATED":
+            # As for operations, a rejected token is fetched once more.
+            return self._last_failure is not None and self._last_failure.code == failure.code
+        return failure.code not in RETRYABLE
 
     def _attempt(self) -> Generator[float, None, NoriError]:
         preparation = self._streams.prepare(self.wake)
@@ -128,9 +162,13 @@ class Feed(Task):
 
     def _read(self, stream: WatchStream, has_alternative: bool) -> Generator[float, None, NoriError]:
         cluster_id = self._streams.cluster_id
+        # After reading has stalled, gRPC and the node hold responses of unknown age. Their `synced` does not count
+        # until reading has continued for a while.
+        trusted_at: Optional[float] = None
+        is_synced = False
         while True:
-            while self._batches:
-                yield math.inf
+            if (yield from self._wait_for_room()):
+                trusted_at = self.scheduler.clock() + _LAG_MAX
             if cluster_id != self._streams.cluster_id:
                 return error("UNAVAILABLE", f"Cluster {cluster_id} was replaced")
             silence = 3 * self._request.progress_interval_ms / 1000
@@ -146,20 +184,50 @@ class Feed(Task):
                     self._silences += 1
                     stream.close(is_silent=True)
                     return error("UNAVAILABLE", f"{self._tried[-1]}: no response for {silence:g} s")
-                yield lost_at
-            self._accept(read_batch(response))
+                if trusted_at is not None and self.scheduler.clock() >= trusted_at:
+                    trusted_at = None
+                    if is_synced and self._last is not None:
+                        self._queue(self._last._replace(changes=[], synced=True))
+                yield lost_at if trusted_at is None else min(lost_at, trusted_at)
+            batch = read_batch(response, self._request.expiries)
+            is_synced = batch.synced
+            self._accept(batch if trusted_at is None else batch._replace(synced=False), len(response))
 
-    def _accept(self, batch: WatchBatch) -> None:
+    def _wait_for_room(self) -> Generator[float, None, bool]:
+        """Returns whether the wait was long enough to count as a stall."""
+        stalled_at = self.scheduler.clock() + _LAG_MAX
+        while self._is_full():
+            if self.scheduler.clock() >= stalled_at:
+                stalled_at = math.inf
+                if self._last is not None and self._last.synced:
+                    self._interrupt()
+            yield stalled_at
+        return stalled_at == math.inf
+
+    def _is_full(self) -> bool:
+        try:
+            return self._offset - self._batches[0].offset >= _QUEUE_BYTES
+        except IndexError:
+            return False
+
+    def _accept(self, batch: WatchBatch, size: int) -> None:
         self._deadline, self._failures, self._last_failure, self._tried = math.inf, 0, None, self._tried[-1:]
+        self._mismatch_since = math.inf
         if batch.synced:
             # Until then, a response may precede a larger one that the link is too slow for.
             self._silences = 0
         if batch.cursor is not None:
             self._request.cursor = batch.cursor
         if batch != self._last:
-            self._queue(batch)
+            self._queue(batch, size)
 
-    def _queue(self, batch: WatchBatch) -> None:
+    def _interrupt(self) -> None:
+        self._interruptions += 1
+        if self._last is not None:
+            self._queue(self._last._replace(changes=[], synced=False))
+
+    def _queue(self, batch: WatchBatch, size: int = 0) -> None:
         self._last = batch._replace(changes=[], reset=False)
-        self._batches.append(batch)
+        self._batches.append(_Queued(batch, self.scheduler.clock(), self._offset, self._interruptions))
+        self._offset += size
         self.notify()

@@ -38,7 +38,7 @@ class _Lost(threading.Event):
 
     def wait(self, timeout: Optional[float] = None) -> bool:
         deadline = math.inf if timeout is None else time.monotonic() + timeout
-        while not wait(self._lease, self.is_set, min(deadline, self._lease.valid_until)):
+        while not wait(self._lease, self.is_set, min(deadline, self._lease.next_check())):
             if time.monotonic() >= deadline:
                 return self.is_set()
         return True
@@ -59,7 +59,7 @@ class _AsyncLost(asyncio.Event):
 
     async def wait(self) -> Literal[True]:
         while not self.is_set():
-            await wait_async(self._lease, self.is_set, self._lease.valid_until)
+            await wait_async(self._lease, self.is_set, self._lease.next_check())
         return True
 
 

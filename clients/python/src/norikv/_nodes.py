@@ -43,6 +43,9 @@ class Stream:
         self.retries: OrderedDict[Operation, None] = OrderedDict()
         """Operations that were routed to this node."""
 
+    def owes_response(self, awake: float) -> bool:
+        return any(operation.attempted_at <= awake for operation in self.frames.attempts.values())
+
 
 class Nodes:
     """All endpoints of a client, and the ID of its cluster. The dispatcher's lock guards it."""
@@ -114,7 +117,7 @@ class Nodes:
             stream
             for stream in self.streams
             if stream.node.health.check(
-                now, awake, has_calls and (is_searching or bool(stream.frames.attempts)), stream.frames.bytes_in_flight
+                now, awake, has_calls and (is_searching or stream.owes_response(awake)), stream.frames.bytes_in_flight
             )
         ]
 

@@ -81,6 +81,7 @@ class Operation:
         "failures",
         "first_sent",
         "has_value",
+        "hold",
         "index",
         "no_quorum",
         "node",
@@ -110,7 +111,10 @@ class Operation:
         """By the monotonic clock, and by the wall clock, which keeps running while the machine is suspended."""
         self.node: Optional[str] = None
         """The address of the current attempt, while that has no response."""
+        self.hold = 0.0
+        """For a poll of a lock: how long the leader may hold it."""
         self.attempted_at = 0.0
+        """From when the current attempt's response is expected: when it was sent, plus ``hold``."""
         self.unanswered: tuple[str, ...] = ()
         """The addresses of all attempts that may still get a response."""
         self.no_quorum: tuple[str, ...] = ()

@@ -13,6 +13,7 @@ _FORMS = {
         "ttl=seconds, or a timedelta",
         "ttlms ttls ttlseconds ex px exat pxat expire expires expiry lease",
     ),
+    "keep_ttl": ("keep_ttl=True", "keepexpiry preservettl preserveexpiry retainttl ignorelease"),
     "if_absent": ("if_absent=True", "nx ifnotexists ifnonematch create"),
     "if_version": ("if_version=entry.version", "xx version cas ifmatch revision modrevision expectedversion"),
     "start": ("start=key, which is inclusive", "gte gt from min after begin startkey rangestart"),
@@ -27,7 +28,7 @@ _FORMS = {
     "endpoints": ('endpoints="host:port"', "host port url address hosts"),
 }
 """For each option: its right form, and its names elsewhere in lower case without underscores."""
-_OF_WRITES = ("ttl", "if_absent", "if_version")
+_OF_WRITES = ("ttl", "keep_ttl", "if_absent", "if_version")
 
 
 def explained(function: Function) -> Function:
@@ -66,6 +67,8 @@ def _meaning(given: str, parameters: list[str]) -> Optional[str]:
     """Returns the option that a keyword probably stands for."""
     names = {name.replace("_", ""): name for name in (*_FORMS, *parameters)}
     names.update((alias, name) for name, (_, aliases) in _FORMS.items() for alias in aliases.split())
+    if "expiries" in parameters:
+        names.update(dict.fromkeys(("expire", "expires", "expiry", "expirations", "withexpiry"), "expiries"))
     closest = difflib.get_close_matches(given.lower().replace("_", ""), names, n=1, cutoff=0.75)
     return names[closest[0]] if closest else None
 

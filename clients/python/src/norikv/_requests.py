@@ -4,17 +4,17 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ._arguments import to_flag, to_key, to_ms
+from ._arguments import BATCH_BYTES_MAX, to_flag, to_keep_ttl, to_key, to_ms
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Call, Scope, jittered
-from ._rows import Delete, Get, Page, Put, Scan
+from ._rows import Delete, Get, Page, Put, Row, Scan
+from ._transactions import to_row
 from ._types import INTEGER_MAX, Bytes, Entry, Seconds
 
 SCAN_PAGE = 1000
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
 """An upper bound on the encoded size of a row, excluding key and value."""
-BATCH_BYTES_MAX = 2 * 1024 * 1024 - 256
 
 _UPDATE_DELAY_MIN = 0.01
 _UPDATE_DELAY_MAX = 0.25
@@ -47,12 +47,15 @@ class Pages:
 class Update:
     """The steps of a read-modify-write loop. The client runs the calls and the function, and sleeps."""
 
-    def __init__(self, key: Bytes, function: Callable[..., object], ttl: Optional[Seconds], scope: Scope) -> None:
+    def __init__(
+        self, key: Bytes, function: Callable[..., object], ttl: Optional[Seconds], keep_ttl: bool, scope: Scope
+    ) -> None:
         if not callable(function):
             raise TypeError(f"update takes a function from the entry to the new value, not {type(function).__name__}")
         to_ms("ttl", ttl, INTEGER_MAX)
         self._key = to_key(key)
         self._ttl = ttl
+        self._keep_ttl = to_keep_ttl(keep_ttl, ttl)
         self._scope = scope
         self._value = b""
         self._conflicts = 0
@@ -66,9 +69,9 @@ class Update:
             message = "The function passed to update returned None; return the new value. Nothing was written"
             raise error("INVALID_ARGUMENT", message)
         version = None if entry is None else entry.version
-        put = Put(self._key, value, ttl=self._ttl, if_absent=entry is None, if_version=version)
+        put = Put(self._key, value, ttl=self._ttl, keep_ttl=self._keep_ttl, if_absent=entry is None, if_version=version)
         self._value = put.value
-        return Call((put,), self._scope)
+        return Call((to_row(put),), self._scope)
 
     def stored(self, write: Call) -> Optional[Entry]:
         """Returns the entry that ``write`` has stored, or ``None`` after a conflict. Raises any other error."""
@@ -97,12 +100,14 @@ def check_keys(keys: Iterable[Bytes]) -> Iterable[Bytes]:
     return keys
 
 
-def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[Union[Put, Delete]]:
+def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[Row]:
     """Checks that all operations are writes, and that an atomic batch fits in one request."""
     rows, atomic = list(operations), to_flag("atomic", atomic)
     for row in rows:
         if not isinstance(row, (Put, Delete)):
             raise TypeError(f"batch takes norikv.Put and norikv.Delete, not {type(row).__name__}")
+        if atomic and isinstance(row, Put) and row.keep_ttl:
+            raise error("INVALID_ARGUMENT", "An atomic batch does not support keep_ttl; use txn, or atomic=False")
     size = sum(row.size + ROW_OVERHEAD for row in rows)
     if atomic and (len(rows) > BATCH_ROWS_MAX or size > BATCH_BYTES_MAX):
         message = (
@@ -110,7 +115,7 @@ def check_batch(operations: Iterable[Union[Put, Delete]], atomic: bool) -> list[
             f"the limits for an atomic batch are {BATCH_ROWS_MAX} and {BATCH_BYTES_MAX}"
         )
         raise error("INVALID_ARGUMENT", message)
-    return rows
+    return [to_row(row) if isinstance(row, Put) else row for row in rows]
 
 
 def check_results(results: Iterable[Any]) -> list[Any]:

@@ -8,6 +8,7 @@ from ._arguments import (
     to_bytes,
     to_consistency,
     to_flag,
+    to_keep_ttl,
     to_key,
     to_ms,
     to_version,
@@ -104,7 +105,7 @@ class Get:
 class Put:
     """A put in a batch or transaction. The arguments are those of the client's ``put``."""
 
-    __slots__ = ("if_absent", "if_version", "key", "size", "ttl_ms", "value")
+    __slots__ = ("if_absent", "if_version", "keep_ttl", "key", "size", "ttl_ms", "value")
     writes = True
     has_value = False
     revision = 0
@@ -116,6 +117,7 @@ class Put:
         value: Bytes,
         *,
         ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: Optional[VersionLike] = None,
     ) -> None:
@@ -127,6 +129,7 @@ class Put:
         if if_absent and if_version is not None:
             raise InvalidArgumentError("INVALID_ARGUMENT", "if_absent and if_version are mutually exclusive")
         self.ttl_ms = to_ms("ttl", ttl, INTEGER_MAX)
+        self.keep_ttl = keep_ttl is not False and to_keep_ttl(keep_ttl, ttl)
         self.if_absent = to_flag("if_absent", if_absent)
         self.if_version = to_version(if_version)
         self.size = len(self.key) + len(self.value)

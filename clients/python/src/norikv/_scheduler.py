@@ -44,6 +44,10 @@ class Task:
             self.wake()
             self.notify()
 
+    def shut_down(self) -> None:
+        """Tells the task that its client is closing. A task that does not end here gets a moment to finish."""
+        self.end(closed_error())
+
     def sleep(self, seconds: float) -> Steps:
         until = self.scheduler.clock() + seconds
         while self.scheduler.clock() < until:
@@ -66,6 +70,9 @@ class Scheduler:
         self._next_sweep = math.inf
         self._swept_at = -math.inf
         self._is_closed = False
+
+    def wall_clock(self) -> float:
+        return time.time()
 
     def add(self, task: Task) -> None:
         """Starts a task, unless it has been started."""

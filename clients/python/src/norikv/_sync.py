@@ -18,7 +18,7 @@ from ._requests import Pages, Update, check_batch, check_keys, check_results
 from ._rows import Delete, Get, Page, Put, Row, scan_request
 from ._tls import Tls
 from ._tokens import Token
-from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, touched, touching
+from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, Written
 from ._waiting import deadline_after, wait
 from ._watch import Watch
@@ -100,16 +100,19 @@ class Client(Core):
         value: Bytes,
         *,
         ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
         if_absent: bool = False,
         if_version: Optional[VersionLike] = None,
         timeout: Optional[Seconds] = None,
     ) -> Version:
         """Writes a value and returns its version. With ``ttl``, the key expires after that many seconds.
 
+        With ``keep_ttl``, an existing key keeps its expiry. With neither, the key no longer expires.
+
         :raises ConditionError: the key exists (``if_absent``), or its version differs from ``if_version``
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
-        row = Put(key, value, ttl=ttl, if_absent=if_absent, if_version=if_version)
+        row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
         version: Version = self._run(Call((row,), self._scope(timeout))).result()
         return version
 
@@ -120,15 +123,16 @@ class Client(Core):
         function: Callable[[Optional[Entry]], Bytes],
         *,
         ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
         timeout: Optional[Seconds] = None,
     ) -> Entry:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
 
         ``function`` gets ``None`` if the key does not exist.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
-        Without ``ttl``, the key no longer expires. ``timeout`` covers all attempts.
+        Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
         """
-        update = Update(key, function, ttl, self._scope(timeout))
+        update = Update(key, function, ttl, keep_ttl, self._scope(timeout))
         while True:
             entry = self._run(update.read()).result()
             write = update.write(entry, function(entry))
@@ -249,25 +253,30 @@ class Client(Core):
         prefix: Optional[Bytes] = None,
         prefixes: Iterable[Bytes] = (),
         initial: bool = False,
+        expiries: bool = False,
         cursor: Optional[str] = None,
         progress_interval: Seconds = 5.0,
         timeout: Optional[Seconds] = None,
     ) -> Watch:
-        """Streams the changes of keys and prefixes, in order per shard. Expiry causes no change.
+        """Streams the changes of keys and prefixes, in order per shard.
 
         The watch starts in ``with`` or at its first iteration, and reconnects by itself. It raises
         :class:`CompactedError` if it cannot continue without a gap.
 
         :param initial: deliver the existing keys first, as puts
+        :param expiries: also deliver a change of kind ``expire`` when a key expires
         :param cursor: resume after the batch that had this cursor
         :param progress_interval: how often an idle stream proves that it is alive
         :param timeout: the deadline of the first batch
         """
-        return Watch(self, watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval), timeout)
+        request = watch_request(key, keys, prefix, prefixes, initial, cursor, progress_interval, expiries)
+        return Watch(self, request, timeout)
 
     @explained
     def lock(self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None) -> Lock:
         """Waits for a lock: ``with db.lock("{report}:lock") as lock``. Protect writes with ``lock.check``.
+
+        Waiters get the lock in the order of their arrival.
 
         :param ttl: how long the lock outlives a holder that has stopped; at least 1 second
         :param value: stored in the key, so that others can see who holds the lock
@@ -283,7 +292,7 @@ class Client(Core):
     def try_lock(
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
     ) -> Optional[Lock]:
-        """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held."""
+        """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
         with self._acquiring(key, ttl, value, self._scope(timeout), waits=False) as lease:
             wait(lease, lease.is_ready)
             return Lock(lease, self.delete) if lease.outcome() else None

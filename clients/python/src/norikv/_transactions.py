@@ -3,12 +3,11 @@
 from collections.abc import Iterable
 from typing import Any, Literal, NamedTuple, Optional, Union
 
-from ._arguments import to_flag, to_int64, to_key, to_list, to_ms, to_version
+from ._arguments import BATCH_BYTES_MAX, to_flag, to_int64, to_key, to_list, to_ms, to_version
 from ._errors import error
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
-from ._requests import BATCH_BYTES_MAX
-from ._rows import Columns, Delete, Put, read_entry, read_expiry, read_version
+from ._rows import Columns, Delete, Put, Row, read_entry, read_expiry, read_version
 from ._types import INTEGER_MAX, Bytes, Entry, Seconds, Version, VersionLike
 
 TXN_OPERATIONS_MAX = 1000
@@ -115,15 +114,23 @@ class Txn:
     """The row of a transaction. Whether its keys share a shard is for the server to decide."""
 
     has_value = True
-    revision = 1
 
-    def __init__(self, checks: Iterable[Check] = (), reads: Iterable[Bytes] = (), writes: Iterable[Write] = ()) -> None:
+    def __init__(
+        self,
+        checks: Iterable[Check] = (),
+        reads: Iterable[Bytes] = (),
+        writes: Iterable[Write] = (),
+        lock: Optional[dict[str, Any]] = None,
+    ) -> None:
         checks, reads, writes = to_list("checks", checks), to_list("reads", reads), to_list("writes", writes)
         if (count := len(checks) + len(reads) + len(writes)) > TXN_OPERATIONS_MAX:
             message = f"The transaction has {count} checks, reads and writes; the limit is {TXN_OPERATIONS_MAX}"
             raise error("INVALID_ARGUMENT", message)
         self._reads = [to_key(key) for key in reads]
-        request = TxnRequest(checks=map(_encode_check, checks), reads=self._reads, writes=map(_encode_write, writes))
+        request = TxnRequest(
+            checks=map(_encode_check, checks), reads=self._reads, writes=map(_encode_write, writes), lock=lock
+        )
+        self.revision = 2 if any(isinstance(write, Put) and write.keep_ttl for write in writes) else 1
         self._checked = [check.key for check in checks]
         self._written = {write.key: write for write in writes}
         if len(self._written) < len(writes):
@@ -164,6 +171,50 @@ class Txn:
         return TxnResult(reads, writes)
 
 
+class _PutKeepingTtl(Txn):
+    """The protocol has this put only as a write of a transaction. It has the result and the errors of a put."""
+
+    def __init__(self, put: Put) -> None:
+        is_conditional = put.if_absent or put.if_version is not None
+        checks = [Check(put.key, version=put.if_version, absent=put.if_absent)] if is_conditional else []
+        super().__init__(checks, writes=[Put(put.key, put.value, keep_ttl=True)])
+        self._code = "ALREADY_EXISTS" if put.if_absent else "VERSION_MISMATCH"
+
+    def read(self, found: bool, value: bytes, version: Version, expiry_ms: float) -> Any:
+        result: TxnResult = super().read(found, value, version, expiry_ms)
+        if result.failed is None:
+            return result.writes[0].version
+        current = result.failed.current
+        state = "does not exist" if current is None else f"exists with version {current}"
+        return error(self._code, f"The key {state}. Nothing was written", current=current)
+
+
+def to_row(put: Put) -> Row:
+    return _PutKeepingTtl(put) if put.keep_ttl else put
+
+
+class Claimed(NamedTuple):
+    """The result of a claim: the lock's token, or else the waiter's ticket and the version of the key."""
+
+    token: Optional[Version]
+    ticket: int = 0
+    current: Optional[Version] = None
+
+
+class Claim(Txn):
+    """The transaction that acquires a lock. ``lock`` has the fields of a ``LockWait``."""
+
+    def __init__(self, put: Put, lock: dict[str, Any]) -> None:
+        super().__init__([Check(put.key, absent=True)], writes=[put], lock=lock)
+
+    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Claimed:
+        response = TxnResponse.FromString(value)
+        if not response.HasField("failure"):
+            return Claimed(read_version(response.writes[0].version))
+        failure = response.failure
+        return Claimed(None, failure.ticket, read_version(failure.current) if failure.HasField("current") else None)
+
+
 def _encode_check(check: Check) -> dict[str, Any]:
     if not isinstance(check, Check):
         raise TypeError(f"checks takes norikv.Check, not {type(check).__name__}")
@@ -183,7 +234,7 @@ def _encode_write(write: Write) -> dict[str, Any]:
         message = "A write in a transaction takes no if_version or if_absent; add a norikv.Check to checks instead"
         raise error("INVALID_ARGUMENT", message)
     if isinstance(write, Put):
-        return {"kind": 1, "key": write.key, "value": write.value, "ttl_ms": write.ttl_ms}
+        return {"kind": 5 if write.keep_ttl else 1, "key": write.key, "value": write.value, "ttl_ms": write.ttl_ms}
     return {"kind": 2, "key": write.key}
 
 

@@ -1,0 +1,34 @@
+// Starts the nodes for the Python SDK's tests of expiry events and locks, and for its service discovery example.
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+import { startTestCluster } from '../../packages/norikv-server/dist/testing.js';
+import { environment, NodeProcess } from '../../packages/norikv-server/test/node-process.js';
+import { lacking } from '../prerequisites.js';
+import { root } from '../workspace.js';
+import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
+
+const python = CLIENTS.find(({ id }) => id === 'python')?.toolchain;
+
+test.skipIf(python === undefined || lacking(python.isUsable(), python.remedy))(
+  'Python: expiry events, keep_ttl, locks and service discovery work on real nodes',
+  { timeout: TASK_TIMEOUT_MS },
+  async () => {
+    await python!.build();
+    const dir = mkdtempSync(join(tmpdir(), 'nori-python-'));
+    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+    const held = await NodeProcess.start(dir, ['--hold-feature-level', '7']);
+    onTestFinished(async () => void (await held.stop()));
+    const cluster = await startTestCluster({ nodes: 3, replicationGroups: 1 });
+    onTestFinished(() => cluster.close());
+    const cwd = join(root, python!.folder);
+    const env = environment({ PYTHONPATH: 'src', NORIKV_ENDPOINTS: cluster.endpoints.join(), HELD_ENDPOINT: held.rpc });
+    const options = { cwd, env, timeout: TASK_TIMEOUT_MS / 2 };
+    const { stderr } = await promisify(execFile)('.venv/bin/python', ['tests/real_nodes.py', '-v'], options);
+    expect(stderr).toMatch(/^OK$/m);
+    expect(stderr).not.toContain('Traceback');
+  },
+);

@@ -8,7 +8,7 @@ const WAIT_WEIGHT = 10;
 
 /**
  * Estimates how long the responses of a watch wait for its consumer. They wait in sockets, proxies and `fetch`, where
- * the client cannot see them. So the estimate grows while the consumer is away, and shrinks while it waits for the node.
+ * the client cannot see them. The estimate grows while the consumer is away, and shrinks while it waits for the node.
  */
 export class ConsumerLag {
   readonly #clock: Clock;

@@ -6,7 +6,7 @@ import type { ChangeOrExpiry, WatchBatch } from './watch-types.js';
 const STARTS_MAX = 3;
 
 /**
- * Fails the first load of a live map when it makes no progress for the client's timeout, so a large map may take longer.
+ * Fails the first load of a live map when it makes no progress for the client's timeout. A large map may take longer.
  * The watch has its own deadline for the first batch.
  */
 export class LoadDeadline {

@@ -1,6 +1,6 @@
 // How the client port reads requests in JSON.
 
-/** The fields that use all 64 bits, with a number that may not fit in a double. Escaped quotes in strings never match. */
+/** The fields that use all 64 bits, with a number that may not fit in a double. Text in strings never matches. */
 const LONG_NUMBER = /("(?:by|min|max)"\s*:\s*)(-?[1-9]\d{15,19})(?:\.0+)?(?=\s*[,}])/g;
 
 const utf8 = new TextDecoder();

@@ -4,6 +4,7 @@
 #
 #   sh tasks.sh build    builds the client and the conformance driver
 #   sh tasks.sh test     runs the unit tests
+#   sh tasks.sh nodes    runs test/RealNodeTests.java, with the addresses of nodes as further arguments
 #   sh tasks.sh lint     compiles the client, its tests and the README's example with warnings as errors
 set -eu
 cd "$(dirname "$0")"
@@ -43,13 +44,14 @@ build() {
   echo "$quick -cp \"$classes\" ConformanceDriver" >target/driver.args
 }
 
-unit_tests() {
+# Runs the class $1 with the other arguments.
+run_tests() {
   is_current compiled || compile_client
   compile_into test test/*.java
   printf '127.0.0.1 localhost headless_service.test\n127.0.0.2 headless_service.test\n' >target/hosts
   # shellcheck disable=SC2086 # several options
   java $quick -Djdk.net.hosts.file=target/hosts -Dprotobuf4=target/protobuf-java.jar \
-    -cp "target/test:target/classes:$(cat target/classpath)" io.github.norikv.AllTests
+    -cp "target/test:target/classes:$(cat target/classpath)" "$@"
 }
 
 lint() {
@@ -64,7 +66,8 @@ lint() {
 
 case "${1:-}" in
   build) build ;;
-  test) unit_tests ;;
+  test) run_tests io.github.norikv.AllTests ;;
+  nodes) shift && run_tests io.github.norikv.RealNodeTests "$@" ;;
   lint) lint ;;
-  *) echo 'Usage: sh tasks.sh build|test|lint' >&2 && exit 2 ;;
+  *) echo 'Usage: sh tasks.sh build|test|nodes|lint' >&2 && exit 2 ;;
 esac

@@ -65,6 +65,7 @@ final class ConformanceDriver {
     }
     Put put = Put.of(key, bytes(request.get("value")));
     if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
+    if (isSet(request, "keepTtl")) put = put.keepTtl();
     if (isSet(request, "ifAbsent")) put = put.ifAbsent();
     return ifVersion == null ? put : put.ifVersion(ifVersion);
   }
@@ -75,6 +76,7 @@ final class ConformanceDriver {
       long count = found.map(entry -> Long.parseLong(entry.value())).orElse(0L);
       return Long.toString(count + 1).getBytes(StandardCharsets.UTF_8);
     });
+    if (isSet(request, "keepTtl")) update = update.keepTtl();
     return request.has("ttlMs") ? update.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong())) : update;
   }
 

@@ -125,6 +125,7 @@ final class CoordinationRequests {
     return switch (text("type")) {
       case "put" -> {
         Put put = Put.of(bytes("key"), bytes("value"));
+        if (isSet("keepTtl")) put = put.keepTtl();
         yield has("ttlMs") ? put.ttl(millis("ttlMs")) : put;
       }
       case "delete" -> Delete.of(bytes("key"));
@@ -180,6 +181,7 @@ final class CoordinationRequests {
       for (JsonElement key : list("keys")) watch = watch.key(ConformanceDriver.bytes(key));
       for (JsonElement prefix : list("prefixes")) watch = watch.prefix(ConformanceDriver.bytes(prefix));
       if (isSet("initial")) watch = watch.withInitial();
+      if (isSet("expiries")) watch = watch.withExpiries();
       if (has("cursor")) watch = watch.after(text("cursor"));
       if (has("progressIntervalMs")) watch = watch.progressInterval(millis("progressIntervalMs"));
       WATCHERS.put(text("name"), watch.open());
@@ -190,7 +192,7 @@ final class CoordinationRequests {
 
   private static JsonObject json(Change change) {
     var json = new JsonObject();
-    json.addProperty("kind", change.kind().name().toLowerCase(Locale.ROOT));
+    json.addProperty("kind", change.isExpiry() ? "expire" : change.kind().name().toLowerCase(Locale.ROOT));
     json.addProperty("key", ConformanceDriver.base64(change.keyBytes()));
     if (change.kind() == Change.Kind.PUT) json.addProperty("value", ConformanceDriver.base64(change.valueBytes()));
     json.addProperty("version", change.version().toString());

@@ -57,14 +57,16 @@ final class LockTest {
       var lost = lock.lost();
       check(lock.token().equals(VERSION) && lock.lost().cancel(true), "each caller gets its own future");
       db.getAsync("fills the queue");
-      node.next();
-      timer.runTask(ofMinutes(10));
+      Row get = node.next();
+      timer.advance(ofMinutes(10));
       next(node, Kind.KIND_TOUCH).refuse(Code.INTERNAL);
       timer.runTask(ofMillis(100));
       Row renewal = next(node, Kind.KIND_TOUCH);
+      check(renewal.stream() != get.stream(), "renewals have their own connection");
       timer.advance(ofMinutes(1));
       renewal.commit(0);
-      timer.runTask(ofMinutes(9));
+      timer.awaitTask(ofMillis(250));
+      timer.advance(ofMinutes(9));
       next(node, Kind.KIND_TOUCH);
       timer.advance(ofMinutes(17).minusNanos(1));
       check(lock.isHeld() && !lost.isDone(), "it is held for 90 % of the TTL since the last request was sent");
@@ -84,7 +86,7 @@ final class LockTest {
     released.join();
 
     var lost = hold(db, timer, node).lost();
-    timer.runTask(ofMinutes(10));
+    timer.advance(ofMinutes(10));
     next(node, Kind.KIND_TOUCH).reject(Reason.REASON_CHECK, 0);
     lost.join();
 
@@ -95,6 +97,79 @@ final class LockTest {
     lost.join();
     last.release();
     fails(Code.CLIENT_CLOSED, waiting);
+  }
+
+  static void aLockEndsByWhicheverClockIsAhead(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var timer = new VirtualTimer(db);
+      var lost = hold(db, timer, node).lost();
+      timer.shiftWallClock(ofMinutes(27));
+      timer.advance(ofMillis(250));
+      lost.join();
+      NoriLock lock = hold(db, timer, node);
+      timer.shiftWallClock(ofMinutes(-60));
+      timer.pause(ofMinutes(27));
+      check(!lock.isHeld(), "a clock that is set back does not extend the lock");
+    }
+  }
+
+  static void aHolderWatchesItsKeyWithExpiriesWhereItCan(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var timer = new VirtualTimer(db);
+      NoriLock lock = hold(db, timer, node);
+      timer.advance(ofMillis(250));
+      node.nextFeed().send("a");
+      Feed feed = node.nextFeed();
+      check(!feed.request().getExpiries() && feed.request().getInitial(), "it falls back on an older node");
+      feed.send("a", 1, 3);
+      timer.pause(ofMinutes(10));
+      timer.advance(Duration.ZERO);
+      next(node, Kind.KIND_TOUCH).commit(0);
+      feed = node.nextFeed();
+      check(feed.request().getExpiries() && lock.isHeld(), "it asks again after a renewal");
+      feed.stream().onNext(Feed.response("b", 1, 4).setExpiries(true).build());
+      lock.lost().join();
+      eventually("the watch is closed", feed.stream()::isCancelled);
+    }
+  }
+
+  static void aWaiterAdoptsTheQueueKeepsItsTicketAndLeaves(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var timer = new VirtualTimer(db);
+      var lock = lock(db, timer, REQUEST);
+      Row first = node.next();
+      first.reject(Reason.REASON_CHECK, 0);
+      Feed feed = node.nextFeed();
+      feed.send("a", 2);
+      node.next().enqueue(7);
+      node.next().refuse(Code.OUTCOME_UNKNOWN);
+      eventually("the watch is closed", feed.stream()::isCancelled);
+      timer.runTask(ofMillis(100));
+      Row poll = node.next();
+      var waiter = first.txn().getLock().toBuilder().setTicket(7);
+      check(poll.txn().getLock().equals(waiter.setWaitMs(2_000).build()), "the same waiter and ticket");
+      check(!poll.frame().getClientId().equals(first.frame().getClientId()), "polls hold back no other floor");
+      lock.cancel(true);
+      Row leave = node.next();
+      check(leave.txn().getLock().equals(waiter.clearWaitMs().setLeave(true).build()), "it leaves");
+      leave.reject(Reason.REASON_CHECK, 0);
+      poll.commit(0);
+      nextRelease(node).succeed();
+    }
+  }
+
+  static void largePollsDoNotFillTheLockSession(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var timer = new VirtualTimer(db);
+      for (int waitMs : new int[] {2_000, 0}) {
+        lock(db, timer, REQUEST.value(new byte[600_000]));
+        node.next().enqueue(1);
+        Row poll = node.next();
+        check(poll.txn().getLock().getWaitMs() == waitMs, "only the first poll is held");
+        if (waitMs == 0) poll.enqueue(1);
+      }
+      timer.awaitTask(ofMillis(250));
+    }
   }
 
   static void anInterruptedThreadStillReleasesOnce(ScriptedNode node) {
@@ -126,7 +201,7 @@ final class LockTest {
       fails(Code.CANCELLED, () -> db.lock(REQUEST));
       check(Thread.interrupted(), "the thread stays interrupted");
       next(node, Kind.KIND_PUT).commit(0);
-      nextRelease(node);
+      nextRelease(node).succeed();
     }
   }
 
@@ -150,6 +225,8 @@ final class LockTest {
       var lock = lock(db, timer, REQUEST);
       node.next().refuse(Code.OUTCOME_UNKNOWN);
       timer.runTask(ofMillis(100));
+      next(node, Kind.KIND_PUT).reject(Reason.REASON_CHECK, 0);
+      timer.runTask(Duration.ZERO);
       // By the local clock, the key has long expired.
       respondHeld(node.next(), 1);
       Feed feed = node.nextFeed();
@@ -162,7 +239,7 @@ final class LockTest {
       timer.awaitTask(ofMillis(100));
       respondHeld(get, 1L << 52);
       feed = node.nextFeed();
-      feed.send("a", 2);
+      feed.send("a", 2, 1);
       next(node, Kind.KIND_PUT).commit(0);
       check(lock.join().isHeld(), "the deletion ends the wait");
       eventually("the watch is closed", feed.stream()::isCancelled);

@@ -94,6 +94,12 @@ final class ScriptedNode implements AutoCloseable {
           .setIndex(index).setCurrent(VERSION.toMessage())));
     }
 
+    /** Rejects a claim with a place in the lock's queue. */
+    void enqueue(long ticket) {
+      respond(TxnResponse.newBuilder().setFailure(
+          io.github.norikv.v1.TxnFailure.newBuilder().setReason(Reason.REASON_CHECK).setTicket(ticket)));
+    }
+
     /** Applies a write, finds no key for a get, and returns an empty page for a scan. */
     void succeed() {
       if (frame.getKinds().byteAt(at) == 4) found("");

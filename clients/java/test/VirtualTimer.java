@@ -13,6 +13,7 @@ final class VirtualTimer implements Timer {
   private final EventLoop loop;
   private final List<Scheduled> scheduled = new CopyOnWriteArrayList<>();
   private volatile long now;
+  private volatile long wallShiftMs;
 
   VirtualTimer(NoriClient db) {
     loop = db.session.dispatcher.loop;
@@ -21,6 +22,16 @@ final class VirtualTimer implements Timer {
   @Override
   public long now() {
     return now;
+  }
+
+  @Override
+  public long wallMs() {
+    return now / Time.MS + wallShiftMs;
+  }
+
+  /** Moves only the wall clock, as a suspend does. */
+  void shiftWallClock(Duration duration) {
+    wallShiftMs += duration.toMillis();
   }
 
   @Override
@@ -50,10 +61,10 @@ final class VirtualTimer implements Timer {
     now += duration.toNanos();
   }
 
-  /** Waits until the earliest task is due after exactly this delay. */
+  /** Waits until a task is due after exactly this delay. */
   void awaitTask(Duration delay) {
     Checks.eventually("a task is due in " + delay,
-        () -> scheduled.stream().mapToLong(Scheduled::at).min().orElse(-1) == now + delay.toNanos());
+        () -> scheduled.stream().anyMatch(each -> each.at == now + delay.toNanos()));
   }
 
   /** Waits for such a task, and runs it. */

@@ -58,8 +58,8 @@ final class WatchTest {
       feed = node.nextFeed();
       check(feed.request().getCursor().equals("b"), "it resumes after the last batch");
       feed.send("b");
-      feed.fail(Code.COMPACTED);
       expect(watcher, "b", true);
+      feed.fail(Code.COMPACTED);
       fails(Code.COMPACTED, watcher::next);
       fails(Code.COMPACTED, watcher.nextAsync());
     }
@@ -70,11 +70,12 @@ final class WatchTest {
       var timer = new VirtualTimer(db);
       Watcher watcher = db.watch().key("key").progressInterval(Duration.ofSeconds(1)).open(timer);
       Feed feed = node.nextFeed();
-      feed.send("a");
+      feed.stream().onNext(Feed.response("a", 1).setValues(0, ByteString.copyFrom(new byte[1 << 20])).build());
       feed.send("b");
-      expect(watcher, "a", true);
-      eventually("the next batch arrives", () -> !watcher.isDrained());
+      eventually("both batches arrive", () -> !watcher.hasRoom());
       timer.advance(Duration.ofMinutes(1));
+      // The consumer is behind, whatever the node said.
+      expect(watcher, "a", false, Kind.PUT);
       expect(watcher, "b", true);
       timer.pause(Duration.ofMinutes(1));
       timer.advance(Duration.ZERO);
@@ -107,6 +108,62 @@ final class WatchTest {
       var first = open(db).nextAsync();
       HealthClock.runDespiteProbesUntil(db, "the other node serves the watch", first::isDone);
       check(first.join().isSynced(), "the failed attempt is not reported");
+    }
+  }
+
+  static void anOlderNodeRefusesExpiriesAlsoAfterAReconnect(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      fails(Code.UNIMPLEMENTED, db.putAsync(Put.of("key", "").keepTtl()));
+      Watcher watcher = db.watch().key("key").withExpiries().open(new VirtualTimer(db));
+      Feed feed = node.nextFeed();
+      feed.stream().onNext(Feed.response("a", 4).setExpiries(true).build());
+      Change change = watcher.next().changes().get(0);
+      // Released programs have such switches, which a new constant would break.
+      check(switch (change.kind()) {
+        case PUT, TOUCH -> false;
+        case DELETE -> change.isExpiry();
+      }, "an expiry");
+      feed.fail(Code.UNAVAILABLE);
+      expect(watcher, "a", false);
+      node.nextFeed().send("b", 1);
+      fails(Code.UNIMPLEMENTED, watcher::next);
+    }
+  }
+
+  static void aBatchIsNotSyncedOnceItsStreamHasFailed(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var timer = new VirtualTimer(db);
+      Watcher watcher = db.watch().key("key").open(timer);
+      Feed feed = node.nextFeed();
+      feed.send("a", 1);
+      feed.fail(Code.UNAVAILABLE);
+      eventually("the call ends", () -> !watcher.isDrained() && timer.isIdle());
+      timer.advance(Duration.ZERO);
+      expect(watcher, "a", false, Kind.PUT);
+    }
+  }
+
+  static void aWatchEndsWhenOnlyAForeignClusterResponds(ScriptedNode node, ScriptedNode down) {
+    down.close();
+    try (NoriClient db = builder(node, down).connect()) {
+      var timer = new VirtualTimer(db);
+      Watcher watcher = db.watch().key("key").open(timer);
+      Feed feed = node.nextFeed();
+      feed.send("a");
+      expect(watcher, "a", true);
+      node.clusterId = ScriptedNode.FOREIGN;
+      node.onFeed = each -> each.fail(Code.UNAVAILABLE);
+      db.getAsync("key");
+      node.next().endStream();
+      feed.fail(Code.UNAVAILABLE);
+      expect(watcher, "a", false);
+      var next = watcher.nextAsync();
+      eventually("the watch ends", () -> {
+        timer.advance(Duration.ofSeconds(1));
+        return next.isDone();
+      });
+      fails(Code.CLUSTER_MISMATCH, next);
+      check(timer.now() >= Duration.ofSeconds(15).toNanos(), "its own cluster had time to return");
     }
   }
 

@@ -27,7 +27,8 @@ final class Attempt {
     sentAt = connection.health.now();
     missing = operation.rows;
     response = new Request.Row[missing];
-    timeout = (TIMEOUT << Math.min(operation.stalls, 16)) + Health.uploadTime(unansweredBytes);
+    long hold = operation.isTxn ? operation.request.txn().message().getLock().getWaitMs() * Time.MS : 0;
+    timeout = hold + (TIMEOUT << Math.min(operation.stalls, 16)) + Health.uploadTime(unansweredBytes);
   }
 
   boolean isOverdue() {

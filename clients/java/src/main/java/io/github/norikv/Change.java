@@ -6,24 +6,27 @@ import java.util.Optional;
 
 /** One change of a watched key. */
 public final class Change {
-  /** What happened to the key. Expiry causes no change. */
+  /** What happened to the key. */
+  // A further constant would break the exhaustive switches of existing programs.
   public enum Kind {
     /** A put or an increment has set the value, or the key is part of the initial state. */
     PUT,
-    /** An existing key was deleted. */
+    /** An existing key was deleted, or has expired: see {@link Change#isExpiry}. */
     DELETE,
     /** The key has a new expiry. Its value and version are unchanged. */
     TOUCH
   }
 
   private final Kind kind;
+  private final boolean isExpiry;
   private final ByteString key;
   private final ByteString value;
   private final Version version;
   private final long expiresAtMs;
 
-  Change(Kind kind, ByteString key, ByteString value, Version version, long expiresAtMs) {
+  Change(Kind kind, boolean isExpiry, ByteString key, ByteString value, Version version, long expiresAtMs) {
     this.kind = kind;
+    this.isExpiry = isExpiry;
     this.key = key;
     this.value = value;
     this.version = version;
@@ -33,6 +36,16 @@ public final class Change {
   /** {@return what happened to the key} */
   public Kind kind() {
     return kind;
+  }
+
+  /**
+   * Tells an expiry from a deletion. Only a watch {@link Watch#withExpiries} has such changes. Their kind is
+   * {@link Kind#DELETE}, and they have the version and the expiry of the value that expired.
+   *
+   * @return whether the key has expired
+   */
+  public boolean isExpiry() {
+    return isExpiry;
   }
 
   /** {@return the key, decoded as UTF-8} */
@@ -68,6 +81,7 @@ public final class Change {
   /** {@return kind, key, size of the value, and version} */
   @Override
   public String toString() {
-    return "Change[" + kind + " " + key.toStringUtf8() + ", " + value.size() + " bytes, version " + version + "]";
+    return "Change[" + (isExpiry ? "EXPIRE" : kind) + " " + key.toStringUtf8() + ", " + value.size()
+        + " bytes, version " + version + "]";
   }
 }

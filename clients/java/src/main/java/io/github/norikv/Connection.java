@@ -83,6 +83,10 @@ final class Connection {
     return protocolRevision != 0;
   }
 
+  boolean hasKeepTtl() {
+    return protocolRevision >= 2;
+  }
+
   /** The headers of a {@code Kv} call to this node. */
   Metadata headers(@Nullable String callToken) {
     Metadata headers = Security.headers(callToken);

@@ -46,6 +46,8 @@ final class Dispatcher {
   private static final long TICK = 10 * Time.MS;
   /** A tick that is this late means that the client was paused, for example by garbage collection. */
   static final long PAUSE = 200 * Time.MS;
+  /** How long a sibling tries to connect before it has any work. */
+  private static final long SIBLING_STARTUP_MS = 10_000;
 
   final EventLoop loop;
   final WriteIdentities identities = new WriteIdentities();
@@ -74,12 +76,29 @@ final class Dispatcher {
 
   Dispatcher(List<String> endpoints, Security security, @Nullable ClusterId clusterId, Admission admission,
       Startup startup, FailureDetection detection) {
+    this(new EventLoop(detection.keepaliveTimeoutMs()), endpoints, security, clusterId, admission, startup, detection);
+  }
+
+  private Dispatcher(EventLoop loop, List<String> endpoints, Security security, @Nullable ClusterId clusterId,
+      Admission admission, Startup startup, FailureDetection detection) {
+    this.loop = loop;
     this.detection = detection;
-    loop = new EventLoop(detection.keepaliveTimeoutMs());
     this.security = security;
     this.admission = admission;
     this.startup = startup;
     nodes = new Nodes(this, endpoints, security, clusterId);
+  }
+
+  /**
+   * Opens a dispatcher for the same cluster, with its own connections and client ID, and no limit on pending
+   * operations. It shares the event loop, and closes with this one. Event loop only.
+   */
+  Dispatcher sibling() {
+    var sibling = new Dispatcher(loop, nodes.names(), security, nodes.clusterId(),
+        new Admission(Integer.MAX_VALUE, Long.MAX_VALUE), new Startup(0, SIBLING_STARTUP_MS), detection);
+    addCloseListener(reason -> sibling.close());
+    sibling.wake();
+    return sibling;
   }
 
   // From any thread.

@@ -76,6 +76,11 @@ final class EventLoop implements Executor, Timer {
   }
 
   @Override
+  public long wallMs() {
+    return System.currentTimeMillis();
+  }
+
+  @Override
   public Task schedule(Runnable task, long delayNanos) {
     try {
       var scheduled = thread.schedule(task, delayNanos, TimeUnit.NANOSECONDS);

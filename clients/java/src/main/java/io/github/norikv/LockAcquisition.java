@@ -1,51 +1,64 @@
 package io.github.norikv;
 
+import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
-import java.time.Instant;
+import io.github.norikv.v1.LockWait;
+import java.security.SecureRandom;
 import java.util.Optional;
-import java.util.function.Consumer;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@code lock} or {@code tryLock}. Event loop only, except where noted.
+ * One call of {@code lock} or {@code tryLock} (docs/locks.md, "Acquiring"). Event loop only, except where noted.
  *
  * <ol>
- * <li>Acquire with a transaction. If that took more than a third of the TTL, renew before returning.
- * <li>If the key exists, watch it, and acquire again when it is deleted.
- * <li>Expiry causes no change, so also get the key when it should have expired, and acquire again if it is absent. The
- * local clock may be wrong, so gets are at least 100 ms and at most one TTL apart.
+ * <li>Claim the key. If that succeeds after more than a third of the TTL, renew before returning.
+ * <li>After a rejection with a ticket, poll: the leader holds each further claim until it is this waiter's turn.
+ * <li>After one without a ticket, claim again when {@link LockVacancy} says so.
+ * <li>To give up, leave the queue. The claim in flight continues, so that a lock that it acquires can be released.
  * </ol>
- *
- * <p>At most one request is in flight. It outlives a cancellation, so that a lock that it acquires can be released.
  *
  * @param <R> the result for the caller
  */
 final class LockAcquisition<R> {
-  private static final long NEVER = Long.MAX_VALUE;
+  /** The pause between polls that the leader may not hold. */
+  private static final long SHORT_POLL_INTERVAL = 250 * Time.MS;
+  private static final SecureRandom RANDOM = new SecureRandom();
 
+  /** Completes once the call has ended, and has no request in flight that may leave the lock blocked. */
+  final CompletableFuture<Void> finished = new CompletableFuture<>();
   private final LockCalls calls;
+  private final LockPolls polls;
   private final Timer timer;
   private final Function<NoriLock, R> toResult;
   /** The result if the lock is held. Null to wait instead. */
   private final @Nullable R whenHeld;
   private final OperationFuture<R> future = new OperationFuture<>(this::cancel);
-  private final Consumer<NoriException> onClientClose = this::fail;
   private volatile boolean hasEnded;
-  private boolean isInFlight;
-  /** The key was deleted since the last attempt began. */
-  private boolean wasDeleted;
-  private @Nullable Watcher watcher;
+  private int requests;
+  private ByteString waiter = ByteString.EMPTY;
+  private long ticket;
+  /** The leader may have queued this waiter, or given it the lock. */
+  private boolean mustLeave;
+  private LockPolls.@Nullable Place place;
+  /** Waits, without polling, behind other waiters of this client. */
+  private boolean isParked;
+  private @Nullable LockVacancy vacancy;
+  /** The key has been vacant since the last claim began. */
+  private boolean wasVacant;
   private Timer.Task deadline = Timer.Task.NONE;
-  private Timer.Task poll = Timer.Task.NONE;
-  private long pollAt = NEVER;
-  private long nextPollAllowedAt;
+  private Timer.Task pause = Timer.Task.NONE;
   private @Nullable NoriException lastFailure;
+  /** Since when all requests have met only a foreign cluster. */
+  private long mismatchSince;
 
   private LockAcquisition(LockCalls calls, Function<NoriLock, R> toResult, @Nullable R whenHeld) {
     this.calls = calls;
     this.toResult = toResult;
     this.whenHeld = whenHeld;
+    polls = calls.session().lockPolls;
     timer = calls.timer();
   }
 
@@ -60,12 +73,13 @@ final class LockAcquisition<R> {
   }
 
   private OperationFuture<R> start() {
-    calls.dispatcher().addCloseListener(onClientClose);
+    calls.session().register(this);
     calls.dispatcher().loop.execute(() -> {
       if (hasEnded) return;
       long timeoutMs = calls.request().timeoutMs;
       if (timeoutMs != LockRequest.NO_TIMEOUT) deadline = timer.schedule(this::timeOut, Time.nanos(timeoutMs));
-      acquire();
+      becomeNewWaiter();
+      claim();
     });
     return future;
   }
@@ -75,148 +89,182 @@ final class LockAcquisition<R> {
     return new NoriException(Code.CANCELLED, "The wait for the lock was cancelled", null);
   }
 
-  private void fail(NoriException error) {
+  /** Whether the caller has its lock, or knows that another has it. Its callbacks may still be running. */
+  boolean hasResult() {
+    return future.isDone() && !future.isCompletedExceptionally();
+  }
+
+  void fail(NoriException error) {
+    if (hasEnded) return;
     end();
     Callbacks.execute(() -> future.settle(null, error));
   }
 
   private void end() {
     hasEnded = true;
-    calls.dispatcher().removeCloseListener(onClientClose);
-    calls.dispatcher().loop.execute(() -> {
-      deadline.cancel();
-      poll.cancel();
-      if (watcher != null) watcher.close();
-    });
+    calls.dispatcher().loop.execute(this::cleanUp);
   }
 
-  // Acquiring.
+  // Claiming.
 
-  private void timeOut() {
+  private void becomeNewWaiter() {
+    var id = new byte[whenHeld == null ? 16 : 0];
+    RANDOM.nextBytes(id);
+    waiter = ByteString.copyFrom(id);
+    ticket = 0;
+    vacatePlace();
+  }
+
+  private LockWait.Builder lockWait() {
+    return LockWait.newBuilder().setWaiter(waiter).setTicket(ticket);
+  }
+
+  private void claim() {
     if (hasEnded) return;
-    fail(NoriException.timedOut("The lock was not acquired within " + calls.request().timeoutMs + " ms"
-        + (lastFailure == null ? "" : "; last error: " + lastFailure.code() + ": " + lastFailure.getMessage())));
+    pause.cancel();
+    isParked = place != null && !polls.isInFront(place);
+    if (isParked) return;
+    wasVacant = false;
+    boolean isLongPoll = ticket != 0 && polls.tryOpen(calls.request().value);
+    boolean isShortPoll = ticket != 0 && !isLongPoll;
+    Timer.Moment sentAt = timer.moment();
+    calls.claim(lockWait().setWaitMs(isLongPoll ? calls.pollMs() : 0).build(), counted((result, failure) -> {
+      if (isLongPoll) polls.close(calls.request().value);
+      if (failure == null) lastFailure = null;
+      if (failure != null) claimFailed(failure);
+      else if (result.isCommitted()) granted(result.writes().get(0).version(), sentAt);
+      else rejected(result.failure().orElseThrow(), isShortPoll);
+    }));
   }
 
-  private void acquire() {
-    isInFlight = true;
-    wasDeleted = false;
-    long sentAt = timer.now();
-    calls.acquire((result, failure) -> {
-      if (failure != null || !result.isCommitted()) {
-        notAcquired(failure);
+  private void granted(Version token, Timer.Moment sentAt) {
+    mustLeave = false;
+    if (hasEnded || timer.since(sentAt) <= calls.renewalInterval()) {
+      acquired(token, sentAt);
+      return;
+    }
+    Timer.Moment renewedAt = timer.moment();
+    calls.renew(token, calls.validity(), counted((result, failure) -> {
+      if (failure == null && result.isCommitted()) {
+        acquired(token, renewedAt);
         return;
       }
-      Version token = result.writes().get(0).version();
-      if (hasEnded || timer.now() - sentAt <= calls.renewalInterval()) acquired(token, sentAt);
-      else confirm(token);
-    });
+      becomeNewWaiter();
+      if (failure != null) {
+        calls.onLoop(calls.release(token), counted((nothing, ignored) -> claimFailed(failure)));
+      } else if (whenHeld == null) {
+        claim();
+      } else {
+        rejected(result.failure().orElseThrow(), false);
+      }
+    }));
   }
 
-  private void confirm(Version token) {
-    long sentAt = timer.now();
-    calls.renew(token, calls.validity(), (result, failure) -> {
-      if (failure != null) calls.release(token);
-      if (failure != null || !result.isCommitted()) notAcquired(failure);
-      else acquired(token, sentAt);
-    });
-  }
-
-  private void acquired(Version token, long sentAt) {
+  private void acquired(Version token, Timer.Moment sentAt) {
     if (hasEnded) {
-      calls.release(token);
+      release(token);
       return;
     }
     end();
     var lock = new NoriLock(calls, token, sentAt);
+    BiConsumer<Void, @Nullable NoriException> done = counted((nothing, failure) -> {});
     Callbacks.execute(() -> {
-      if (!future.settle(toResult.apply(lock), null)) lock.releaseAsync();
+      if (future.settle(toResult.apply(lock), null)) finished.complete(null);
+      else calls.onLoop(lock.releaseAsync(), done);
     });
   }
 
-  private void notAcquired(@Nullable NoriException failure) {
-    if (hasEnded) return;
-    if (whenHeld == null) {
-      waitAfter(failure, 0);
-    } else if (failure != null) {
-      fail(failure);
-    } else {
-      end();
-      Callbacks.execute(() -> future.settle(whenHeld, null));
-    }
+  private void claimFailed(NoriException failure) {
+    mustLeave |= whenHeld == null && failure.code() == Code.OUTCOME_UNKNOWN;
+    noteFailure(failure);
+    if (!hasEnded) pause = timer.schedule(this::claim, LockCalls.RETRY_INTERVAL);
+  }
+
+  private void noteFailure(NoriException failure) {
+    if (lastFailure == null || lastFailure.code() != Code.CLUSTER_MISMATCH) mismatchSince = timer.now();
+    lastFailure = failure;
+    Code code = failure.code();
+    boolean isSurvivable = RetryPolicy.isTransient(code) || code == Code.OUTCOME_UNKNOWN || code == Code.COMPACTED
+        || code == Code.CLUSTER_MISMATCH && ticket != 0 && timer.now() - mismatchSince < WatchStream.CLUSTER_GONE_MAX;
+    if (whenHeld != null || !isSurvivable) fail(failure);
   }
 
   // Waiting.
 
-  /** Continues after a request that did not acquire the lock. */
-  private void waitAfter(@Nullable NoriException failure, long pollDelay) {
-    isInFlight = false;
-    lastFailure = failure;
-    if (failure != null && !isSurvivable(failure)) {
-      fail(failure);
-    } else if (wasDeleted) {
-      acquire();
-    } else {
-      if (watcher == null && failure == null) read(watcher = calls.watch(), true);
-      pollWithin(failure == null ? pollDelay : LockCalls.RETRY_INTERVAL);
-    }
-  }
-
-  private static boolean isSurvivable(NoriException failure) {
-    Code code = failure.code();
-    return RetryPolicy.isTransient(code) || code == Code.OUTCOME_UNKNOWN || code == Code.COMPACTED;
-  }
-
-  private void read(Watcher source, boolean isFirst) {
-    calls.onLoop(source.nextAsync(), (batch, failure) -> {
-      if (hasEnded) return;
-      if (failure != null) {
-        // The next get opens another watch.
-        watcher = null;
-        if (isSurvivable(failure)) pollWithin(0);
-        else fail(failure);
-        return;
-      }
-      // The key may have been deleted before the watch began.
-      if (isFirst) pollWithin(0);
-      for (Change change : batch.changes()) {
-        wasDeleted = change.kind() == Change.Kind.DELETE;
-        if (!wasDeleted) pollWithin(delayUntil(change.expiresAt()));
-      }
-      if (wasDeleted && !isInFlight) acquire();
-      read(source, false);
-    });
-  }
-
-  private static long delayUntil(Optional<Instant> expiry) {
-    return expiry.map(at -> Time.nanos(Math.max(0, at.toEpochMilli() - System.currentTimeMillis()))).orElse(NEVER);
-  }
-
-  /** Schedules a get, unless an earlier one is scheduled. */
-  private void pollWithin(long delay) {
-    long now = timer.now();
-    long at = Math.max(nextPollAllowedAt, now + Math.min(delay, calls.ttl()));
-    if (at >= pollAt) return;
-    poll.cancel();
-    pollAt = at;
-    poll = timer.schedule(this::get, at - now);
-  }
-
-  private void get() {
+  private void rejected(TxnFailure rejection, boolean wasShortPoll) {
+    if (rejection.ticket != ticket) vacatePlace();
+    ticket = rejection.ticket;
+    mustLeave |= ticket != 0;
     if (hasEnded) return;
-    pollAt = NEVER;
-    nextPollAllowedAt = timer.now() + LockCalls.RETRY_INTERVAL;
-    if (isInFlight) {
-      // That request may return a state from before the reason for this get.
-      pollWithin(0);
-      return;
+    if (whenHeld != null) {
+      end();
+      Callbacks.execute(() -> future.settle(whenHeld, null));
+    } else if (ticket != 0) {
+      stopWatching();
+      if (place == null) place = polls.join(calls.request().key, ticket, this::unpark);
+      if (wasShortPoll) pause = timer.schedule(this::claim, SHORT_POLL_INTERVAL);
+      else claim();
+    } else if (wasVacant) {
+      claim();
+    } else {
+      if (vacancy == null) vacancy = new LockVacancy(calls, this::onVacant, this::noteFailure);
+      vacancy.await(rejection.current());
     }
-    isInFlight = true;
-    calls.get((found, failure) -> {
-      if (hasEnded) return;
-      if (failure != null) waitAfter(failure, 0);
-      else if (found.isEmpty()) acquire();
-      else waitAfter(null, delayUntil(found.get().expiresAt()));
-    });
+  }
+
+  private void unpark() {
+    if (isParked) claim();
+  }
+
+  private void onVacant() {
+    wasVacant = true;
+    if (requests == 0) claim();
+  }
+
+  private void vacatePlace() {
+    if (place != null) polls.leave(place);
+    place = null;
+  }
+
+  private void stopWatching() {
+    if (vacancy != null) vacancy.close();
+    vacancy = null;
+  }
+
+  // Ending.
+
+  private void timeOut() {
+    fail(NoriException.timedOut("The lock was not acquired within " + calls.request().timeoutMs + " ms"
+        + (lastFailure == null ? "" : "; last error: " + lastFailure.code() + ": " + lastFailure.getMessage())));
+  }
+
+  /** Runs at the end, and after each later response. */
+  private void cleanUp() {
+    deadline.cancel();
+    pause.cancel();
+    stopWatching();
+    vacatePlace();
+    if (mustLeave) {
+      mustLeave = false;
+      calls.claim(lockWait().setLeave(true).build(), counted((result, failure) -> {
+        // A node without queues takes it for an ordinary claim.
+        if (failure == null && result.isCommitted()) release(result.writes().get(0).version());
+      }));
+    }
+    if (requests == 0) finished.complete(null);
+  }
+
+  private void release(Version token) {
+    calls.onLoop(calls.release(token), counted((nothing, failure) -> {}));
+  }
+
+  /** Counts a request as in flight until its result has been handled. */
+  private <T> BiConsumer<T, @Nullable NoriException> counted(BiConsumer<T, @Nullable NoriException> then) {
+    requests++;
+    return (result, failure) -> {
+      requests--;
+      then.accept(result, failure);
+      if (hasEnded) cleanUp();
+    };
   }
 }

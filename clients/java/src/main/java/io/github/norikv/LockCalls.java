@@ -1,6 +1,8 @@
 package io.github.norikv;
 
+import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.LockWait;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -16,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 record LockCalls(Session session, Timer timer, LockRequest request, long timeoutMs, @Nullable String traceparent) {
   /** The shortest time between two gets, or between two attempts to renew. */
   static final long RETRY_INTERVAL = 100 * Time.MS;
+  private static final int POLL_MS_MAX = 2_000;
 
   Dispatcher dispatcher() {
     return session.dispatcher;
@@ -34,31 +37,44 @@ record LockCalls(Session session, Timer timer, LockRequest request, long timeout
     return ttl() / 10 * 9;
   }
 
-  void acquire(BiConsumer<TxnResult, @Nullable NoriException> then) {
+  /** How long the leader may hold a poll. */
+  int pollMs() {
+    return (int) Math.min(request.ttlMs / 4, POLL_MS_MAX);
+  }
+
+  /** Only claims whose number and size are limited use the lock session, so that none delays a renewal. */
+  void claim(LockWait wait, BiConsumer<TxnResult, @Nullable NoriException> then) {
+    ByteString value = wait.getLeave() ? ByteString.EMPTY : request.value;
     Txn txn = Txn.create().check(Check.absent(request.key))
-        .write(Put.of(request.key, request.value).ttl(Duration.ofMillis(request.ttlMs)));
-    onLoop(session.startAsync(TxnCodec.txn(txn), Time.after(timeoutMs), traceparent), then);
+        .write(Put.of(request.key, value).ttl(Duration.ofMillis(request.ttlMs)));
+    // Also opens the lock session, so that it is connected before the first renewal.
+    Session forLocks = session.forLocks();
+    Session via = wait.getWaitMs() > 0 || wait.getLeave() ? forLocks : session;
+    long deadline = Time.after(timeoutMs) + wait.getWaitMs() * Time.MS;
+    onLoop(via.startAsync(TxnCodec.claim(txn, wait), deadline, traceparent), then);
   }
 
   void get(BiConsumer<Optional<Entry>, @Nullable NoriException> then) {
     onLoop(session.startAsync(Request.get(request.key, Consistency.LEASE), Time.after(timeoutMs), traceparent), then);
   }
 
-  Watcher watch() {
-    return new Watch(session, timeoutMs).key(request.key).progressInterval(Duration.ofSeconds(1)).open(timer);
+  Watch watch() {
+    return new Watch(session.forLocks(), timeoutMs).key(request.key).progressInterval(Duration.ofSeconds(1));
   }
 
   /** @param within how long a result is of use */
   void renew(Version token, long within, BiConsumer<TxnResult, @Nullable NoriException> then) {
     Txn txn = Txn.create().check(Check.version(request.key, token)).write(new Touch(request.key, request.ttlMs, null));
-    onLoop(session.startUrgent(TxnCodec.txn(txn), Time.after(Math.min(timeoutMs, within / Time.MS + 1)), null), then);
+    long deadline = Time.after(Math.min(timeoutMs, within / Time.MS + 1));
+    onLoop(session.forLocks().startUrgent(TxnCodec.txn(txn), deadline, null), then);
   }
 
   /** Also succeeds if the lock has expired, has another holder, or was lost with the client. */
   CompletableFuture<Void> release(Version token) {
     var released = new CompletableFuture<Void>();
     var delete = Request.write(Delete.of(request.key).ifVersion(token));
-    session.startUrgent(delete, Time.after(timeoutMs), Tracing.traceparent()).whenComplete((result, failure) -> {
+    var deleted = session.forLocks().startUrgent(delete, Time.after(timeoutMs), Tracing.traceparent());
+    deleted.whenComplete((result, failure) -> {
       if (failure instanceof NoriException e && e.code() != Code.VERSION_MISMATCH && e.code() != Code.CLIENT_CLOSED) {
         released.completeExceptionally(e);
       } else {

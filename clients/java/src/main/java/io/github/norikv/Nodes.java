@@ -41,6 +41,19 @@ final class Nodes {
     return endpoints.stream().flatMap(endpoint -> endpoint.nodes.stream());
   }
 
+  List<String> names() {
+    return endpoints.stream().map(endpoint -> endpoint.name).toList();
+  }
+
+  @Nullable ClusterId clusterId() {
+    return clusterId;
+  }
+
+  /** Whether an endpoint belongs to another cluster, and none responds as the client's own. */
+  boolean isClusterGone() {
+    return !isConnected() && isRefusedWith(Code.CLUSTER_MISMATCH);
+  }
+
   boolean isConnected() {
     return connections.stream().anyMatch(Connection::isReady);
   }

@@ -538,7 +538,7 @@ public final class NoriClient implements AutoCloseable {
 
   /**
    * Closes all connections. Pending operations fail, so wait for your futures first. Watches fail too, and locks are
-   * lost without being released.
+   * lost without being released. Waits up to a second for lock waiters to leave their queues.
    */
   @Override
   public void close() {

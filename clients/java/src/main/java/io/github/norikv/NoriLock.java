@@ -7,7 +7,7 @@ import java.util.function.Consumer;
 
 /**
  * A distributed lock that this process has acquired. The client renews it until it is released or lost. It belongs to
- * no thread, and is neither reentrant nor fair.
+ * no thread, and is not reentrant. Waiters are served in order.
  *
  * <pre><code>
  * try (NoriLock lock = db.lock("{report}:lock")) {
@@ -19,6 +19,10 @@ import java.util.function.Consumer;
  * another system with {@link #token}.
  */
 public final class NoriLock implements AutoCloseable {
+  private static final long CLOCK_INTERVAL = 250 * Time.MS;
+  /** A lock that is held only briefly costs no watch. */
+  private static final long WATCH_DELAY = 250 * Time.MS;
+
   private final LockCalls calls;
   private final Timer timer;
   private final Version token;
@@ -26,19 +30,26 @@ public final class NoriLock implements AutoCloseable {
   private final AtomicBoolean isLost = new AtomicBoolean();
   private final AtomicBoolean isReleased = new AtomicBoolean();
   private final Consumer<NoriException> onClientClose = reason -> lose();
-  private volatile long validUntil;
+  /** When the last successful request was sent. */
+  private volatile Timer.Moment renewedAt;
 
   // Event loop only.
 
+  private final LockHolderWatch watch;
+  private final Timer.Task watchStart;
+  private boolean isRenewing;
   private Timer.Task renewal = Timer.Task.NONE;
-  private Timer.Task expiry = Timer.Task.NONE;
+  private Timer.Task clockCheck = Timer.Task.NONE;
 
   /** Event loop only. {@code sentAt} is when the request that set the key's expiry was sent. */
-  NoriLock(LockCalls calls, Version token, long sentAt) {
+  NoriLock(LockCalls calls, Version token, Timer.Moment sentAt) {
     this.calls = calls;
     this.token = token;
     timer = calls.timer();
-    extend(sentAt);
+    renewedAt = sentAt;
+    watch = new LockHolderWatch(calls, token, this::lose);
+    watchStart = timer.schedule(watch::ensureOpen, WATCH_DELAY);
+    checkClocks();
     calls.dispatcher().addCloseListener(onClientClose);
   }
 
@@ -52,9 +63,9 @@ public final class NoriLock implements AutoCloseable {
     return Check.version(calls.request().key, token);
   }
 
-  /** {@return false once the lock is lost or released} It reads the clock, so it is right even just after a pause. */
+  /** {@return false once the lock is lost or released} It reads the clocks, so it is right just after a pause. */
   public boolean isHeld() {
-    if (timer.now() >= validUntil || calls.dispatcher().isClosed()) lose();
+    if (remaining() <= 0 || calls.dispatcher().isClosed()) lose();
     return !isLost.get();
   }
 
@@ -105,33 +116,44 @@ public final class NoriLock implements AutoCloseable {
     if (isLost.getAndSet(true)) return;
     Callbacks.execute(() -> lost.complete(null));
     calls.dispatcher().loop.execute(() -> {
-      cancelTimers();
+      renewal.cancel();
+      clockCheck.cancel();
+      watchStart.cancel();
+      watch.close();
       calls.dispatcher().removeCloseListener(onClientClose);
     });
   }
 
-  private void cancelTimers() {
-    renewal.cancel();
-    expiry.cancel();
+  private long remaining() {
+    return calls.validity() - timer.since(renewedAt);
   }
 
-  private void extend(long sentAt) {
-    cancelTimers();
-    validUntil = sentAt + calls.validity();
-    long now = timer.now();
-    renewal = timer.schedule(this::renew, sentAt + calls.renewalInterval() - now);
-    expiry = timer.schedule(this::lose, validUntil - now);
+  /** Timers stop during a suspend, so the renewal and the loss are due by the clocks instead. */
+  private void checkClocks() {
+    clockCheck.cancel();
+    if (!isHeld()) return;
+    long untilRenewal = calls.renewalInterval() - timer.since(renewedAt);
+    if (!isRenewing && untilRenewal <= 0) renew();
+    clockCheck = timer.schedule(this::checkClocks, Math.min(CLOCK_INTERVAL, isRenewing ? remaining() : untilRenewal));
   }
 
   private void renew() {
+    isRenewing = true;
     if (!isHeld()) return;
-    long sentAt = timer.now();
-    calls.renew(token, validUntil - sentAt, (result, failure) -> {
+    Timer.Moment sentAt = timer.moment();
+    calls.renew(token, remaining(), (result, failure) -> {
       // A late success does not revive the lock.
       if (!isHeld()) return;
       if (failure != null) renewal = timer.schedule(this::renew, LockCalls.RETRY_INTERVAL);
-      else if (result.isCommitted()) extend(sentAt);
+      else if (result.isCommitted()) renewed(sentAt);
       else lose();
     });
+  }
+
+  private void renewed(Timer.Moment sentAt) {
+    renewedAt = sentAt;
+    isRenewing = false;
+    watch.ensureOpen();
+    checkClocks();
   }
 }

@@ -60,6 +60,10 @@ final class Pipeline {
       operation.dispatcher.abandon(operation, NoriException.tooOld(connection.node, "transactions"));
       return true;
     }
+    if (operation.isTxn && !connection.hasKeepTtl() && operation.request.txn().keepsTtl()) {
+      operation.dispatcher.abandon(operation, NoriException.tooOld(connection.node, "keepTtl"));
+      return true;
+    }
     if (frame != null && !frame.hasRoomFor(operation)) {
       flush();
       return false;

@@ -9,13 +9,23 @@ import java.time.Duration;
 @CheckReturnValue
 public final class Put implements Write {
   final PutRequest request;
+  final boolean keepsTtl;
 
-  private Put(PutRequest request) {
+  private Put(PutRequest request, boolean keepsTtl) {
     this.request = request;
+    this.keepsTtl = keepsTtl;
   }
 
   static Put of(ByteString key, ByteString value) {
-    return new Put(PutRequest.newBuilder().setKey(key).setValue(value).build());
+    return new Put(PutRequest.newBuilder().setKey(key).setValue(value).build(), false);
+  }
+
+  Put unconditional() {
+    return new Put(request.toBuilder().clearIfAbsent().clearIfVersion().build(), keepsTtl);
+  }
+
+  boolean hasBothConditions() {
+    return request.getIfAbsent() && request.hasIfVersion();
   }
 
   /**
@@ -58,7 +68,17 @@ public final class Put implements Write {
    * @return a copy with this TTL
    */
   public Put ttl(Duration ttl) {
-    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build());
+    return new Put(request.toBuilder().setTtlMs(Bytes.millis("time to live", ttl)).build(), keepsTtl);
+  }
+
+  /**
+   * Keeps the key's expiry instead of removing it. An absent key gets none. It excludes {@link #ttl}, and is not
+   * allowed in a batch: use a {@link Txn}. Fails with {@link NoriException.Code#UNIMPLEMENTED} while a node is too old.
+   *
+   * @return a copy that keeps the expiry
+   */
+  public Put keepTtl() {
+    return new Put(request, true);
   }
 
   /**
@@ -67,7 +87,7 @@ public final class Put implements Write {
    * @return a copy with this condition
    */
   public Put ifAbsent() {
-    return new Put(request.toBuilder().setIfAbsent(true).build());
+    return new Put(request.toBuilder().setIfAbsent(true).build(), keepsTtl);
   }
 
   /**
@@ -77,6 +97,6 @@ public final class Put implements Write {
    * @return a copy with this condition
    */
   public Put ifVersion(Version version) {
-    return new Put(request.toBuilder().setIfVersion(version.toMessage()).build());
+    return new Put(request.toBuilder().setIfVersion(version.toMessage()).build(), keepsTtl);
   }
 }

@@ -43,16 +43,23 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   static Request<Version> put(Put put) {
+    if (needsTxn(put)) return TxnCodec.put(put, version -> version);
     return writing(List.of(put), rows -> rows[0].version);
   }
 
   static Request<WriteResult> write(Write write) {
+    if (write instanceof Put put && needsTxn(put)) return TxnCodec.put(put, version -> new WriteResult(version, false));
     return writing(List.of(write), rows -> resultOf(write, rows[0]));
   }
 
   static Request<List<WriteResult>> batch(List<? extends Write> writes) {
     return writing(writes,
         rows -> IntStream.range(0, rows.length).mapToObj(i -> resultOf(writes.get(i), rows[i])).toList());
+  }
+
+  /** A put with both conditions stays a put, which {@link #check} rejects. */
+  private static boolean needsTxn(Put put) {
+    return put.keepsTtl && !put.hasBothConditions();
   }
 
   private static <R> Request<R> writing(List<? extends Write> writes, Function<Row[], R> result) {
@@ -115,9 +122,10 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
         checkKey(put.request.getKey());
         checkValue(put.request.getValue());
         checkVersion(put.request.getIfVersion());
-        if (put.request.getIfAbsent() && put.request.hasIfVersion()) {
+        if (put.hasBothConditions()) {
           throw NoriException.invalid("A put cannot have both ifAbsent and ifVersion; remove one of them");
         }
+        if (put.keepsTtl) throw NoriException.invalid("A put in a batch cannot have keepTtl; use txn instead");
       } else if (write instanceof Delete delete) {
         checkKey(delete.request.getKey());
         checkVersion(delete.request.getIfVersion());

@@ -2,6 +2,9 @@ package io.github.norikv;
 
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
@@ -12,8 +15,18 @@ import org.jspecify.annotations.Nullable;
 final class Session {
   private static final Cleaner CLEANER = Cleaner.create();
   private static final AtomicBoolean HAS_WARNED_OF_LEAK = new AtomicBoolean();
+  /** How long closing waits for lock waiters to leave their queues. */
+  private static final long LEAVE_TIMEOUT_MS = 1_000;
 
   final Dispatcher dispatcher;
+  final LockPolls lockPolls = new LockPolls();
+  private final Set<LockAcquisition<?>> acquisitions = ConcurrentHashMap.newKeySet();
+  private volatile boolean isClosing;
+  private volatile @Nullable Session lockSession;
+
+  private Session(Dispatcher dispatcher) {
+    this.dispatcher = dispatcher;
+  }
 
   /** Returns once a node has responded. */
   Session(Dispatcher dispatcher, Startup startup) {
@@ -73,7 +86,33 @@ final class Session {
     return operation;
   }
 
+  /** The session for renewals and polls (docs/locks.md, "Isolation"). The first call must be on the event loop. */
+  Session forLocks() {
+    if (lockSession == null) lockSession = new Session(dispatcher.sibling());
+    return lockSession;
+  }
+
+  void register(LockAcquisition<?> acquisition) {
+    acquisitions.add(acquisition);
+    acquisition.finished.thenRun(() -> acquisitions.remove(acquisition));
+    if (!isClosing) return;
+    acquisition.fail(NoriException.closed());
+    acquisition.finished.complete(null);
+  }
+
   void close() {
+    isClosing = true;
+    var waiters = acquisitions.stream().filter(each -> !each.hasResult()).toList();
+    waiters.forEach(each -> each.fail(NoriException.closed()));
+    // A claim that was cut off could block its lock for a whole TTL.
+    var left =
+        CompletableFuture.allOf(waiters.stream().map(each -> each.finished).toArray(CompletableFuture<?>[]::new));
+    // Not the JDK's timer, on whose thread the caller may be.
+    Timer.Task timeout = dispatcher.loop.schedule(() -> left.complete(null), LEAVE_TIMEOUT_MS * Time.MS);
+    dispatcher.addCloseListener(reason -> left.complete(null));
+    left.join();
+    timeout.cancel();
+    acquisitions.clear();
     dispatcher.close();
   }
 }

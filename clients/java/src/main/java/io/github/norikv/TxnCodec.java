@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.TxnFailure.Reason;
 import io.github.norikv.v1.GetResponse;
+import io.github.norikv.v1.LockWait;
 import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.TxnWrite.Builder;
@@ -34,6 +35,10 @@ final class TxnCodec {
       return message.getReadsCount() > 0 ? message.getReads(0) : message.getWrites(0).getKey();
     }
 
+    boolean keepsTtl() {
+      return message.getWritesList().stream().anyMatch(write -> write.getKind() == Kind.KIND_PUT_KEEP_TTL);
+    }
+
     /** Throws {@code INVALID_ARGUMENT}. Only nodes check that the keys share a shard. */
     void check() {
       if (size() > OPERATIONS_MAX) {
@@ -56,6 +61,9 @@ final class TxnCodec {
           throw NoriException.invalid("Write " + written.size() + " of the transaction repeats the key of an earlier"
               + " write; a key can have only one");
         }
+        if (write.getKind() == Kind.KIND_PUT_KEEP_TTL && write.getTtlMs() != 0) {
+          throw NoriException.invalid("A write cannot have both ttl and keepTtl; remove one of them");
+        }
         if (write.hasMin() && write.hasMax() && write.getMin() > write.getMax()) {
           throw NoriException.invalid("The increment's min " + write.getMin() + " is above its max " + write.getMax());
         }
@@ -67,6 +75,25 @@ final class TxnCodec {
 
   static Request<TxnResult> txn(Txn txn) {
     return request(txn, result -> result);
+  }
+
+  static Request<TxnResult> claim(Txn txn, LockWait wait) {
+    return request(TxnRequest.newBuilder().setLock(wait), txn, result -> result);
+  }
+
+  /** A put that keeps the expiry, with its condition as a check. */
+  static <R> Request<R> put(Put put, Function<Version, R> convert) {
+    var request = put.request;
+    Txn txn = Txn.create().write(put.unconditional());
+    if (request.getIfAbsent()) txn = txn.check(Check.absent(request.getKey()));
+    if (request.hasIfVersion()) txn = txn.check(Check.version(request.getKey(), Version.of(request.getIfVersion())));
+    return request(txn, result -> {
+      if (result.isCommitted()) return convert.apply(result.writes().get(0).version());
+      if (request.getIfAbsent()) throw NoriException.rejected(Code.ALREADY_EXISTS, "The key exists.", result);
+      boolean exists = result.failure().flatMap(TxnFailure::current).isPresent();
+      throw NoriException.rejected(Code.VERSION_MISMATCH,
+          exists ? "The key has a different version." : "The key does not exist.", result);
+    });
   }
 
   static Request<Long> increment(Increment increment) {
@@ -88,7 +115,11 @@ final class TxnCodec {
   }
 
   private static <R> Request<R> request(Txn txn, Function<TxnResult, R> convert) {
-    var builder = TxnRequest.newBuilder().addAllReads(txn.reads);
+    return request(TxnRequest.newBuilder(), txn, convert);
+  }
+
+  private static <R> Request<R> request(TxnRequest.Builder builder, Txn txn, Function<TxnResult, R> convert) {
+    builder.addAllReads(txn.reads);
     for (Check check : txn.checks) builder.addChecks(check.message);
     for (TxnWrite write : txn.writes) builder.addWrites(encode(write));
     TxnRequest message = builder.build();
@@ -103,7 +134,8 @@ final class TxnCodec {
   private static Builder encode(TxnWrite write) {
     if (write instanceof Put put) {
       var request = put.request;
-      return write(Kind.KIND_PUT, request.getKey()).setValue(request.getValue()).setTtlMs(request.getTtlMs());
+      Kind kind = put.keepsTtl ? Kind.KIND_PUT_KEEP_TTL : Kind.KIND_PUT;
+      return write(kind, request.getKey()).setValue(request.getValue()).setTtlMs(request.getTtlMs());
     }
     if (write instanceof Delete delete) return write(Kind.KIND_DELETE, delete.request.getKey());
     if (write instanceof Touch touch) return write(Kind.KIND_TOUCH, touch.key).setTtlMs(touch.ttlMs);
@@ -149,7 +181,8 @@ final class TxnCodec {
       throw malformed("it names the unknown condition " + index);
     }
     ByteString key = reason == Reason.CHECK ? request.getChecks(index).getKey() : request.getWrites(index).getKey();
-    return new TxnFailure(reason, index, key, failure.hasCurrent() ? Version.of(failure.getCurrent()) : null);
+    Version current = failure.hasCurrent() ? Version.of(failure.getCurrent()) : null;
+    return new TxnFailure(reason, index, key, current, failure.getTicket());
   }
 
   private static NoriException malformed(String problem) {

@@ -16,12 +16,15 @@ public final class TxnFailure {
     ABSENT
   }
 
+  /** A lock waiter's place in its queue, or 0. */
+  final long ticket;
   private final Reason reason;
   private final int index;
   private final ByteString key;
   private final @Nullable Version current;
 
-  TxnFailure(Reason reason, int index, ByteString key, @Nullable Version current) {
+  TxnFailure(Reason reason, int index, ByteString key, @Nullable Version current, long ticket) {
+    this.ticket = ticket;
     this.reason = reason;
     this.index = index;
     this.key = key;

@@ -13,11 +13,14 @@ public final class Update {
   final ByteString key;
   private final Function<Optional<Entry>, ByteString> change;
   private final @Nullable Duration ttl;
+  private final boolean keepsTtl;
 
-  private Update(ByteString key, Function<Optional<Entry>, ByteString> change, @Nullable Duration ttl) {
+  private Update(ByteString key, Function<Optional<Entry>, ByteString> change, @Nullable Duration ttl,
+      boolean keepsTtl) {
     this.key = key;
     this.change = change;
     this.ttl = ttl;
+    this.keepsTtl = keepsTtl;
   }
 
   /**
@@ -28,7 +31,7 @@ public final class Update {
    * @return the request
    */
   public static Update of(String key, Function<Optional<Entry>, String> change) {
-    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null);
+    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null, false);
   }
 
   /**
@@ -50,7 +53,7 @@ public final class Update {
    * @return the request
    */
   public static Update ofBytes(byte[] key, Function<Optional<Entry>, byte[]> change) {
-    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null);
+    return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null, false);
   }
 
   private static <T> T required(@Nullable T value) {
@@ -59,20 +62,30 @@ public final class Update {
   }
 
   /**
-   * Makes the key expire. Without a TTL, the updated key no longer expires.
+   * Makes the key expire. Without this or {@link #keepTtl}, the updated key no longer expires.
    *
    * @param ttl the time to live; at least 1 ms
    * @return a copy with this TTL
    */
   public Update ttl(Duration ttl) {
     Bytes.millis("time to live", ttl);
-    return new Update(key, change, ttl);
+    return new Update(key, change, ttl, keepsTtl);
+  }
+
+  /**
+   * Keeps the key's expiry, as {@link Put#keepTtl} does. It excludes {@link #ttl}.
+   *
+   * @return a copy that keeps the expiry
+   */
+  public Update keepTtl() {
+    return new Update(key, change, ttl, true);
   }
 
   /** Calls the function, and returns a put that succeeds only if the key is still as it was read. */
   Put toPut(Optional<Entry> found) {
     Put put = Put.of(key, change.apply(found));
     if (ttl != null) put = put.ttl(ttl);
+    if (keepsTtl) put = put.keepTtl();
     return found.isPresent() ? put.ifVersion(found.get().version()) : put.ifAbsent();
   }
 }

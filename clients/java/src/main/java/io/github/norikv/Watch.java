@@ -15,7 +15,7 @@ import java.util.Collection;
  * }
  * }</pre>
  *
- * <p>Order is per shard, and expiry causes no change. A watch has 1 to 1,024 keys and prefixes, which may overlap.
+ * <p>Order is per shard. A watch has 1 to 1,024 keys and prefixes, which may overlap.
  */
 @CheckReturnValue
 public final class Watch {
@@ -114,6 +114,16 @@ public final class Watch {
    */
   public Watch withInitial() {
     return with(request.toBuilder().setInitial(true));
+  }
+
+  /**
+   * Also delivers a change when a key expires: see {@link Change#isExpiry}. The watch fails with
+   * {@link NoriException.Code#UNIMPLEMENTED} while a node is too old.
+   *
+   * @return the modified watch
+   */
+  public Watch withExpiries() {
+    return with(request.toBuilder().setExpiries(true));
   }
 
   /**

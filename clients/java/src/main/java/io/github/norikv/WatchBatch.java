@@ -10,7 +10,9 @@ import java.util.Optional;
 /** Changes from a {@link Watcher}, and its state after them. The changes of one transaction are in one batch. */
 public final class WatchBatch {
   /** In the order of the protocol's numbers, which start at 1. */
-  private static final List<Change.Kind> KINDS = List.of(Change.Kind.PUT, Change.Kind.DELETE, Change.Kind.TOUCH);
+  private static final List<Change.Kind> KINDS =
+      List.of(Change.Kind.PUT, Change.Kind.DELETE, Change.Kind.TOUCH, Change.Kind.DELETE);
+  private static final int EXPIRE = 4;
 
   private final List<Change> changes;
   private final String cursor;
@@ -29,16 +31,29 @@ public final class WatchBatch {
     var known = new ArrayList<Change>(count);
     for (int i = 0; i < count; i++) {
       int kind = response.getKinds().byteAt(i);
-      if (kind < 1 || kind > KINDS.size()) continue;
+      if (kind < 1 || kind > KINDS.size() || kind == EXPIRE && !response.getExpiries()) continue;
       var version = new Version((long) response.getTerms(i), (long) response.getIndexes(i));
       long expiresAtMs = hasExpiries ? (long) response.getExpiriesMs(i) : 0;
-      known.add(new Change(KINDS.get(kind - 1), response.getKeys(i), response.getValues(i), version, expiresAtMs));
+      known.add(new Change(KINDS.get(kind - 1), kind == EXPIRE, response.getKeys(i), response.getValues(i), version,
+          expiresAtMs));
     }
     changes = Collections.unmodifiableList(known);
     cursor = response.getCursor();
     isSynced = response.getSynced();
     isReset = response.getReset();
     unreachableGroups = response.getUnreachableGroups();
+  }
+
+  private WatchBatch(WatchBatch original, boolean isSynced) {
+    changes = original.changes;
+    cursor = original.cursor;
+    this.isSynced = isSynced;
+    isReset = original.isReset;
+    unreachableGroups = original.unreachableGroups;
+  }
+
+  WatchBatch unsynced() {
+    return new WatchBatch(this, false);
   }
 
   /** {@return the changes, in order per shard} There may be none. */

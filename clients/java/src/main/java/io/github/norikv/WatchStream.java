@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  * <li>Connect. {@link WatchConnector} chooses a node and starts a call, which resumes after the last cursor.
- * <li>Read. The stream requests one response whenever the consumer has taken all batches. Further responses wait in the
+ * <li>Read. The stream requests one response whenever the watcher has room for it. Further responses wait in the
  * call's HTTP/2 window, and then in the node's log.
  * <li>Recover. After a retryable error, or three silent progress intervals, the stream reports one batch that is not
  * synced, backs off, and connects again.
@@ -26,15 +26,18 @@ import org.jspecify.annotations.Nullable;
  *
  * <ul>
  * <li>The watcher delivers every batch that it was offered, so resuming after the last of them leaves no gap.
- * <li>The watcher holds at most one response and one interruption: the stream neither reads nor connects until then.
+ * <li>The watcher holds at most one interruption: the stream connects only when the consumer has taken all batches.
  * <li>Silence counts only while a response is requested, so a slow consumer causes no reconnect.
  * </ul>
  */
 final class WatchStream {
   private static final int SILENT_INTERVALS = 3;
   private static final int DOUBLINGS_MAX = 6;
+  /** How long an established watch waits for its cluster while only another one responds. */
+  static final long CLUSTER_GONE_MAX = 15_000 * Time.MS;
+  private static final long NEVER = Long.MAX_VALUE;
 
-  final Watcher watcher = new Watcher(this);
+  final Watcher watcher;
   final long startedAt = Time.now();
   /** Keeps a client with an open watch from being collected. */
   private final Session session;
@@ -51,6 +54,7 @@ final class WatchStream {
   private @Nullable Call call;
   private Timer.Task silenceCheck = Timer.Task.NONE;
   private long firstBatchDeadline;
+  private long clusterGoneSince = NEVER;
   private boolean hasEnded;
   /** Since the watch was last synced. On a slow link, each call may deliver a response before the next times out. */
   private int timeouts;
@@ -75,6 +79,7 @@ final class WatchStream {
     firstBatchDeadline = Time.after(timeoutMs);
     dispatcher = session.dispatcher;
     cursor = request.getCursor();
+    watcher = new Watcher(this, timer);
   }
 
   // From any thread.
@@ -101,9 +106,9 @@ final class WatchStream {
   // On the event loop.
 
   private void advance() {
-    if (hasEnded || !watcher.isDrained()) return;
-    if (call == null) dispatcher.watches.connect(this);
-    else call.requestResponse();
+    if (hasEnded) return;
+    if (call == null && watcher.isDrained()) dispatcher.watches.connect(this);
+    else if (call != null && watcher.hasRoom()) call.requestResponse();
   }
 
   boolean hasCall() {
@@ -113,6 +118,7 @@ final class WatchStream {
   void open(WatchConnector.Channel channel, Metadata headers) {
     node = channel.node;
     openedAt = Time.now();
+    clusterGoneSince = NEVER;
     call = new Call(channel);
     call.grpc.start(call, headers);
     call.grpc.sendMessage(request.toBuilder().setCursor(cursor).build());
@@ -130,11 +136,12 @@ final class WatchStream {
   boolean failIfOverdueOrRefused(long now, Nodes.@Nullable Refusal refusal) {
     // An established watch outlasts a faulty certificate, like any other connection error.
     if (call == null && refusal != null && searchingSince <= refusal.since()
-        && (position == null || !RetryPolicy.isTransient(refusal.error().code()))) {
+        && (position == null || !isSurvivable(refusal.error()))) {
       fail(refusal.error());
       return true;
     }
-    if (position != null || now < firstBatchDeadline) return false;
+    if (position != null) return failIfClusterIsGone();
+    if (now < firstBatchDeadline) return false;
     String summary = "The watch did not start within " + (now - startedAt) / Time.MS + " ms: ";
     if (!dispatcher.nodes.isConnected()) fail(dispatcher.nodes.describe(summary + "no node is reachable"));
     else if (lastFailure != null) fail(lastFailure.as(lastFailure.code(), summary + lastFailure.getMessage()));
@@ -142,11 +149,31 @@ final class WatchStream {
     return true;
   }
 
+  /** {@link #failIfClusterIsGone} decides about a foreign cluster. */
+  private static boolean isSurvivable(NoriException error) {
+    return RetryPolicy.isTransient(error.code()) || error.code() == Code.CLUSTER_MISMATCH;
+  }
+
+  private boolean failIfClusterIsGone() {
+    long now = timer.now();
+    clusterGoneSince = dispatcher.nodes.isClusterGone() ? Math.min(clusterGoneSince, now) : NEVER;
+    if (now - clusterGoneSince < CLUSTER_GONE_MAX) return false;
+    fail(dispatcher.nodes.describe("The watch has ended, because only another cluster responds"));
+    return true;
+  }
+
   private void received(WatchResponse response) {
+    if (request.getExpiries() && !response.getExpiries()) {
+      fail(new NoriException(Code.UNIMPLEMENTED,
+          "The node " + node + " is too old for expiry events. Upgrade all nodes, or omit withExpiries()", null));
+      return;
+    }
     var batch = new WatchBatch(response);
     var next = WatchResponse.newBuilder().setCursor(response.getCursor()).setSynced(response.getSynced())
         .setUnreachableGroups(response.getUnreachableGroups()).build();
-    if (!batch.changes().isEmpty() || batch.isReset() || !next.equals(position)) watcher.offer(batch);
+    if (!batch.changes().isEmpty() || batch.isReset() || !next.equals(position)) {
+      watcher.offer(batch, response.getSerializedSize(), false);
+    }
     position = next;
     failures = 0;
     if (batch.isReset() || batch.cursor().isPresent()) cursor = response.getCursor();
@@ -171,7 +198,7 @@ final class WatchStream {
     endCall();
     if (position != null && failures == 0) {
       position = WatchResponse.newBuilder().setCursor(cursor).build();
-      watcher.offer(new WatchBatch(position));
+      watcher.offer(new WatchBatch(position), 0, true);
     }
     lastFailure = reason;
     retryAt = Time.now() + Math.max(reason.retryAfterMs * Time.MS, Time.backoff(++failures, 20, 2_000));

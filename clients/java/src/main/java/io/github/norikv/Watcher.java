@@ -15,21 +15,34 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An open {@link Watch}: a thread-safe source of batches, each of which is delivered once. It has no thread of its own,
- * reads only one batch ahead of the consumer, and reconnects by itself.
+ * reads only a little ahead of the consumer, and reconnects by itself.
  *
  * <p>An interrupt, a timeout or a cancelled future ends only that wait. The watch stays open and loses no batch. After
  * any other error it has ended, and further calls fail with the same code.
  */
 public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
+  /** Reading ahead reveals that the consumer is behind, which the node cannot see. */
+  private static final int READ_AHEAD_BYTES = 256 << 10;
+  private static final int BATCH_OVERHEAD_BYTES = 256;
+  /** A batch that has waited for longer is not synced if another follows it. */
+  private static final long LAG_MAX = 500 * Time.MS;
+
+  private record Arrival(WatchBatch batch, int bytes, long at) {}
+
   private final WatchStream stream;
+  private final Timer timer;
   /** Also guards the fields below. No thread blocks or runs the application's code while it holds this monitor. */
-  private final Queue<WatchBatch> ready = new ArrayDeque<>(2);
+  private final Queue<Arrival> ready = new ArrayDeque<>(2);
   private final Queue<Wait> waits = new ArrayDeque<>(1);
+  private int readyBytes;
+  /** The last of the ready batches reports a lost connection. */
+  private boolean isInterrupted;
   private @Nullable NoriException failure;
   private volatile boolean isClosed;
 
-  Watcher(WatchStream stream) {
+  Watcher(WatchStream stream, Timer timer) {
     this.stream = stream;
+    this.timer = timer;
   }
 
   /**
@@ -122,9 +135,18 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     }
   }
 
-  void offer(WatchBatch batch) {
+  boolean hasRoom() {
     synchronized (ready) {
-      if (failure == null) ready.add(batch);
+      return ready.size() < 2 || readyBytes + ready.size() * BATCH_OVERHEAD_BYTES < READ_AHEAD_BYTES;
+    }
+  }
+
+  void offer(WatchBatch batch, int bytes, boolean isInterruption) {
+    synchronized (ready) {
+      if (failure != null) return;
+      ready.add(new Arrival(batch, bytes, timer.now()));
+      readyBytes += bytes;
+      isInterrupted = isInterruption;
       serveWaits();
     }
   }
@@ -145,12 +167,19 @@ public final class Watcher implements Iterable<WatchBatch>, AutoCloseable {
     }
   }
 
+  private WatchBatch take() {
+    Arrival next = ready.remove();
+    readyBytes -= next.bytes;
+    boolean isBehind = !ready.isEmpty() && timer.now() - next.at > LAG_MAX;
+    return isBehind || isInterrupted || failure != null ? next.batch.unsynced() : next.batch;
+  }
+
   /** Returns whether a wait has taken a batch. */
   private boolean serveWaits() {
     boolean hasTaken = false;
     while (!waits.isEmpty() && (!ready.isEmpty() || failure != null)) {
       Wait wait = waits.remove();
-      wait.batch = ready.poll();
+      wait.batch = ready.isEmpty() ? null : take();
       if (wait.batch != null) hasTaken = true;
       else wait.error = failure.as(failure.code(), failure.getMessage());
       // Even a ready batch goes through a worker, so that a callback that calls nextAsync does not recurse.

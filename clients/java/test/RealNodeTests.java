@@ -1,0 +1,142 @@
+package io.github.norikv;
+
+import static io.github.norikv.Checks.PATIENCE;
+import static io.github.norikv.Checks.check;
+import static io.github.norikv.Checks.eventually;
+import static io.github.norikv.Checks.fails;
+
+import io.github.norikv.NoriException.Code;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+
+/** Arguments: the client and HTTP addresses of a cluster, and a node that is below feature level 8. */
+final class RealNodeTests {
+  /** No renewal or expiry helps a test along. */
+  private static final Duration HOUR = Duration.ofHours(1);
+
+  private RealNodeTests() {}
+
+  public static void main(String[] args) {
+    try (NoriClient db = connect(args[0]); NoriClient older = connect(args[2])) {
+      onlyAWatchThatAsksSeesAnExpiry(db);
+      writesKeepTheExpiry(db);
+      waitersAreServedInOrder(db, args[0], args[1]);
+      fails(Code.UNIMPLEMENTED, () -> older.put(Put.of("key", "").keepTtl()));
+      fails(Code.UNIMPLEMENTED, older.watch().key("key").withExpiries().open().nextAsync());
+      for (NoriClient each : List.of(db, older)) {
+        aHolderLearnsThatItsKeyIsGone(each);
+        manyWaitersOfOneClientExcludeEachOther(each);
+      }
+    }
+    System.out.println("OK");
+  }
+
+  private static NoriClient connect(String endpoints) {
+    return NoriClient.builder().endpoints(endpoints.split(",")).timeout(PATIENCE).connect();
+  }
+
+  private static <T> T await(CompletableFuture<T> future) {
+    return future.orTimeout(PATIENCE.toSeconds(), TimeUnit.SECONDS).join();
+  }
+
+  private static List<Change> take(Watcher watcher, int count) {
+    var changes = new ArrayList<Change>();
+    while (changes.size() < count) changes.addAll(await(watcher.nextAsync()).changes());
+    return changes;
+  }
+
+  private static void onlyAWatchThatAsksSeesAnExpiry(NoriClient db) {
+    Watch watch = db.watch().key("brief");
+    try (Watcher asking = watch.withExpiries().open(); Watcher plain = watch.open()) {
+      asking.next();
+      plain.next();
+      Version version = db.put(Put.of("brief", "").ttl(Duration.ofMillis(50)));
+      var changes = take(asking, 2);
+      Change expiry = changes.get(1);
+      check(expiry.isExpiry() && expiry.kind() == Change.Kind.DELETE && expiry.version().equals(version)
+          && expiry.expiresAt().equals(changes.get(0).expiresAt()), "an expiry, not " + expiry);
+      db.put("brief", "again");
+      db.delete("brief");
+      check(take(plain, 3).get(1).value().equals("again") && !take(asking, 2).get(1).isExpiry(), "no other expiry");
+    }
+  }
+
+  private static void writesKeepTheExpiry(NoriClient db) {
+    Put put = Put.of("session", "b").keepTtl();
+    db.put(put.ifAbsent());
+    check(db.get("session").orElseThrow().expiresAt().isEmpty(), "a new key has no expiry");
+    Version first = db.put(Put.of("session", "a").ttl(HOUR));
+    var expiry = db.get("session").orElseThrow().expiresAt();
+    Version second = db.put(put.ifVersion(first));
+    var mismatch = fails(Code.VERSION_MISMATCH, () -> db.put(put.ifVersion(first)));
+    check(mismatch.current().orElseThrow().equals(second), "the error has the current version");
+    fails(Code.ALREADY_EXISTS, db.putAsync(put.ifAbsent()));
+    fails(Code.INVALID_ARGUMENT, db.putAsync(put.ttl(HOUR)));
+    fails(Code.INVALID_ARGUMENT, db.putAsync(put.ifAbsent().ifVersion(first)));
+    fails(Code.INVALID_ARGUMENT, db.batchAsync(List.of(put)));
+    db.writeAll(List.of(put));
+    db.txn(Txn.create().write(put));
+    db.update(Update.of("session", found -> found.orElseThrow().value() + "c").keepTtl());
+    Entry entry = db.get("session").orElseThrow();
+    check(entry.value().equals("bc") && entry.expiresAt().equals(expiry), "the expiry is unchanged");
+  }
+
+  private static int waitersAt(String http) {
+    try (var metrics = URI.create(http + "/metrics").toURL().openStream()) {
+      return new String(metrics.readAllBytes(), StandardCharsets.UTF_8).lines()
+          .filter(line -> line.startsWith("norikv_lock_waiters"))
+          .mapToInt(line -> Integer.parseInt(line.substring(line.lastIndexOf(' ') + 1))).sum();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  private static void waitersAreServedInOrder(NoriClient db, String endpoints, String https) {
+    LockRequest request = LockRequest.of("fair").ttl(HOUR);
+    NoriLock holder = db.lock(request);
+    var clients = Stream.generate(() -> connect(endpoints)).limit(5).toList();
+    var waits = new ArrayList<CompletableFuture<NoriLock>>();
+    for (NoriClient client : clients) {
+      waits.add(client.lockAsync(request));
+      eventually("it polls", () -> Stream.of(https.split(",")).mapToInt(RealNodeTests::waitersAt).sum() == waits.size()
+          && CompletableFuture.supplyAsync(() -> client.session.forLocks().dispatcher.nodes.isConnected(),
+              client.session.dispatcher.loop).join());
+    }
+    waits.get(1).cancel(true);
+    clients.get(2).close();
+    fails(Code.CLIENT_CLOSED, waits.get(2));
+    for (int next : List.of(0, 3, 4)) {
+      holder.release();
+      check(db.tryLock(request).isEmpty(), "tryLock does not jump the queue");
+      holder = await(waits.get(next));
+    }
+    clients.forEach(NoriClient::close);
+  }
+
+  private static void aHolderLearnsThatItsKeyIsGone(NoriClient db) {
+    NoriLock deleted = db.lock(LockRequest.of("gone").ttl(HOUR));
+    db.delete("gone");
+    await(deleted.lost());
+    NoriLock overwritten = db.lock(LockRequest.of("gone").ttl(HOUR));
+    db.put(Put.of("gone", "another").ttl(Duration.ofSeconds(1)));
+    await(overwritten.lost());
+    await(db.lockAsync(LockRequest.of("gone").ttl(HOUR))).release();
+  }
+
+  private static void manyWaitersOfOneClientExcludeEachOther(NoriClient db) {
+    db.put("turns", "");
+    Stream.generate(() -> db.lockAsync(LockRequest.of("busy").ttl(HOUR)).thenAccept(lock -> {
+      db.put("turns", db.get("turns").orElseThrow().value() + "x");
+      lock.release();
+    })).limit(30).toList().forEach(RealNodeTests::await);
+    check(db.get("turns").orElseThrow().value().length() == 30, "no turn is lost");
+  }
+}

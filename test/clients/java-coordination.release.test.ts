@@ -1,0 +1,30 @@
+// Starts the nodes for the Java SDK's tests of expiry events, keepTtl and locks.
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+import { startTestCluster } from '../../packages/norikv-server/dist/testing.js';
+import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
+import { lacking } from '../prerequisites.js';
+import { root } from '../workspace.js';
+import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
+
+const java = CLIENTS.find(({ id }) => id === 'java')?.toolchain;
+
+test.skipIf(java === undefined || lacking(java.isUsable(), java.remedy))(
+  'Java: expiry events, keepTtl and locks work on real nodes',
+  { timeout: TASK_TIMEOUT_MS },
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'nori-java-'));
+    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+    const held = await NodeProcess.start(dir, ['--hold-feature-level', '7']);
+    onTestFinished(async () => void (await held.stop()));
+    const cluster = await startTestCluster({ nodes: 3, replicationGroups: 1 });
+    onTestFinished(() => cluster.close());
+    const args = ['tasks.sh', 'nodes', cluster.endpoints.join(), cluster.httpEndpoints.join(), held.rpc];
+    const { stdout } = await promisify(execFile)('sh', args, { cwd: join(root, java!.folder) });
+    expect(stdout).toMatch(/OK$/m);
+  },
+);

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { build } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { freePorts } from '../packages/nori-testkit/src/index.js';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { FaultProxy, freePorts } from '../packages/nori-testkit/src/index.js';
 import { LaunchError, NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
 import { root } from './workspace.js';
@@ -52,7 +52,36 @@ const eventSourceProgram = (url: string): string => `
   };
 `;
 
+/** More locks and waiters than the browser has connections. Reports how many puts a lock's request has overtaken. */
+const lockProgram = (endpoints: string): string => `
+  import { NoriClient } from 'norikv-client/web';
+
+  const work = async () => {
+    const db = await NoriClient.connect({ endpoints: '${endpoints}', timeoutMs: 100_000 });
+    const lockAll = () => Promise.all([...'abcdefgh'].map((key) => db.lock(key, { ttlMs: 3_600_000 })));
+    const [first, ...others] = await lockAll();
+    const waiting = lockAll();
+    const lost = new Promise((resolve) => first.signal.addEventListener('abort', resolve));
+    let pending = 0;
+    const puts = [db.delete('a')];
+    for (let i = 0; i < 300; i++) {
+      pending++;
+      await puts.push(db.put('load', '').then(() => pending--));
+    }
+    await lost;
+    const overtaken = pending;
+    await Promise.all([...puts, ...others.map((lock) => lock.release())]);
+    return { code: first.signal.reason.code, acquired: (await waiting).length, overtaken };
+  };
+  await fetch('/result', { method: 'POST', body: JSON.stringify(await work().catch(String)) });
+`;
+
 const WAIT = { timeout: 60_000 };
+
+const bundle = async (contents: string): Promise<string> => {
+  const options = { bundle: true, format: 'esm', platform: 'browser', target: 'es2022', write: false } as const;
+  return (await build({ stdin: { contents, resolveDir: root }, ...options })).outputFiles[0]!.text;
+};
 
 /** Keeps a page open while `use` runs. */
 const withPage = async (url: string, profile: string, use: () => Promise<void>): Promise<void> => {
@@ -104,9 +133,7 @@ describe.skipIf(lacksChromium())('in a browser', () => {
     const { port } = server.address() as AddressInfo;
     urls.push(`http://127.0.0.1:${port}`, `http://localhost:${port}`);
     node = await NodeProcess.start(join(scratch, 'data'), ['--allowed-origins', urls[0]!]);
-    const contents = program(`http://${node.rpc}`, urls[1]!);
-    const options = { bundle: true, format: 'esm', platform: 'browser', target: 'es2022', write: false } as const;
-    script = (await build({ stdin: { contents, resolveDir: root }, ...options })).outputFiles[0]!.text;
+    script = await bundle(program(`http://${node.rpc}`, urls[1]!));
   });
 
   afterAll(async () => {
@@ -122,6 +149,19 @@ describe.skipIf(lacksChromium())('in a browser', () => {
       expect(await results[1]).toContain(`--allowed-origins ${urls[1]}`);
     });
   });
+
+  test("locks share the browser's connections, and overtake the page's writes", async () => {
+    const proxy = await FaultProxy.open();
+    onTestFinished(() => proxy.close());
+    proxy.target = node.rpc;
+    proxy.link().delayMs = 25;
+    script = await bundle(lockProgram(`http://${proxy.address}`));
+    const result = new Promise((resolve) => resolvers.splice(0, resolvers.length, resolve));
+    await withPage(urls[0]!, join(scratch, 'locks'), async () => {
+      const overtaken = expect.toSatisfy((count: number) => count > 20);
+      expect(await result).toEqual({ code: 'VERSION_MISMATCH', acquired: 8, overtaken });
+    });
+  }, 120_000);
 
   test('an EventSource that reconnects to a starting node resumes once it is ready', async () => {
     const [http, ...ports] = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);

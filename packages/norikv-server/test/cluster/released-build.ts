@@ -63,7 +63,10 @@ export const buildReleased = async (commit: string, dir: string): Promise<string
 export type ReleasedClient = Pick<NoriClient, 'get' | 'getMany' | 'put' | 'close'>;
 
 /** Connects the client that was built with `binary`. */
-export const connectReleased = async (binary: string, endpoints: readonly string[]): Promise<ReleasedClient> => {
+export const connectReleased = async <Client = ReleasedClient>(
+  binary: string,
+  endpoints: readonly string[],
+): Promise<Client> => {
   const { NoriClient } = await import(join(dirname(binary), 'client.js'));
   return NoriClient.connect({ endpoints, timeoutMs: 60_000 });
 };

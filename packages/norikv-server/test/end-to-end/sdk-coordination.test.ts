@@ -165,6 +165,31 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     expect(await writer.get(key)).toMatchObject({ version: second.token });
   });
 
+  test('many waiters of one client get a lock, with two log entries each', async () => {
+    const db = await connect(kind);
+    const take = async (): Promise<number> => {
+      const lock = await db.lock(at('herd'), { ttlMs: HOUR_MS });
+      await lock.release();
+      return lock.token.index;
+    };
+    const indexes = await Promise.all(Array.from({ length: kind === 'web' ? 20 : 100 }, take));
+    expect(Math.max(...indexes) - Math.min(...indexes)).toBeLessThan(3 * indexes.length);
+  });
+
+  test('a holder learns that its key is gone, long before a renewal', async () => {
+    const db = await connect(kind);
+    const keys = ['deleted', 'replaced', 'expired'].map((name) => at(`lock:${name}`));
+    const locks = await Promise.all(keys.map((key) => db.lock(key, { ttlMs: HOUR_MS })));
+    const lost = locks.map(({ signal }) => once(signal, 'abort'));
+    await Promise.all([
+      writer.delete(keys[0]!),
+      writer.put(keys[1]!, ''),
+      writer.touch(keys[2]!, { ttlMs: 500 }),
+      ...lost,
+    ]);
+    for (const { signal } of locks) expect(signal.reason).toMatchObject({ code: 'VERSION_MISMATCH' });
+  });
+
   test('keepTtl keeps the expiry, with the results and errors of a put', async () => {
     const db = await connect(kind);
     const [key, keepTtl] = [at('kept'), true];

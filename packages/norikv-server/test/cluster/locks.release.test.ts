@@ -1,0 +1,136 @@
+// Lock queues on real processes: through restarts, and beside the last release that has none.
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { FaultProxy } from 'nori-testkit';
+import type { NoriClient } from 'norikv-client';
+import { NoriClient as WebClient } from 'norikv-client/web';
+import { expect, onTestFinished, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
+import { buildReleased, connectReleased, hasReleased } from './released-build.js';
+import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+
+const RELEASE = 'b23aef0';
+const KEY = 'lock';
+const WAIT = { timeout: 60_000 };
+const TEST_MS = 400_000;
+/** A lock that a dead waiter got would outlast the test. */
+const ttlMs = 3_600_000;
+
+const start = async (binary?: string): Promise<ServerCluster> => {
+  const cluster = await ServerCluster.start({ nodes: 3, binary, args: [...NO_BALLAST, '--replication-groups', '3'] });
+  onTestFinished(() => cluster.close());
+  return cluster;
+};
+const webClient = async (cluster: ServerCluster, numbers = cluster.numbers): Promise<WebClient> => {
+  const db = await WebClient.connect({ endpoints: numbers.map((number) => cluster.rpc(number)) });
+  onTestFinished(() => db.close());
+  return db;
+};
+/** By node. One that is down has none. */
+const waitersOf = (cluster: ServerCluster): Promise<number[]> =>
+  Promise.all(cluster.numbers.map((number) => cluster.metric(number, 'norikv_lock_waiters').catch(() => 0)));
+const untilWaiters = (cluster: ServerCluster, count: number): Promise<void> =>
+  expect.poll(async () => Math.max(...(await waitersOf(cluster))), WAIT).toBe(count);
+
+test(
+  'the holder and the order of waiters survive a rolling restart and a kill of the leader',
+  async () => {
+    const cluster = await start();
+    const holder = await (await cluster.client()).lock(KEY, { ttlMs: 20_000 });
+    const order: number[] = [];
+    const waiters = [];
+    for (let i = 0; i < 8; i++) {
+      const db = await (i % 2 === 0
+        ? cluster.client()
+        : webClient(cluster, [1 + (i % 3), ...cluster.others(1 + (i % 3))]));
+      const turn = db.lock(KEY, { ttlMs }).then((lock) => {
+        order.push(i);
+        return lock.release();
+      });
+      waiters.push({ db, ended: turn.catch(({ code }) => code) });
+      await untilWaiters(cluster, i + 1);
+    }
+    for (const number of cluster.numbers) await cluster.upgrade(number);
+    await untilWaiters(cluster, 8);
+    const counts = await waitersOf(cluster);
+    await cluster.kill(1 + counts.indexOf(Math.max(...counts)));
+    await untilWaiters(cluster, 8);
+    expect([holder.signal.aborted, order]).toEqual([false, []]);
+    await Promise.all([holder.release(), waiters[0]!.db.close(), waiters[1]!.db.close()]);
+    const codes = await Promise.all(waiters.map(({ ended }) => ended));
+    expect([codes.filter(Boolean), order]).toEqual([
+      ['CLIENT_CLOSED', 'CLIENT_CLOSED'],
+      [2, 3, 4, 5, 6, 7],
+    ]);
+  },
+  TEST_MS,
+);
+
+test.skipIf(lacking(hasReleased(RELEASE), 'fetch the full git history'))(
+  'old and new SDKs take turns before, during and after an upgrade',
+  async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'norikv-locks-'));
+    onTestFinished(() => rm(dir, { recursive: true, force: true }));
+    const binary = await buildReleased(RELEASE, dir);
+    const cluster = await start(binary);
+    const old = await connectReleased<NoriClient>(binary, [cluster.rpc(1)]);
+    onTestFinished(() => old.close());
+    const clients = [old, await cluster.client(), await cluster.client(), await webClient(cluster)];
+    let [holders, holdersMax] = [0, 0];
+    const takeTurn = async (db: (typeof clients)[number]): Promise<void> => {
+      const lock = await db.lock(KEY, { ttlMs: 20_000 });
+      holdersMax = Math.max(holdersMax, ++holders);
+      await sleep(30);
+      holders--;
+      await lock.release();
+    };
+    /** All clients contend, at least once, until the work is done. */
+    const contendDuring = async (work: Promise<unknown>, contenders = clients): Promise<void> => {
+      let isDone = false;
+      const loops = contenders.map(async (db) => {
+        do await takeTurn(db);
+        while (!isDone);
+      });
+      await Promise.all([work.finally(() => (isDone = true)), ...loops]);
+    };
+    await contendDuring(cluster.upgrade(1, ['--hold-feature-level', '6']));
+    await contendDuring(cluster.upgrade(2).then(() => cluster.upgrade(3)));
+    await contendDuring(sleep(1_500).then(async () => expect(await waitersOf(cluster)).toEqual([0, 0, 0])));
+    await contendDuring(cluster.upgrade(1).then(() => untilWaiters(cluster, 2)));
+    // The queue is never empty, and the old SDK still gets the lock.
+    await contendDuring(
+      untilWaiters(cluster, 2).then(() => takeTurn(old)),
+      clients.slice(1),
+    );
+    expect(holdersMax).toBe(1);
+  },
+  TEST_MS,
+);
+
+test(
+  "renewals pass the application's full queue and blocked connection",
+  async () => {
+    const cluster = await ServerCluster.start({ nodes: 1, args: NO_BALLAST });
+    onTestFinished(() => cluster.close());
+    let connections = 0;
+    const proxy = await FaultProxy.open({ senderOf: () => (connections++ === 0 ? 'application' : 'other') });
+    onTestFinished(() => proxy.close());
+    proxy.target = cluster.rpc(1);
+    const db = await cluster.client({
+      endpoints: proxy.address,
+      pendingOperationsMax: 1,
+      pingIntervalMs: TEST_MS,
+      timeoutMs: TEST_MS,
+    });
+    const lock = await db.lock(KEY, { ttlMs: 6_000 });
+    proxy.link('application').delayMs = TEST_MS;
+    db.put('blocked', new Uint8Array(1_000_000)).catch(() => {});
+    await sleep(6_000);
+    expect([lock.signal.aborted, db.stats().pending]).toEqual([false, 1]);
+    await lock.release();
+    expect(await (await cluster.client()).get(KEY)).toBeUndefined();
+  },
+  TEST_MS,
+);

@@ -36,6 +36,7 @@ const txns: fc.Arbitrary<TxnFields> = fc.record({
     ),
   ),
   reads: few(bytes),
+  lock: optional(fc.record({ waiter: bytes, ticket: number, waitMs: fc.nat(), leave: fc.boolean() })),
   writes: few(
     fc.oneof(
       fc.record({ kind: fc.constant('put'), key: bytes, value: bytes, ttlMs: number }),
@@ -59,12 +60,16 @@ const results: fc.Arbitrary<TxnResultFields> = fc.oneof(
     reads: few(optional(fc.record({ value: bytes, version, expiresAtMs: number }))),
     writes: few(fc.record({ version, deleted: fc.boolean(), value: int64, expiresAtMs: number })),
   }),
-  fc.record({
-    ok: fc.constant(false),
-    reason: fc.constantFrom('check', 'bounds', 'absent'),
-    index: fc.nat(999),
-    current: optional(version),
-  }),
+  fc.record(
+    {
+      ok: fc.constant(false),
+      reason: fc.constantFrom('check', 'bounds', 'absent'),
+      index: fc.nat(999),
+      current: optional(version),
+      ticket: number.filter((ticket) => ticket > 0),
+    },
+    { requiredKeys: ['ok', 'reason', 'index', 'current'] },
+  ),
 );
 
 const batches: fc.Arbitrary<WatchBatchFields> = fc.record({
@@ -93,7 +98,8 @@ const wideResult = <T extends { version: VersionFields; expiresAtMs: number }>(f
   expiresAtMs: BigInt(from.expiresAtMs),
 });
 
-const txnMessage = ({ checks, reads, writes }: TxnFields): object => ({
+const txnMessage = ({ checks, reads, writes, lock }: TxnFields): object => ({
+  lock: lock && { ...lock, ticket: BigInt(lock.ticket) },
   checks: checks.map((check) => ({
     kind: { version: 1, absent: 2, present: 3 }[check.kind],
     key: check.key,
@@ -113,7 +119,9 @@ const resultMessage = (result: TxnResultFields): object => {
     return { reads, writes: result.writes.map(wideResult) };
   }
   const reason = { check: 1, bounds: 2, absent: 3 }[result.reason];
-  return { failure: { reason, index: result.index, current: wide(result.current) } };
+  return {
+    failure: { reason, index: result.index, current: wide(result.current), ticket: BigInt(result.ticket ?? 0) },
+  };
 };
 
 const batchMessage = ({ changes, ...rest }: WatchBatchFields): object => ({

@@ -134,3 +134,35 @@ test(
   },
   TEST_MS,
 );
+
+test(
+  'waiters whose connections close leave the queue, and polls add no latency to the metrics',
+  async () => {
+    const cluster = await start();
+    const holder = await (await cluster.client()).lock(KEY, { ttlMs });
+    const proxies = await Promise.all(cluster.numbers.map(() => FaultProxy.open()));
+    for (const [at, proxy] of proxies.entries()) {
+      proxy.target = cluster.rpc(at + 1);
+      const db = await WebClient.connect({ endpoints: proxy.address });
+      onTestFinished(() => db.close().then(() => proxy.close()));
+      db.lock(KEY, { ttlMs }).catch(() => {});
+    }
+    await untilWaiters(cluster, 3);
+    const live = (await cluster.client()).lock(KEY, { ttlMs });
+    await untilWaiters(cluster, 4);
+    const seconds = () =>
+      Promise.all(
+        cluster.numbers.map((number) =>
+          cluster.metric(number, 'norikv_request_duration_seconds_sum{operation="txn",status="OK"}'),
+        ),
+      );
+    const before = await seconds();
+    await sleep(2_000);
+    expect(await seconds()).toEqual(before.map((sum) => expect.closeTo(sum, 0)));
+    await Promise.all(proxies.map((proxy) => proxy.close()));
+    await untilWaiters(cluster, 1);
+    await holder.release();
+    expect((await live).signal.aborted).toBe(false);
+  },
+  TEST_MS,
+);

@@ -74,6 +74,7 @@ const start = async (holderTtlMs?: number) => {
   return {
     cluster,
     nodes,
+    leader,
     send,
     claim,
     done,
@@ -103,6 +104,15 @@ test('serves waiters in the order of their tickets, with two entries for each ha
     indexes.push((await release()).index, tokenOf(await done(poll)).index);
   }
   expect(indexes.map((index) => index - indexes[0]!)).toEqual([0, 1, 2, 3, 4, 5]);
+});
+
+test('the next claim commits together with the release', async () => {
+  const { cluster, join, leader, done } = await start();
+  const poll = (await join('a'))();
+  await cluster.pass(10);
+  const endMs = (work: Promise<unknown>) => work.then(() => cluster.clock.monotonic());
+  const [releasedMs, acquiredMs] = await done(Promise.all([remove(leader(), 'lock'), poll].map(endMs)));
+  expect([(await poll).ok, acquiredMs]).toEqual([true, releasedMs]);
 });
 
 test('a waiter between two polls keeps its place against newcomers and tryLock', async () => {

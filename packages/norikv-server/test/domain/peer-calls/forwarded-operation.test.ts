@@ -127,3 +127,22 @@ describe(`the encoding of forwarded requests (seed ${seed})`, () => {
     }
   });
 });
+
+test("a lock's wait and ticket follow the bytes that older nodes read", () => {
+  const key = Uint8Array.of(1);
+  const txn = {
+    checks: [{ kind: 'absent', key }],
+    reads: [],
+    writes: [{ kind: 'put', key, value: key, ttlMs: 5 }],
+  } as const;
+  const lock = { waiter: Uint8Array.of(7, 8), ticket: 300, waitMs: 9, leave: true, mayReturn: true };
+  const plain = { timeoutMs: 1, operation: { kind: 'txn', txn, identity: undefined } } as const;
+  const queued = { ...plain, operation: { ...plain.operation, txn: { ...txn, lock } } };
+  expect([...encodeForwarded(queued)]).toEqual([...encodeForwarded(plain), 3, 2, 7, 8, 0xac, 2, 9]);
+  expect(decodeForwarded(encodeForwarded(queued))).toEqual(queued);
+
+  const result = { ok: false, reason: 'check', index: 0, current: undefined } as const;
+  const results = [{ kind: 'txn', result: { ...result, ticket: 300 } }] as const;
+  expect([...encodeResults(results)]).toEqual([...encodeResults([{ kind: 'txn', result }]), 0xac, 2]);
+  expect(decodeResults(encodeResults(results))).toEqual(results);
+});

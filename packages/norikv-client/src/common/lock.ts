@@ -36,7 +36,7 @@ const RETRY_MAX_MS = 250;
  * 3. Repeat, also after a transient error.
  *
  * A wait that ends does not abort a claim in flight, which would leave its outcome unknown and block the lock for a
- * TTL. It leaves the queue, and releases a claim that still succeeds. Nothing renews one until the caller gets the lock.
+ * TTL. It leaves the queue, and releases a claim that still succeeds. Only a `HeldLock` keeps renewing.
  */
 export class LockAcquisition {
   readonly #client: RecipeClient;

@@ -123,7 +123,7 @@ const findNeeds = async (store: ObjectStore, backups: Listing, listing: Listing,
     lease?.assertHeld();
     let found = state instanceof DamageError ? state : undefined;
     if (found !== undefined && listed === backups[0]) needs.oldestDamage = found;
-    if (found?.file === listed.name) needs.unreadable.set(listed, found);
+    if (found !== undefined && found.file === listed.name) needs.unreadable.set(listed, found);
     if (!(state instanceof DamageError) && parent !== undefined && !names.has(parent.name)) needs.rebased.push(state);
     for (const { snapshot, log, followed, damage } of changes.values()) {
       found ??= damage;

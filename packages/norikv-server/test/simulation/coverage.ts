@@ -31,6 +31,7 @@ const REQUIRED = {
     rare: ['transaction unknown', 'initial state checked'],
   },
   txnRetries: { common: ['transaction repeated'], rare: [] },
+  txnPerShard: { common: [], rare: ['overtaken writes completed'] },
   txnShortHistory: { common: ['change checked'], rare: ['watch compacted'] },
   txnUpgrade: { common: ['node upgraded'], rare: ['hold released', 'transaction committed', 'change checked'] },
   txnCorruption: { common: ['change checked'], rare: ['effect records corrupted', 'replica repaired'] },

@@ -4,6 +4,7 @@ import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
+import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
@@ -364,6 +365,7 @@ export const FAULTS = {
   cutsAtDeposedLeader,
   txnsAtDeposedLeader,
   txnsContended,
+  writesOvertaken,
   requestsStalled,
   responsesHeld,
   slowFlushes,

@@ -268,7 +268,7 @@ export const PROFILES = {
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
   txnMixed: { ...TXNS, nodes: [3, 3, 5] },
-  txnPerShard: { ...TXNS, groups: SHARD_COUNT },
+  txnPerShard: { ...TXNS, groups: SHARD_COUNT, faults: [...TXNS.faults, ['writesOvertaken']] },
   txnRetries: {
     ...TXNS,
     groups: 8,
@@ -306,7 +306,12 @@ export const PROFILES = {
     repairsItself: true,
     hasSmallTables: true,
   },
-  txnWipes: { ...SLOW_TXNS, nodes: [3, 3, 5], faults: [WIPES, ['jitter', 'paused', 'flushed']], repairsItself: true },
+  txnWipes: {
+    ...SLOW_TXNS,
+    nodes: [3, 3, 5],
+    faults: [WIPES, ['jitter', 'paused', 'flushed', 'writesOvertaken']],
+    repairsItself: true,
+  },
   txnBackups: { ...TXNS, faults: BACKUPS.faults, historyBytes: SLOW_TXNS.historyBytes, takesBackups: true },
   txnRecovery: { ...SLOW_TXNS, nodes: [3, 5], faults: [BACKUP_FAULTS], takesBackups: true, losesQuorum: true },
   // Frequent flushes and compactions meet keys that have expired, and nodes that return need snapshots.

@@ -17,6 +17,12 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     patch('core/store/group-state-machine', RECORD_OUTCOME, `if (outcome?.verdict?.ok !== true) ${RECORD_OUTCOME}`),
   ),
   mutant(
+    'reissue-not-noted',
+    'txnPerShard',
+    'Replicas ignore the marker of a reissued write, so a retry is reissued again.',
+    patch('core/store/overtaken-writes', 'dedup.recent?.add(identity.clientId, identity.sequence, reissued);', ''),
+  ),
+  mutant(
     'checked-key-is-no-conflict',
     'txnRetries',
     'A transaction shares an entry with a write of a key that it checks.',

@@ -12,6 +12,7 @@ import { root } from '../workspace.js';
 import { CASES } from './cases.js';
 import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
 import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
+import { EXPIRIES } from './coordination/expiries.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
 import { CaseRunner } from './coordination/runner.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
@@ -135,7 +136,7 @@ describe.concurrent('one node', () => {
   );
 
   // The locks are first, because they wait longest.
-  for (const each of [...LOCKS, ...WATCHES, ...TRANSACTIONS]) {
+  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>
       runner.run(each, client, driver),
     );

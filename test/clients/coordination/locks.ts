@@ -46,6 +46,20 @@ export const LOCKS: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'a holder learns before its next renewal that its key was deleted, overwritten or has expired',
+    async run({ db }) {
+      const requests = [{ op: 'delete' }, { op: 'put', value: 'other' }, { op: 'touch', ttlMs: 600 }];
+      await Promise.all(
+        requests.map(async (request) => {
+          const lock = (await db.lock(request.op, LONG))!;
+          await db.call({ ...request, key: request.op });
+          await lock.lost();
+          expect(await lock.write('data', 'late')).toBe(false);
+        }),
+      );
+    },
+  },
+  {
     name: 'a wait for a lock ends at its timeout or with its client, and takes nothing',
     async run({ db, connect }) {
       const other = await connect();

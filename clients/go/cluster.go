@@ -1,11 +1,13 @@
 package norikv
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 )
 
 const (
@@ -13,6 +15,8 @@ const (
 	// A successor has the same lineage, and a generation that is at most generationsAheadMax higher.
 	generationAt, lineageAt = 6, 8
 	generationsAheadMax     = 1024
+	// The cluster counts as gone when only nodes of another one have been reachable for this long.
+	clusterGoneAfter = 15 * time.Second
 )
 
 // WithClusterID sets the ID of the cluster to use, as the 32 hex digits that `norikv status` shows. The client sends
@@ -105,4 +109,18 @@ func (c *core) disagreement() *Error {
 	message := fmt.Sprintf("The endpoints belong to different clusters (%s). List the nodes of one cluster only",
 		strings.Join(texts, ", "))
 	return &Error{Code: ErrClusterMismatch, Message: message}
+}
+
+// mismatchGrace lets a running watch or a waiter outlast ErrClusterMismatch for a while, because one endpoint may be
+// foreign while the others restart.
+type mismatchGrace struct{ since time.Time }
+
+// covers takes each failure in turn, and reports whether it is a mismatch that should be retried.
+func (g *mismatchGrace) covers(failure *Error) bool {
+	if failure.Code != ErrClusterMismatch {
+		g.since = time.Time{}
+		return false
+	}
+	g.since = cmp.Or(g.since, time.Now())
+	return time.Since(g.since) < clusterGoneAfter
 }

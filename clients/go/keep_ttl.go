@@ -6,13 +6,15 @@ import (
 )
 
 // KeepTTL makes a put or an update keep the key's expiry. A key that did not exist gets none. It excludes [TTL], and
-// does not apply to batches. It fails with [ErrUnimplemented] if a node is too old, or holds the feature level.
+// [Client.Atomic] refuses it. It fails with [ErrUnimplemented] if a node is too old, or holds the feature level.
 func KeepTTL() PutOption {
 	return putOption(func(r *row) error {
 		r.keepsTTL = true
 		return nil
 	})
 }
+
+func keepsTTL(r row) bool { return r.keepsTTL }
 
 // putKeepingTTL sends the put as a transaction, with its condition as the check.
 func (c *Client) putKeepingTTL(ctx context.Context, put row) (Version, error) {

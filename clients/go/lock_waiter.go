@@ -84,6 +84,8 @@ func (w *waiter) run(ctx context.Context, acquire func(context.Context) (*Lock, 
 // wait repeats attempts until one succeeds or fails permanently.
 func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 	fallback := holderWatch{client: w.client, key: w.key, interval: w.ttl}
+	// nil until the cluster has responded.
+	var mismatch *mismatchGrace
 	for failures, state := 0, "No node has responded"; ; {
 		if w.id == nil {
 			w.id = make([]byte, waiterIDBytes)
@@ -95,6 +97,7 @@ func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 		}
 		if failure, ok := errors.AsType[*Error](err); ok && failure.Code == ErrLocked {
 			failures, state, err = 0, "Another holder has it", nil
+			mismatch = new(mismatchGrace)
 			if w.ticket != 0 {
 				fallback.stop()
 			} else if w.id != nil {
@@ -102,7 +105,8 @@ func (w *waiter) wait(ctx context.Context) (*Lock, error) {
 			}
 		}
 		if failure, ok := errors.AsType[*Error](err); ok && ctx.Err() == nil {
-			if !failure.isTransient() && failure.Code != ErrOutcomeUnknown {
+			isTransient := (mismatch != nil && mismatch.covers(failure)) || failure.isTransient()
+			if !isTransient && failure.Code != ErrOutcomeUnknown {
 				return nil, err
 			}
 			failures, state = failures+1, failure.Message

@@ -140,3 +140,21 @@ func TestWaiterJoinsTheQueueOnceTheClusterHasOne(t *testing.T) {
 		}
 	})
 }
+
+func TestWaiterFailsWhenItsClusterStaysReplaced(t *testing.T) {
+	countWarnings(t)
+	simulate(t, oneNode, func(w *network) {
+		result, n := startLock(w.Context(), w.connect().Lock), w.nodes[0]
+		w.nextClaim("").queue(7)
+		w.nextClaim("ticket: 7 wait_ms: 750")
+		n.cluster.Store(foreignCluster)
+		// The streams of the client and of its lock session.
+		n.cut <- struct{}{}
+		n.cut <- struct{}{}
+		since := time.Now()
+		wantCode(w.T, (<-result).err, ErrClusterMismatch)
+		if time.Since(since) < clusterGoneAfter {
+			w.Errorf("the wait has ended after %v", time.Since(since))
+		}
+	})
+}

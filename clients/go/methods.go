@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -180,6 +182,9 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 	if len(rows) == 0 {
 		return []Result{}, nil
 	}
+	if i := slices.IndexFunc(rows, keepsTTL); i >= 0 {
+		return nil, invalid("operation %d has KeepTTL, which an atomic batch does not support; use Txn", i)
+	}
 	k := newCall()
 	o := &operation{rows: rows, call: k}
 	if len(rows) > atomicRowsMax || o.bytes() > atomicBytesMax {
@@ -207,18 +212,17 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 	if err != nil {
 		return nil, err
 	}
-	results := make([]Result, len(rows))
+	results := c.writeEach(ctx, rows)
 	var first *Error
 	failed := 0
-	for i, o := range c.runEach(ctx, rows, operation{}) {
-		if o.failure == nil {
-			results[i] = o.rows[0].result()
+	for i, result := range results {
+		failure, hasFailed := errors.AsType[*Error](result.Err)
+		if !hasFailed {
 			continue
 		}
-		results[i].Err = o.failure
 		if failed++; failed == 1 {
-			copied := *o.failure
-			copied.Message = fmt.Sprintf("operation %d, on key %q: %s", i, o.rows[0].key, copied.Message)
+			copied := *failure
+			copied.Message = fmt.Sprintf("operation %d, on key %q: %s", i, rows[i].key, copied.Message)
 			first = &copied
 		}
 	}
@@ -227,6 +231,32 @@ func (c *Client) Batch(ctx context.Context, operations ...Operation) ([]Result, 
 	}
 	first.Message = fmt.Sprintf("%d of %d operations failed; %s", failed, len(rows), first.Message)
 	return results, first
+}
+
+// writeEach runs independent writes concurrently. Each put with KeepTTL is a transaction of its own.
+func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
+	results, plain := make([]Result, len(rows)), rows
+	if slices.ContainsFunc(rows, keepsTTL) {
+		plain = slices.DeleteFunc(slices.Clone(rows), keepsTTL)
+	}
+	var txns sync.WaitGroup
+	positions := make([]int, 0, len(plain))
+	for i := range rows {
+		if rows[i].keepsTTL {
+			txns.Go(func() { results[i].Version, results[i].Err = c.putKeepingTTL(ctx, rows[i]) })
+		} else {
+			positions = append(positions, i)
+		}
+	}
+	for i, o := range c.runEach(ctx, plain, operation{}) {
+		if o.failure == nil {
+			results[positions[i]] = o.rows[0].result()
+		} else {
+			results[positions[i]].Err = o.failure
+		}
+	}
+	txns.Wait()
+	return results
 }
 
 // runEach runs each row as a separate operation, with the read options of like.
@@ -281,9 +311,6 @@ func rowsOf(operations []Operation) ([]row, error) {
 		}
 		if !each.row.isPutOrDelete() {
 			return nil, invalid("operation %d is an increment or a touch, which a batch cannot hold; use Txn", i)
-		}
-		if each.row.keepsTTL {
-			return nil, invalid("operation %d has KeepTTL, which a batch does not support; use Txn or Put", i)
 		}
 		rows[i] = each.row
 	}

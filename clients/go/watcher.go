@@ -22,8 +22,6 @@ const (
 	silentIntervals = 3
 	// Consecutive timeouts double that time, at most this often.
 	doublingsMax = 6
-	// A running watch ends when only nodes of another cluster have been reachable for this long.
-	clusterGoneAfter = 15 * time.Second
 )
 
 var (
@@ -60,8 +58,7 @@ type watcher struct {
 	// failures and timeouts are counted since the watch was last synced. On a slow link, each stream may deliver a
 	// small response before a large one times out.
 	failures, timeouts int
-	// foreignSince is since when every attempt has failed with ErrClusterMismatch, or zero.
-	foreignSince time.Time
+	mismatch           mismatchGrace
 }
 
 // run returns the error that ends the watch, or nil if the consumer has left its loop.
@@ -81,7 +78,8 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		}
 		isUnauthenticated := failure.Code == ErrUnauthenticated
-		if !w.awaitsOwnCluster(failure) && !failure.isTransient() && (!isUnauthenticated || w.wasUnauthenticated) {
+		isTransient := (w.last != nil && w.mismatch.covers(failure)) || failure.isTransient()
+		if !isTransient && (!isUnauthenticated || w.wasUnauthenticated) {
 			return failure
 		}
 		w.wasUnauthenticated = isUnauthenticated
@@ -97,17 +95,6 @@ func (w *watcher) run(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// awaitsOwnCluster reports whether a running watch should outlast a cluster mismatch. One endpoint may be foreign while
-// the others restart.
-func (w *watcher) awaitsOwnCluster(failure *Error) bool {
-	if failure.Code != ErrClusterMismatch || w.last == nil {
-		w.foreignSince = time.Time{}
-		return false
-	}
-	w.foreignSince = cmp.Or(w.foreignSince, time.Now())
-	return time.Since(w.foreignSince) < clusterGoneAfter
 }
 
 // ending returns an error if the client is closed or ctx is done. failure is why the last stream has ended.

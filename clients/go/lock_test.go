@@ -12,8 +12,9 @@ import (
 
 const (
 	lockTTL     = 3 * time.Second
-	acquisition = `checks {kind: KIND_ABSENT key: "l"} writes {kind: KIND_PUT key: "l" value: "me" ttl_ms: 3000} lock {}`
-	renewal     = `checks {kind: KIND_VERSION key: "l" version {term: 1 index: 5}}
+	acquisition = `checks {kind: KIND_ABSENT key: "l"} writes {kind: KIND_PUT key: "l" value: "me" ttl_ms: 3000}
+		lock {}`
+	renewal = `checks {kind: KIND_VERSION key: "l" version {term: 1 index: 5}}
 		writes {kind: KIND_TOUCH key: "l" ttl_ms: 3000}`
 	granted  = "writes {version {term: 1 index: 5}}"
 	rejected = "failure {reason: REASON_CHECK}"

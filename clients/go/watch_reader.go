@@ -16,6 +16,8 @@ const (
 	lookAheadWait = 50 * time.Millisecond
 	// A quicker read may have come from gRPC's buffer.
 	networkWaitMin = time.Millisecond
+	// After a stall, old responses also come from the node's buffers. They are over once reads have waited this long.
+	drainedAfter = 250 * time.Millisecond
 )
 
 // watchReader reads a stream one response ahead. A node sets `synced` when it sends a response, and cannot know how
@@ -30,7 +32,7 @@ type watchReader struct {
 type watchRead struct {
 	response *norikvpb.WatchResponse
 	err      error
-	// arrived is a lower bound: when the reader last had to wait for the network.
+	// arrived is a lower bound: when the reader last found no backlog.
 	arrived time.Time
 }
 
@@ -40,11 +42,15 @@ func readWatch(ctx context.Context, stream grpc.ClientStream, received *atomic.I
 	reads := make(chan *watchRead)
 	go func() {
 		var err error
+		var waited time.Duration
 		for arrived := time.Now(); err == nil; {
 			response, start, before := new(norikvpb.WatchResponse), time.Now(), received.Load()
 			err = stream.RecvMsg(response)
 			if time.Since(start) >= networkWaitMin && (before == 0 || received.Load() != before) {
-				arrived = time.Now()
+				waited += time.Since(start)
+				if start.Sub(arrived) <= outdatedAfter || waited >= drainedAfter {
+					arrived, waited = time.Now(), 0
+				}
 			}
 			select {
 			case reads <- &watchRead{response, err, arrived}:

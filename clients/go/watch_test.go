@@ -305,6 +305,7 @@ func TestBufferedBatchesAreNotSyncedAfterAPauseOfTheConsumer(t *testing.T) {
 			for i := range 10 {
 				w.wantBatch(steps, WatchBatch{Cursor: fmt.Sprint(i), Synced: pause == 0 || i == 0 || i == 9})
 			}
+			time.Sleep(drainedAfter)
 		}
 	})
 }

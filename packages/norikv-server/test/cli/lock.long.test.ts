@@ -124,6 +124,7 @@ test("waits for an SDK's lock, or gives up and names the holder", async () => {
   }
   await lock.release();
   expect(Number((await waiter).text.split('.')[1])).toBeGreaterThan(lock.token.index);
+  expect(await run('busy', '--wait=1ms', '--', 'true')).toMatchObject({ code: 0 });
 });
 
 test('delivers a signal once, whether it was sent to the process or to its group', async () => {

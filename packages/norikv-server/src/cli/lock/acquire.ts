@@ -14,6 +14,8 @@ export interface LockRequest {
 
 /** When a user at a terminal learns why nothing happens. */
 const NOTICE_MS = 1000;
+/** A shorter wait could end before the first response, so it starts only once the lock is known to be held. */
+const SHORT_WAIT_MS = 1000;
 const LOOKUP_MS = 2000;
 /** The outage that has lost a lock probably blocks its release too. */
 const RELEASE_LOST_MS = 500;
@@ -26,9 +28,8 @@ export const acquire = async (client: NoriClient, request: LockRequest, signal: 
   const options = { value, ttlMs, signal };
   let timeout: unknown;
   try {
-    const lock = await (waitMs === 0
-      ? client.tryLock(key, options)
-      : client.lock(key, { ...options, timeoutMs: waitMs }));
+    let lock = waitMs !== undefined && waitMs < SHORT_WAIT_MS ? await client.tryLock(key, options) : undefined;
+    if (waitMs !== 0) lock ??= await client.lock(key, { ...options, timeoutMs: waitMs });
     if (lock !== undefined) return lock;
   } catch (error) {
     signal.throwIfAborted();

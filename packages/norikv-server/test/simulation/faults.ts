@@ -4,6 +4,7 @@ import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
+import { consumerStalled, sweepsLate } from './lagging-watches.js';
 import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
@@ -366,6 +367,8 @@ export const FAULTS = {
   txnsAtDeposedLeader,
   txnsContended,
   writesOvertaken,
+  consumerStalled,
+  sweepsLate,
   requestsStalled,
   responsesHeld,
   slowFlushes,

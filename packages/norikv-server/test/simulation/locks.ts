@@ -114,7 +114,7 @@ export class Locks {
     const names = Array.from({ length: ORDERED_WAITERS }, (_, i) => `waiter${i}`);
     const [holder, ...clients] = await Promise.all(['holder', ...names].map(connect));
     const served: string[] = [];
-    const dead = rng.int(names.length);
+    const dead = rng.int(names.length - 1);
     try {
       const first = await this.#inTime(this.#acquire(holder!, 'holder'));
       const turns: Promise<void>[] = [];
@@ -127,8 +127,9 @@ export class Locks {
         await sim.pause(ARRIVAL_MS);
       }
       // Its request to leave the queue never arrives.
-      for (const nodeId of sim.shared.nodeIds) sim.wires.hold(names[dead]!, nodeId, PROGRESS_MS);
+      for (const nodeId of sim.shared.nodeIds) sim.wires.hold(names[dead]!, nodeId, 2 * PROGRESS_MS);
       void clients[dead]!.close();
+      await sim.pause(rng.range(0, 2000));
       await (rng.chance(0.5) ? first!.release() : holder!.close());
       await this.#inTime(Promise.all(turns));
     } finally {

@@ -1,4 +1,5 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
+import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
 import { TRANSACTION_MUTANTS } from './transaction-mutants.js';
@@ -362,4 +363,5 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ),
   ...SELF_REPAIR_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...EXPIRY_MUTANTS,
 ];

@@ -336,6 +336,12 @@ export const PROFILES = {
     faults: [['linkBroken'], ['jitter', 'paused', 'flushed']],
     callers: { write: ['sdk'], expire: ['sdk', 'plain'], follow: TXN_CALLERS.follow },
   },
+  txnLag: {
+    ...TXNS,
+    groups: 2,
+    faults: [['consumerStalled'], ['sweepsLate']],
+    callers: { write: ['forwarded'], follow: ['plain'] },
+  },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
 } satisfies Record<string, Profile>;
@@ -367,7 +373,7 @@ export const FIRST_TXN_SEED = RANGE + 1;
 const TXN_ROTATION: readonly ProfileName[] = [
   ...(['txnMixed', 'txnRetries', 'txnShortHistory', 'txnUpgrade', 'txnBackups', 'txnCorruption'] as const),
   ...(['txnPerShard', 'txnClocks', 'txnMoves', 'txnWipes', 'txnRecovery', 'txnExpiries', 'txnBrokenLink'] as const),
-  ...(['txnLocks', 'txnLocksUpgrade'] as const),
+  ...(['txnLocks', 'txnLocksUpgrade', 'txnLag'] as const),
 ];
 
 export const profileOf = (seed: number): ProfileName =>

@@ -1,4 +1,4 @@
-// Known bugs of transactions and watch. See mutants.ts.
+// Known bugs of transactions, watch and locks. See mutants.ts.
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
 const RECORD_OUTCOME = 'if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);';
@@ -91,5 +91,35 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'txnMixed',
     'The initial state has keys that are newer than the starting positions, so they return to older versions.',
     patch('core/watch/initial-state', '!isLater(version, this.#startOf(key))', 'true'),
+  ),
+  mutant(
+    'synced-while-behind',
+    'txnLag',
+    'A watch that has caught up once stays synced, however far it falls behind.',
+    patch('core/watch/watch', 'this.#keepsUp(changes.length > 0)', 'true'),
+  ),
+  mutant(
+    'watch-without-a-relay',
+    'txnBrokenLink',
+    'A node reads changes only over its own link to the leader.',
+    patch('core/watch/peer-routes', 'via === undefined ? this.#calls.call(', 'true ? this.#calls.call('),
+  ),
+  mutant(
+    'last-waiter-first',
+    'txnLocks',
+    'A new waiter joins a lock queue at its head.',
+    patch('core/locks/lock-queue', 'this.#waiters.splice(at, 0, waiter);', 'this.#waiters.unshift(waiter);'),
+  ),
+  mutant(
+    'dead-waiter-stays',
+    'txnLocks',
+    'A waiter that no longer polls keeps its place, and blocks the queue.',
+    patch('core/locks/lock-queue', 'this.#clock.monotonic() + ABSENCE_MAX_MS', 'Infinity'),
+  ),
+  mutant(
+    'token-given-twice',
+    'txnLocks',
+    'The leader takes the first waiter for a holder that has missed its response, and gives it the same token.',
+    patch('core/locks/lock-queue', "this.#byId.get(this.key.holderOf(version) ?? '')", 'this.#first()'),
   ),
 ];

@@ -58,10 +58,10 @@ export class Transactions implements AppliedLogObserver {
     this.expiries = new Expiries(sim, this.#log, rng.fork());
     recordAppliesIn(this.#log);
     if (!sim.profile.upgrades) return;
-    const [oldest, newest] = rng.pick([
-      [AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL - 1],
-      [TRANSACTIONS_LEVEL, EXPIRY_LEVEL - 1],
-    ] as const);
+    // Locks need transactions.
+    const isRecent = sim.profile.callers.lock !== undefined || rng.chance(0.5);
+    const oldest = isRecent ? TRANSACTIONS_LEVEL : AUTOMATIC_LEVEL_MAX;
+    const newest = (isRecent ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL) - 1;
     for (const node of sim.nodes) node.featureLevel = rng.range(oldest, newest);
   }
 
@@ -108,10 +108,10 @@ export class Transactions implements AppliedLogObserver {
   }
 
   /** A watcher of all keys that uses only one node. */
-  newWatcher(nodeId: string, rng: Rng): Watcher {
+  newWatcher(nodeId: string, rng: Rng, wantsExpiries?: boolean): Watcher {
     const name = `a caller of ${nodeId}`;
     const watch = (request: WatchRequest) => plainWatch(this.#sim.shared, name, nodeId, request);
-    return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] });
+    return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] }, wantsExpiries);
   }
 
   onEntry(entry: ObservedEntry, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void {

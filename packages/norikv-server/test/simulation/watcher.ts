@@ -57,13 +57,20 @@ export class Watcher {
   #initial: boolean;
   #open: OpenWatch | undefined;
 
-  constructor(sim: Simulation, log: AppliedLog, caller: Source, rng: Rng, ranges: Ranges = pickRanges(sim, rng)) {
+  constructor(
+    sim: Simulation,
+    log: AppliedLog,
+    caller: Source,
+    rng: Rng,
+    ranges: Ranges = pickRanges(sim, rng),
+    wantsExpiries: boolean = rng.chance(0.7),
+  ) {
     this.#sim = sim;
     this.#log = log;
     this.#caller = caller;
     this.#rng = rng;
     this.#ranges = ranges;
-    this.#wantsExpiries = rng.chance(0.7);
+    this.#wantsExpiries = wantsExpiries;
     this.#initial = rng.chance(0.5);
   }
 
@@ -77,6 +84,12 @@ export class Watcher {
     // A consumer may have saved its cursor long ago, or not at all.
     this.#restart(roll < 50 ? this.#cursor : roll < 70 ? this.#anyCursor() : undefined);
     await this.#sim.pause(rng.range(0, 1000));
+  }
+
+  /** Takes batches without a stall or restart of its own. */
+  async follow(forMs: number): Promise<void> {
+    const { clock } = this.#sim;
+    for (const untilMs = clock.monotonic() + forMs; clock.monotonic() < untilMs; ) await this.#receive(false);
   }
 
   /** The open watch must catch up, and so must one that resumes from an old cursor. @throws Error otherwise */

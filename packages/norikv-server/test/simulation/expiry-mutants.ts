@@ -1,0 +1,81 @@
+// Known bugs of expiry events. See mutants.ts.
+import { mutant, patch, type WorldMutant } from './mutant.js';
+
+export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
+  mutant(
+    'expiry-lost-by-a-put',
+    'txnExpiries',
+    'A put overwrites a key that was written after the due keys were loaded, without the event of its expiry.',
+    patch('core/expiry/expiries', 'dueKeys.onIndexed(key, expiresAtMs);', ''),
+  ),
+  mutant(
+    'expiry-lost-in-a-tie',
+    'txnExpiries',
+    'A full sweep raises the horizon to the expiry of the next key, instead of just below it.',
+    patch('core/expiry/sweeper', 'next.expiresAtMs - 1', 'next.expiresAtMs'),
+  ),
+  mutant(
+    'expiry-lost-in-the-history',
+    'txnExpiries',
+    'The stored effect record lacks the expiries, so a watch that resumes misses them.',
+    patch(
+      'core/history/replica-changes',
+      'encodeEffectRecord(record)',
+      'encodeEffectRecord({ ...record, expired: undefined })',
+    ),
+  ),
+  mutant(
+    'expiry-repeated',
+    'txnExpiries',
+    'A key stays pending after its event, so the next entry that names it repeats the event.',
+    patch('core/store/entry-expiries', 'if (expiresAtMs > this.horizonMs)', 'if (false)'),
+  ),
+  mutant(
+    'expiry-reordered',
+    'txnExpiries',
+    'The expiry of a key follows the put that has replaced it in the same entry.',
+    patch(
+      'domain/watch/changes-of',
+      'return changes;',
+      "return changes.sort((a, b) => (a.kind === 'expire') - (b.kind === 'expire'));",
+    ),
+  ),
+  mutant(
+    'renewed-key-expires',
+    'txnExpiries',
+    'A replica trusts a sweep, although the key was renewed while that was in flight.',
+    patch('core/store/entry-expiries', 'of sweep.keys) visit(key);', 'of sweep.keys) visit(key, true);'),
+    patch('core/store/entry-expiries', '#lookUp = (key: Uint8Array)', '#lookUp = (key, isSwept)'),
+    patch('core/store/entry-expiries', 'expiresAtMs > this.#timeMs', '(!isSwept && expiresAtMs > this.#timeMs)'),
+  ),
+  mutant(
+    'compaction-ignores-the-horizon',
+    'txnExpiries',
+    "Compaction drops the keys that have expired by the group's time, although they await their event.",
+    patch('core/store/durability-tracker', 'timeMs: machine.horizonMs', 'timeMs: machine.timeMs'),
+  ),
+  mutant(
+    'horizon-passes-the-applied-time',
+    'txnExpiries',
+    'A sweep raises the horizon past a key whose put was still in flight.',
+    patch('core/expiry/sweeper', 'Math.min(appliedMs, ', 'Math.min(nowMs, '),
+  ),
+  mutant(
+    'index-not-rebuilt',
+    'txnExpiries',
+    'A replica keeps its former expiry index when it installs a snapshot.',
+    patch('adapters/snapshot/group-snapshots', 'this.#expiryIndex.forget(group)', 'false'),
+  ),
+  mutant(
+    'cursor-before-the-activation',
+    'txnExpiries',
+    'A watch with expiries resumes from a cursor after which keys have expired without an event.',
+    patch('core/watch/change-reader', 'after.index < firstIndex', 'false'),
+  ),
+  mutant(
+    'synced-while-sweeps-are-late',
+    'txnLag',
+    'A watch with expiries is synced, although its leader reports late sweeps.',
+    patch('core/watch/leader-progress', 'result.areExpiriesLate === true', 'false'),
+  ),
+];

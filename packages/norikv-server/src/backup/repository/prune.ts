@@ -111,7 +111,7 @@ interface Needs {
   /** Why the manifests of the first backup are unreadable. */
   oldestDamage?: DamageError;
   /** The backups whose own manifest is unreadable. */
-  readonly unreadable: Map<Listing[number], DamageError>;
+  readonly unreadable: Map<ListedBackup, DamageError>;
   /** An index object is unreadable, and may list any older object. */
   lacksIndex?: true;
 }

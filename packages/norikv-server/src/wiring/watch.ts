@@ -82,6 +82,7 @@ export const serveWatches = ({
     allowsTimedCursors: allMembersHave(cluster, TIMED_CURSORS_LEVEL),
     refusal: () => cluster.refusal,
     confirmUsers: () => meta?.confirmUsers() ?? false,
+    hasOutdatedUsers: () => meta?.hasOutdatedUsers ?? false,
     clock,
     meter,
   });

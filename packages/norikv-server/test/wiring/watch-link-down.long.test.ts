@@ -80,7 +80,7 @@ test('a watch skips a relay of an older release, and replaces one that dies', as
   await expectDelivery([watcher], metaLeader, keys, 'replaced');
 });
 
-test("a node without a link to the meta group's leader ends its watches when the users change", async () => {
+test("a node without a link to the meta group's leader ends and refuses watches when the users change", async () => {
   const { ids, keys } = await start();
   cluster.partition(ids[0]!, [ids[1]!]);
   const watcher = await syncedWatcher(cluster, ids[1]!, { keys });
@@ -91,4 +91,26 @@ test("a node without a link to the meta group's leader ends its watches when the
   );
   await cluster.clock.advanceAsync(5_000);
   expect(watcher.error?.code).toBe('UNAVAILABLE');
+  await expect(syncedWatcher(cluster, ids[1]!, { keys, initial: true })).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  cluster.wires.release();
+  await cluster.clock.advanceAsync(15_000);
+  await expectDelivery([await syncedWatcher(cluster, ids[1]!, { keys })], ids[0]!, keys, 'healed');
+});
+
+test('a leader that has missed the rise of the feature level logs the expiries of an activated group', async () => {
+  const { ids, keys } = await start();
+  const [metaLeader, cutOff, third] = ids as [string, string, string];
+  const key = keys[2]!;
+  const { router, opened } = cluster.nodes[third]!.parts!;
+  const group = router!.groupOf(new TextEncoder().encode(key));
+  cluster.partition(metaLeader, [cutOff]);
+  const watcher = await syncedWatcher(cluster, third, { keys: [key], expiries: true });
+  await write(cluster, third, put(key, 'x', 5_000));
+  // The other follower misses an entry, so it cannot win the election.
+  cluster.wires.hold(third, metaLeader, 1_000);
+  await write(cluster, third, put(`${key}other`));
+  await cluster.settle(opened!.log.transferLeaderships());
+  await cluster.clock.advanceAsync(7_000);
+  expect(cluster.nodes[cutOff]!.parts!.opened!.store.leads(group)).toBe(true);
+  expect([watcher.changes, watcher.isSynced]).toEqual([[`put ${key} x`, `expire ${key}`], true]);
 });

@@ -28,7 +28,7 @@ export interface SweeperContext {
   readonly storage: Pick<Storage, 'read'>;
   readonly clock: Clock;
   readonly clocks: Pick<GroupClocks, 'nowMs' | 'cluster'>;
-  /** Whether this node leads the group, and may write entries of format 4. */
+  /** Whether this node leads the group, and has replayed its log. */
   readonly maySweep: (group: GroupId) => boolean;
   /** Resolves once the sweep is applied, in an entry of at least this time. @throws NodeError */
   readonly propose: (group: GroupId, timeMs: number, sweep: Sweep) => Promise<void>;

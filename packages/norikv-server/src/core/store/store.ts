@@ -174,7 +174,9 @@ export class Store implements StoreStateMachine {
     const hasOtherReplicas = (group: GroupId): boolean => store.#groups[group]?.hasOtherReplicas === true;
     const hasExpiryEvents = (group: GroupId): boolean => store.#groups[group]?.expiriesSince !== undefined;
     const screen = new WriteScreen({ storage, damage, hasOtherReplicas, hasExpiryEvents });
-    const writes = new ProposalQueue({ ...deps, storage, clocks, screen });
+    // An activated group proves the level, also to a node whose replica of the meta group is cut off.
+    const level = (): number => Math.max(deps.level(), store.#expiries.isActive ? EXPIRY_LEVEL : 0);
+    const writes = new ProposalQueue({ ...deps, storage, clocks, screen, level });
     store.#storage = storage;
     store.#writes = writes;
     store.#overtaken = new OvertakenWrites({ ...deps, writes, machineOf: (group) => store.settledMachine(group) });
@@ -186,7 +188,7 @@ export class Store implements StoreStateMachine {
       storage,
       clocks,
       index: storage.expiryIndex,
-      maySweep: (group) => store.#maintenance !== undefined && store.leads(group) && deps.level() >= EXPIRY_LEVEL,
+      maySweep: (group) => store.#maintenance !== undefined && store.leads(group),
       propose: (group, timeMs, sweep) =>
         new Promise((resolve, reject) => {
           const settled = (error: NodeError | undefined): void => (error === undefined ? resolve() : reject(error));

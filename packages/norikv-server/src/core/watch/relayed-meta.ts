@@ -31,6 +31,8 @@ export class RelayedMeta implements WatchGate {
   readonly #deps: RelayedMetaDependencies;
   readonly #raising = new Map<number, Promise<void>>();
   #level = 0;
+  /** The highest that a peer has reported. */
+  #usersRevision = 0;
   #confirmedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RelayedMetaDependencies) {
@@ -66,11 +68,17 @@ export class RelayedMeta implements WatchGate {
     onLevel(this.#level);
   }
 
+  /** Whether a peer has reported a change of the users that this node still lacks. */
+  get hasOutdatedUsers(): boolean {
+    return this.#usersRevision > this.#deps.usersRevision();
+  }
+
   /** Whether a peer has just confirmed that this node has the current users. Each call asks again for the next. */
   confirmUsers(): boolean {
     const { relay, peers, clock, usersRevision } = this.#deps;
     const nowMs = clock.monotonic();
     const confirm = (revision: number): void => {
+      this.#usersRevision = Math.max(this.#usersRevision, revision);
       if (revision <= usersRevision()) this.#confirmedMs = nowMs;
     };
     for (const via of peers.reachable()) relay.usersRevision(via).then(confirm, () => {});

@@ -41,6 +41,8 @@ export interface WatchServiceDependencies {
   readonly refusal: () => string | undefined;
   /** Asked once per sweep while it is cut off: whether it still has the current users. */
   readonly confirmUsers: () => boolean;
+  /** Whether it knows that it lacks a change of the users, which may have revoked a grant. */
+  readonly hasOutdatedUsers: () => boolean;
   readonly clock: Clock;
   readonly meter: Meter;
   /** Default: 100,000. */
@@ -129,6 +131,7 @@ export class WatchService {
   #add(plan: WatchPlan, positions: readonly TimedPosition[] | undefined): Watch {
     const { features, watchesMax = WATCHES_MAX } = this.#deps;
     if (this.#closedError !== undefined) throw this.#closedError;
+    if (this.#deps.hasOutdatedUsers()) throw unavailable('The node has missed a change of the users');
     const bytes = bytesOf(plan);
     if (this.#watches.size >= watchesMax || this.#rangeBytes + bytes > RANGE_BYTES_MAX) {
       const message =

@@ -22,6 +22,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, routes: undefined }),
     routes: undefined,
     confirmUsers: unused,
+    hasOutdatedUsers: () => false,
     operations: { get: unused, scan: unused },
     features: { requireTransactions: () => undefined, requireExpiries: unused },
     refusal: unused,

@@ -292,7 +292,7 @@ export const PROFILES = {
     ...TXNS,
     groups: 8,
     faults: [
-      ['clockWrong', 'allClocksJump'],
+      ['clockWrong', 'allClocksJump', 'bootedWithoutAgreement'],
       ['killed', 'stopped', 'partitioned', 'jitter'],
     ],
     hasWrongClocks: true,

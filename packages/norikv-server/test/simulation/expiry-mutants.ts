@@ -78,4 +78,10 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'A watch with expiries is synced, although its leader reports late sweeps.',
     patch('core/watch/leader-progress', 'result.areExpiriesLate === true', 'false'),
   ),
+  mutant(
+    'damaged-index-counts-as-complete',
+    'txnCorruption',
+    'A replica deletes a corrupt table of its expiry index, and does not rebuild the index.',
+    patch('adapters/storage/lsm-expiry-index', 'damaged.some(overlaps)', 'false'),
+  ),
 ];

@@ -179,7 +179,6 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   async close(): Promise<void> {
     this.#scope.close();
     this.#watchRoutes.close();
-    this.#dispatcher.close();
     await this.#locks.close(this.#scope.clock);
   }
 

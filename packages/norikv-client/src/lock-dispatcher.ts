@@ -3,7 +3,7 @@ import type { KeyHasher, TxnFields, TxnResultFields } from 'norikv-protocol';
 import type { LockTransport } from './common/lock-session.js';
 import type { OperationOptions } from './common/types.js';
 import { Dispatcher } from './dispatcher.js';
-import { Operation } from './operation.js';
+import { Operation, STATE } from './operation.js';
 import { DEFAULT_LIMITS } from './options.js';
 import { txnRow } from './requests.js';
 
@@ -18,6 +18,8 @@ export class LockDispatcher implements LockTransport {
   readonly watchesMax = 256;
   readonly #shared: Dispatcher;
   readonly #hasher: KeyHasher;
+  /** Pending operations that `#shared` sends. */
+  readonly #guests = new Set<Operation>();
   #own: Dispatcher | undefined;
   /** Pending operations to which a node should respond at once. */
   #urgent = 0;
@@ -60,15 +62,22 @@ export class LockDispatcher implements LockTransport {
     const dispatcher = isFirstClaim && !isFull ? this.#shared : this.#isolated();
     const urgent = isFirstClaim || lock?.waitMs ? 0 : 1;
     this.#urgent += urgent;
+    if (dispatcher === this.#shared) this.#guests.add(operation);
     try {
       return (await dispatcher.submit(operation, timeoutMs ?? options.timeoutMs, signal)) as TxnResultFields;
     } finally {
       this.#urgent -= urgent;
+      this.#guests.delete(operation);
     }
+  }
+
+  closeShared(): void {
+    this.#shared.close(new Set([...this.#guests].filter(({ state }) => state === STATE.sent)));
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#shared.close();
     this.#own?.close();
   }
 

@@ -5,7 +5,7 @@ import { expect } from 'vitest';
 import type { Attempt, Reaction } from '../scripted-cluster.js';
 import { change } from '../scripted-watches.js';
 import { Session } from '../session.js';
-import { eventually, type Scenario } from './scenario.js';
+import { eventually, expectCode, type Scenario } from './scenario.js';
 
 const isRenewal = ({ request }: Attempt): boolean => request?.txn.writes[0]?.kind === 'touch';
 
@@ -95,6 +95,21 @@ export const LOCK_FAULTS: readonly Scenario[] = [
       const [lock] = await Promise.all([session.lock('lock', { ttlMs: 3_600_000 }), expire()]);
       expect(await session.get('lock')).toMatchObject({ version: lock!.token });
     },
+  },
+  {
+    name: 'a tryLock that succeeds after its timeout is released, even while its client closes',
+    // On a busy machine, the second for which closing waits can pass first.
+    run: (fixture) =>
+      eventually(async () => {
+        const { cluster, db } = await fixture.connected(1);
+        const response = db.send({ op: 'lock', name: 'late', key: 'lock', try: true, timeoutMs: 100 });
+        const late = response.then(() => sleep(100));
+        cluster.script = () => late.then(() => 'serve');
+        expectCode(await response, 'DEADLINE_EXCEEDED');
+        await Promise.all([db.close(), late]);
+        const sent = cluster.attemptsOf('lock').map(({ request }) => request?.txn.writes[0]?.kind ?? 'delete');
+        expect(sent).toEqual(['put', 'delete']);
+      }),
   },
   {
     name: 'a lock has a TTL of 10 seconds by default',

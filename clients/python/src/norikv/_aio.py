@@ -294,8 +294,9 @@ class AsyncClient(Core):
         self, key: Bytes, *, ttl: Seconds = 10.0, value: Bytes = b"", timeout: Optional[Seconds] = None
     ) -> Optional[AsyncLock]:
         """Acquires a lock as :meth:`lock` does, but returns ``None`` if it is held or has waiters."""
-        with self._acquiring(key, ttl, value, self._scope(timeout), waits=False) as lease:
-            await wait_async(lease, lease.is_ready)
+        scope, deadline = self._trying(timeout)
+        with self._acquiring(key, ttl, value, scope, waits=False) as lease:
+            await wait_async(lease, lease.is_ready, deadline)
             return AsyncLock(lease, self.delete) if lease.outcome() else None
 
     async def close(self) -> None:

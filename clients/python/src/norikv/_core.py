@@ -1,6 +1,7 @@
 """The base of the blocking and the asyncio client."""
 
 import contextlib
+import math
 import os
 import sys
 import time
@@ -79,6 +80,14 @@ class Core:
     def _scope(self, timeout: Optional[Seconds]) -> Scope:
         seconds = self._settings.timeout if timeout is None else to_seconds("timeout", timeout)
         return Scope(seconds, time.monotonic() + seconds, current_traceparent())
+
+    def _trying(self, timeout: Optional[Seconds]) -> tuple[Scope, float]:
+        """Returns the scope of the requests of ``try_lock``, and the deadline of its caller.
+
+        A short timeout ends only the wait. A claim that it cut off could block the lock for a TTL.
+        """
+        given, usual = self._scope(timeout), self._scope(None)
+        return (usual, given.deadline) if given.timeout < usual.timeout else (given, math.inf)
 
     def _connecting(self) -> Call:
         return Call((), self._scope(self._settings.connect_timeout))

@@ -16,6 +16,8 @@ export interface LockTransport {
   readonly watchesMax: number;
   /** Opens the connections ahead of the first renewal. */
   prepare?(): void;
+  /** Ends the application's operations. The claims that were sent among them continue until `close`. */
+  closeShared?(): void;
   close(): void;
   /** @param request `txn`, encoded */
   send(txn: TxnFields, request: Uint8Array, options: OperationOptions): Promise<TxnResultFields>;
@@ -70,9 +72,10 @@ export class LockSession {
     }
   }
 
-  /** Lets the waiters leave their queues first. Otherwise a claim in flight could block its lock for a TTL. */
+  /** Closes the whole client. Waiters leave first, because a claim in flight could block its lock for a TTL. */
   close(clock: Clock): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
+      this.transport.closeShared?.();
       const finish = (): void => {
         this.#onIdle = undefined;
         stopTimer?.();

@@ -8,6 +8,8 @@ import type { ResolvedOptions } from './options.js';
 export interface PendingCall {
   /** The size of its key and value. */
   readonly bytes: number;
+  /** The value of a put, or an encoded transaction. */
+  readonly value?: Uint8Array | undefined;
   /** The deadline passed long ago, so the call's timer no longer runs. */
   readonly isAbandoned: boolean;
   fail(code: 'CLIENT_CLOSED' | 'CANCELLED', message: string, details?: object, cause?: unknown): void;
@@ -73,9 +75,12 @@ export class CallContext {
     return true;
   }
 
-  close(): void {
+  /** @param spared the values of the calls that continue */
+  close(spared?: WeakSet<Uint8Array>): void {
     this.isClosed = true;
-    for (const call of [...this.pending]) call.fail('CLIENT_CLOSED', 'The client was closed');
+    for (const call of [...this.pending]) {
+      if (!(call.value && spared?.has(call.value))) call.fail('CLIENT_CLOSED', 'The client was closed');
+    }
   }
 
   /** Created on the first write, because edge runtimes forbid random numbers while a module loads. */

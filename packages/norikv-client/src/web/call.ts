@@ -51,6 +51,7 @@ const stopwatch = (): (() => number) => {
 export class Call<Result> implements PendingCall {
   readonly promise: Promise<Result>;
   readonly bytes: number;
+  readonly value: Uint8Array | undefined;
   #resolve!: (result: Result) => void;
   #reject!: (error: unknown) => void;
   readonly #context: CallContext;
@@ -90,6 +91,7 @@ export class Call<Result> implements PendingCall {
     this.#context = context;
     this.#limiter = context.isUrgent ? new RequestLimiter() : RequestLimiter.shared();
     this.#rpc = rpc;
+    this.value = rpc.value;
     this.#traceparent = traceparent;
     this.#failover = new Failover(context.endpoints);
     this.#timeoutMs = timeoutMs ?? context.options.timeoutMs;

@@ -144,7 +144,6 @@ export class NoriClient extends BaseClient {
    */
   async close(): Promise<void> {
     this.#scope.close();
-    this.#context.close();
     await this.#locks.close(CLOCK);
   }
 

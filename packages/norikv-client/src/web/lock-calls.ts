@@ -30,6 +30,7 @@ export class LockCalls implements LockTransport {
   readonly #context: CallContext;
   readonly #shared: CallContext;
   readonly #send: Send;
+  readonly #requests = new WeakSet<Uint8Array>();
   readonly #isPage = pageUrl() !== undefined;
 
   /** @param shared the context of the application's calls */
@@ -45,10 +46,16 @@ export class LockCalls implements LockTransport {
     if (this.#isPage) this.#shared.lowPriorityUntilMs = performance.now() + PRIORITY_MS;
     // An application may start any number of first claims at once.
     const context = lock?.ticket === 0 && !lock.leave ? this.#shared : this.#context;
+    this.#requests.add(request);
     return this.#send(checks[0]!.key, request, writes.length > 0, options, context);
   }
 
+  closeShared(): void {
+    this.#shared.close(this.#requests);
+  }
+
   close(): void {
+    this.#shared.close();
     this.#context.close();
   }
 }

@@ -76,7 +76,7 @@ final class LockAcquisition<R> {
     calls.session().register(this);
     calls.dispatcher().loop.execute(() -> {
       if (hasEnded) return;
-      long timeoutMs = calls.request().timeoutMs;
+      long timeoutMs = waitMs();
       if (timeoutMs != LockRequest.NO_TIMEOUT) deadline = timer.schedule(this::timeOut, Time.nanos(timeoutMs));
       becomeNewWaiter();
       claim();
@@ -151,7 +151,7 @@ final class LockAcquisition<R> {
       }
       becomeNewWaiter();
       if (failure != null) {
-        calls.onLoop(calls.release(token), counted((nothing, ignored) -> claimFailed(failure)));
+        calls.onLoop(calls.release(token, calls.timeoutMs()), counted((nothing, ignored) -> claimFailed(failure)));
       } else if (whenHeld == null) {
         claim();
       } else {
@@ -233,8 +233,15 @@ final class LockAcquisition<R> {
 
   // Ending.
 
+  /** A {@code tryLock} also ends at the client's timeout, which its claim may outlast. */
+  private long waitMs() {
+    long given = calls.request().timeoutMs;
+    if (whenHeld == null || calls.timeoutMs() == calls.patientTimeoutMs()) return given;
+    return given == LockRequest.NO_TIMEOUT ? calls.timeoutMs() : Math.min(given, calls.timeoutMs());
+  }
+
   private void timeOut() {
-    fail(NoriException.timedOut("The lock was not acquired within " + calls.request().timeoutMs + " ms"
+    fail(NoriException.timedOut("The lock was not acquired within " + waitMs() + " ms"
         + (lastFailure == null ? "" : "; last error: " + lastFailure.code() + ": " + lastFailure.getMessage())));
   }
 
@@ -255,7 +262,7 @@ final class LockAcquisition<R> {
   }
 
   private void release(Version token) {
-    calls.onLoop(calls.release(token), counted((nothing, failure) -> {}));
+    calls.onLoop(calls.release(token, calls.patientTimeoutMs()), counted((nothing, failure) -> {}));
   }
 
   /** Counts a request as in flight until its result has been handled. */

@@ -19,6 +19,12 @@ record LockCalls(Session session, Timer timer, LockRequest request, long timeout
   /** The shortest time between two gets, or between two attempts to renew. */
   static final long RETRY_INTERVAL = 100 * Time.MS;
   private static final int POLL_MS_MAX = 2_000;
+  private static final long PATIENCE_MIN_MS = 5_000;
+
+  /** The deadline of the requests whose failure would lose the lock, or block it for a TTL. */
+  long patientTimeoutMs() {
+    return Math.max(timeoutMs, PATIENCE_MIN_MS);
+  }
 
   Dispatcher dispatcher() {
     return session.dispatcher;
@@ -50,7 +56,8 @@ record LockCalls(Session session, Timer timer, LockRequest request, long timeout
     // Also opens the lock session, so that it is connected before the first renewal.
     Session forLocks = session.forLocks();
     Session via = wait.getWaitMs() > 0 || wait.getLeave() ? forLocks : session;
-    long deadline = Time.after(timeoutMs) + wait.getWaitMs() * Time.MS;
+    boolean isLast = wait.getLeave() || wait.getWaiter().isEmpty();
+    long deadline = Time.after(isLast ? patientTimeoutMs() : timeoutMs) + wait.getWaitMs() * Time.MS;
     onLoop(via.startAsync(TxnCodec.claim(txn, wait), deadline, traceparent), then);
   }
 
@@ -65,15 +72,15 @@ record LockCalls(Session session, Timer timer, LockRequest request, long timeout
   /** @param within how long a result is of use */
   void renew(Version token, long within, BiConsumer<TxnResult, @Nullable NoriException> then) {
     Txn txn = Txn.create().check(Check.version(request.key, token)).write(new Touch(request.key, request.ttlMs, null));
-    long deadline = Time.after(Math.min(timeoutMs, within / Time.MS + 1));
+    long deadline = Time.after(Math.min(patientTimeoutMs(), within / Time.MS + 1));
     onLoop(session.forLocks().startUrgent(TxnCodec.txn(txn), deadline, null), then);
   }
 
   /** Also succeeds if the lock has expired, has another holder, or was lost with the client. */
-  CompletableFuture<Void> release(Version token) {
+  CompletableFuture<Void> release(Version token, long withinMs) {
     var released = new CompletableFuture<Void>();
     var delete = Request.write(Delete.of(request.key).ifVersion(token));
-    var deleted = session.forLocks().startUrgent(delete, Time.after(timeoutMs), Tracing.traceparent());
+    var deleted = session.forLocks().startUrgent(delete, Time.after(withinMs), Tracing.traceparent());
     deleted.whenComplete((result, failure) -> {
       if (failure instanceof NoriException e && e.code() != Code.VERSION_MISMATCH && e.code() != Code.CLIENT_CLOSED) {
         released.completeExceptionally(e);

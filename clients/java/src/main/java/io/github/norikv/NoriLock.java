@@ -99,7 +99,7 @@ public final class NoriLock implements AutoCloseable {
   public CompletableFuture<Void> releaseAsync() {
     if (isReleased.getAndSet(true)) return CompletableFuture.completedFuture(null);
     lose();
-    return calls.release(token);
+    return calls.release(token, calls.timeoutMs());
   }
 
   /** Calls {@link #release}. A failure is logged instead of thrown, because the key then expires by itself. */

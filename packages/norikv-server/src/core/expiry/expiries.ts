@@ -116,13 +116,14 @@ export class Expiries {
   async untilSwept(group: GroupId): Promise<void> {
     const { clock, clocks, maySweep } = this.#context;
     const nowMs = clocks.nowMs(group);
-    const isPending = (): boolean => (this.#replicas.get(group)?.sweeper.nextMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const isPending = (): boolean =>
+      (this.#replicas.get(group)?.sweeper.pendingFromMs ?? Number.POSITIVE_INFINITY) <= nowMs;
     while (isPending() && maySweep(group) && !this.isLate(group)) await sleepUnref(clock, SWEPT_POLL_MS);
   }
 
   #lagMs(group: GroupId): number {
     const replica = this.#replicas.get(group);
-    return replica === undefined ? 0 : this.#context.clocks.nowMs(group) - replica.sweeper.nextMs;
+    return replica === undefined ? 0 : this.#context.clocks.nowMs(group) - replica.sweeper.pendingFromMs;
   }
 
   /** To be called about once a second. */
@@ -132,6 +133,7 @@ export class Expiries {
     for (const [group, replica] of this.#replicas) {
       this.#refresh(replica);
       // The storage reports its own failures, and a later round retries.
+      replica.sweeper.retryUnreadable().catch(() => {});
       if (clock.monotonic() >= replica.nextTidyMs) this.#tidy(replica).catch(() => {});
       if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
     }

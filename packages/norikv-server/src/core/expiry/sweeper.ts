@@ -1,8 +1,10 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Sweep } from '../../domain/kv/command.js';
+import { asNodeError } from '../../domain/node-error.js';
 import { type ExpiryIndex, type IndexEntry, type IndexPage, startOf } from '../../ports/expiry-index.js';
 import type { Storage } from '../../ports/storage.js';
+import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from '../store/group-clocks.js';
 import type { GroupStateMachine } from '../store/group-state-machine.js';
 
@@ -43,8 +45,8 @@ export interface SweeperContext {
  *  2. Look up those keys, and leave out the ones that have another expiry by now.
  *  3. Propose the others with a horizon. Advance `#next` once they are applied.
  *
- * Invariant: no key that still needs its event sorts before `#next`, apart from those that were written during the
- * running sweep. That is a fact about the applied state, so it outlasts changes of leadership.
+ * Invariant: no key that still needs its event sorts before `#next`, apart from unreadable ones and those that were
+ * written during the running sweep. That is a fact about the applied state, so it outlasts changes of leadership.
  */
 export class Sweeper {
   readonly #machine: GroupStateMachine;
@@ -55,6 +57,8 @@ export class Sweeper {
   #added = 0;
   /** The entries that were examined since the last proposal. */
   #outdated = 0;
+  /** The first entry that was skipped because its key is corrupt. The horizon stays before it. */
+  #unreadable: IndexEntry | undefined;
   #mustPropose = false;
   #notBeforeMs = 0;
   #timer: TimerHandle | undefined;
@@ -67,6 +71,15 @@ export class Sweeper {
   }
 
   /** Every key that expires before this time has had its event. */
+  get pendingFromMs(): number {
+    return Math.min(this.nextMs, this.#skippedFromMs);
+  }
+
+  get #skippedFromMs(): number {
+    return this.#unreadable?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** When the next sweep is due. */
   get nextMs(): number {
     return Math.max(this.#machine.horizonMs + 1, Math.min(this.#next.expiresAtMs, this.#earliestAddedMs));
   }
@@ -80,9 +93,20 @@ export class Sweeper {
     this.schedule();
   }
 
+  /** Returns to the skipped keys if the first has become readable, as after an overwrite. */
+  async retryUnreadable(): Promise<void> {
+    const entry = this.#unreadable;
+    if (entry === undefined) return;
+    await this.#context.storage.read(this.#machine.group, entry.key, true);
+    // A running sweep must not raise the horizon past the entry.
+    if (this.#isSweeping || this.#unreadable !== entry) return;
+    this.#unreadable = undefined;
+    this.onIndexed(entry.expiresAtMs);
+  }
+
   /** Proposes a sweep even if no key is due. It raises the horizon to the applied time. */
   raiseHorizon(): void {
-    this.#mustPropose = true;
+    this.#mustPropose = this.#unreadable === undefined;
     this.schedule();
   }
 
@@ -144,21 +168,21 @@ export class Sweeper {
     if (keys.length > 0 || this.#mustPropose || this.#outdated >= OUTDATED_MAX) {
       this.#mustPropose = false;
       this.#outdated = 0;
-      await propose(group, nowMs, { keys, horizonMs: Math.min(appliedMs, next.expiresAtMs - 1) });
+      const horizonMs = Math.min(appliedMs, next.expiresAtMs - 1);
+      await propose(group, nowMs, { keys, horizonMs: Math.min(horizonMs, this.#skippedFromMs - 1) });
     }
     this.#next = next;
   }
 
   /** The keys that still have the expiry of their entry, and the position after the entries that were examined. */
   async #select({ entries, next }: IndexPage): Promise<{ readonly keys: Uint8Array[]; readonly next: IndexEntry }> {
-    const { storage } = this.#context;
     const keys: Uint8Array[] = [];
     let bytes = 0;
     let at = 0;
     while (at < entries.length && bytes < SWEEP_BYTES_MAX) {
       // The first read shows whether the values are large.
       const count = at === 0 || bytes / at > SWEEP_BYTES_MAX / CONCURRENT_READS ? 1 : CONCURRENT_READS;
-      const reads = entries.slice(at, at + count).map(async ({ key }) => storage.read(this.#machine.group, key, true));
+      const reads = entries.slice(at, at + count).map((entry) => this.#read(entry));
       for (const stored of await Promise.all(reads)) {
         const { key, expiresAtMs } = entries[at++]!;
         bytes += stored?.value.length ?? 0;
@@ -167,5 +191,16 @@ export class Sweeper {
       }
     }
     return { keys, next: entries[at] ?? next };
+  }
+
+  async #read(entry: IndexEntry): Promise<StoredValue | undefined> {
+    try {
+      const stored = this.#context.storage.read(this.#machine.group, entry.key, true);
+      return stored instanceof Promise ? await stored : stored;
+    } catch (error) {
+      if (asNodeError(error).code !== 'CORRUPTION') throw error;
+      if (entry.expiresAtMs < this.#skippedFromMs) this.#unreadable = entry;
+      return undefined;
+    }
   }
 }

@@ -200,6 +200,24 @@ test('a lost index table is rebuilt from the keys', async () => {
   expect(await expiries()).toHaveLength(50);
 });
 
+test('an unreadable key holds the horizon, but not the events of other keys', async () => {
+  await open();
+  const { timeMs } = await append(putsOf(1, 5000));
+  await flush();
+  const { fs } = group.fixture;
+  await group.close();
+  const [table] = (await fs.readdir('/data/tables')).filter((name) => name.endsWith('.sst')).sort();
+  await fs.unlink(`/data/tables/${table}`);
+  group = await RecordedGroup.open({ fs, historyBytes: 2 ** 20 });
+  await append(batchOf(putOf('x', '', { ttlMs: 6000 }), putOf('y', '', { ttlMs: 15_000 })));
+  await group.pass(30_000);
+  expect(await expiries()).toEqual(['expire x', 'expire y']);
+  expect([machine().horizonMs, group.history.areExpiriesLate(GROUP)]).toEqual([timeMs + 4999, true]);
+  await append(batchOf(putOf('k0', 'replaced')));
+  await group.until(() => !group.history.areExpiriesLate(GROUP), 100);
+  expect(await expiries()).toHaveLength(2);
+});
+
 const KEYS = [...'abcdefgh'];
 
 const randomCommand = (rng, key) => {

@@ -1,6 +1,5 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyText } from '../../domain/codec/byte-text.js';
 import { type ExpiryIndex, startOf } from '../../ports/expiry-index.js';
 import type { PendingFilter } from '../store/entry-expiries.js';
 import { sleepUnref } from '../time/waiting.js';
@@ -8,8 +7,18 @@ import { sleepUnref } from '../time/waiting.js';
 /** How far ahead keys are loaded. It spans several refreshes, so that a late one leaves no gap. */
 const AHEAD_MS = 3_000;
 const PAGE_ENTRIES = 256;
-/** About what the map needs for a key besides its bytes. */
-const KEY_OVERHEAD_BYTES = 96;
+/** A refresh loads this many entries, and some more for each recent write. Beyond that, lookups are cheaper. */
+const LOAD_ENTRIES_MIN = 32;
+const LOAD_ENTRIES_PER_WRITE = 4;
+/** About what the map needs for a key. */
+const KEY_BYTES = 64;
+
+/** FNV-1a, cut to the integers that V8 stores without allocating. A collision only costs a lookup. */
+const hashOf = (key: Uint8Array): number => {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
+  return hash & 0x3fffffff;
+};
 
 export interface DueKeysContext {
   readonly index: ExpiryIndex;
@@ -26,8 +35,10 @@ export interface DueKeysContext {
 export class DueKeys implements PendingFilter {
   readonly #group: GroupId;
   readonly #context: DueKeysContext;
-  /** The latest expiry with which each key was added. */
-  readonly #expiriesMs = new Map<string, number>();
+  /** How many keys applies have asked about since the last refresh. */
+  asked = 0;
+  /** By the hash of a key: the latest expiry with which it was added. */
+  readonly #expiriesMs = new Map<number, number>();
   #coveredToMs = 0;
   /** Puts that expire up to this time were added since the last load began. A load cannot cover more. */
   #trackedToMs = 0;
@@ -42,7 +53,8 @@ export class DueKeys implements PendingFilter {
   }
 
   mayBePending(key: Uint8Array, timeMs: number): boolean {
-    return timeMs > this.#coveredToMs || (this.#expiriesMs.size > 0 && this.#expiriesMs.has(keyText(key)));
+    this.asked++;
+    return timeMs > this.#coveredToMs || (this.#expiriesMs.size > 0 && this.#expiriesMs.has(hashOf(key)));
   }
 
   onIndexed(key: Uint8Array, expiresAtMs: number): void {
@@ -56,6 +68,8 @@ export class DueKeys implements PendingFilter {
 
   /** Drops the keys up to the horizon, and loads those that have come near. To be called about once a second. */
   refresh(horizonMs: number, nowMs: number): void {
+    const entriesMax = LOAD_ENTRIES_MIN + LOAD_ENTRIES_PER_WRITE * this.asked;
+    this.asked = 0;
     this.#prune(horizonMs);
     this.#wantedToMs = nowMs + AHEAD_MS;
     if (this.#isLoading || this.#coveredToMs >= this.#wantedToMs) return;
@@ -65,7 +79,7 @@ export class DueKeys implements PendingFilter {
       this.#trackedToMs = this.#coveredToMs;
     };
     // The storage reports its own failures. Applies look keys up until a later load succeeds.
-    this.#load(horizonMs).then(done, done);
+    this.#load(horizonMs, entriesMax).then(done, done);
   }
 
   close(): void {
@@ -75,11 +89,12 @@ export class DueKeys implements PendingFilter {
     this.#prune(Number.POSITIVE_INFINITY);
   }
 
-  async #load(horizonMs: number): Promise<void> {
+  async #load(horizonMs: number, entriesMax: number): Promise<void> {
     const { index, memory, clock } = this.#context;
     this.#trackedToMs = Number.POSITIVE_INFINITY;
-    for (let from = startOf(Math.max(this.#coveredToMs, horizonMs) + 1); ; ) {
-      const limit = memory.freeBytes > 0 ? PAGE_ENTRIES : 0;
+    let from = startOf(Math.max(this.#coveredToMs, horizonMs) + 1);
+    for (let left = entriesMax; left > 0; left -= PAGE_ENTRIES) {
+      const limit = memory.freeBytes > 0 ? Math.min(left, PAGE_ENTRIES) : 0;
       const { entries, next } = await index.read(this.#group, from, this.#wantedToMs, limit);
       if (this.#isClosed) return;
       for (const { key, expiresAtMs } of entries) this.#add(key, expiresAtMs);
@@ -91,19 +106,19 @@ export class DueKeys implements PendingFilter {
   }
 
   #add(key: Uint8Array, expiresAtMs: number): void {
-    const text = keyText(key);
-    const knownMs = this.#expiriesMs.get(text);
-    if (knownMs === undefined) this.#context.memory.freeBytes -= text.length + KEY_OVERHEAD_BYTES;
-    this.#expiriesMs.set(text, Math.max(knownMs ?? 0, expiresAtMs));
+    const hash = hashOf(key);
+    const knownMs = this.#expiriesMs.get(hash);
+    if (knownMs === undefined) this.#context.memory.freeBytes -= KEY_BYTES;
+    this.#expiriesMs.set(hash, Math.max(knownMs ?? 0, expiresAtMs));
   }
 
   #prune(horizonMs: number): void {
     if (horizonMs <= this.#prunedToMs) return;
     this.#prunedToMs = horizonMs;
-    for (const [text, expiresAtMs] of this.#expiriesMs) {
+    for (const [hash, expiresAtMs] of this.#expiriesMs) {
       if (expiresAtMs > horizonMs) continue;
-      this.#expiriesMs.delete(text);
-      this.#context.memory.freeBytes += text.length + KEY_OVERHEAD_BYTES;
+      this.#expiriesMs.delete(hash);
+      this.#context.memory.freeBytes += KEY_BYTES;
     }
   }
 }

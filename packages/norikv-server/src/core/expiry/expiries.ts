@@ -11,6 +11,8 @@ import { Sweeper, type SweeperContext } from './sweeper.js';
 const DUE_KEYS_BYTES_MAX = 16 * 1024 * 1024;
 /** Watches with expiries are not synced while a group's sweeps are further behind. */
 const LATE_MS = 1_000;
+/** Per second. A few renewals do not slow a backlog. */
+const BUSY_WRITES_MIN = 20;
 const SWEPT_POLL_MS = 5;
 const TIDY_INTERVAL_MS = 60_000;
 /** A shrunken index keeps the entries of this time, so that sweeps continue during its build. */
@@ -50,7 +52,7 @@ export class Expiries {
   #isStopped = false;
 
   constructor(deps: ExpiriesDependencies) {
-    this.#context = { ...deps, backlog: { nextMs: 0 }, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
+    this.#context = { ...deps, backlog: { nextMs: 0, hasWrites: false }, memory: { freeBytes: DUE_KEYS_BYTES_MAX } };
     this.#lagGauge = deps.meter.gauge('kv_expiry_lag_seconds', undefined, {
       help: 'How far expiry events are behind, in the Raft groups that this node leads.',
     });
@@ -128,15 +130,18 @@ export class Expiries {
 
   /** To be called about once a second. */
   run(): void {
-    const { clock, maySweep } = this.#context;
+    const { clock, maySweep, backlog } = this.#context;
     let lagMs = 0;
+    let writes = 0;
     for (const [group, replica] of this.#replicas) {
+      writes += replica.dueKeys.asked;
       this.#refresh(replica);
       // The storage reports its own failures, and a later round retries.
       replica.sweeper.retryUnreadable().catch(() => {});
       if (clock.monotonic() >= replica.nextTidyMs) this.#tidy(replica).catch(() => {});
       if (maySweep(group)) lagMs = Math.max(lagMs, this.#lagMs(group));
     }
+    backlog.hasWrites = writes >= BUSY_WRITES_MIN;
     this.#lagGauge.set(lagMs / 1000);
     void this.#buildAll();
   }

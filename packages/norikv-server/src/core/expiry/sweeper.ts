@@ -9,7 +9,7 @@ import type { GroupClocks } from '../store/group-clocks.js';
 import type { GroupStateMachine } from '../store/group-state-machine.js';
 
 /** A sweep examines this many index entries, plus as many as were added since the last one, so that it keeps up. */
-const SWEEP_KEYS = 128;
+const SWEEP_KEYS = 64;
 const SWEEP_KEYS_MAX = 1000;
 /** Of stored values, which every replica reads when it applies the sweep. */
 const SWEEP_BYTES_MAX = 1024 * 1024;
@@ -17,8 +17,9 @@ const CONCURRENT_READS = 16;
 /** Sweeps that follow each other start on multiples of this, so that the groups of a node share a sync. */
 const INTERVAL_MS = 50;
 /** The share of the time in which a leader reads a backlog. Applying it costs every replica about as much again. */
-const BACKLOG_SHARE = 1 / 10;
-const BACKLOG_PAUSE_MAX_MS = 50;
+const BACKLOG_SHARE = 1 / 4;
+const BACKLOG_SHARE_BESIDE_WRITES = 1 / 20;
+const BACKLOG_PAUSE_MAX_MS = 200;
 /** After so many outdated entries, a sweep without keys raises the horizon past them. */
 const OUTDATED_MAX = 1024;
 const RETRY_AFTER_MS = 200;
@@ -34,8 +35,13 @@ export interface SweeperContext {
   readonly maySweep: (group: GroupId) => boolean;
   /** Resolves once the sweep is applied, in an entry of at least this time. @throws NodeError */
   readonly propose: (group: GroupId, timeMs: number, sweep: Sweep) => Promise<void>;
-  /** When the next sweep of any backlog on this node may start, on the monotonic clock. */
-  readonly backlog: { nextMs: number };
+  /** Shared by the groups of a node. */
+  readonly backlog: {
+    /** When the next sweep of any backlog may start, on the monotonic clock. */
+    nextMs: number;
+    /** Whether the node has applied more than a few writes in the last second. */
+    hasWrites: boolean;
+  };
 }
 
 /**
@@ -153,15 +159,20 @@ export class Sweeper {
     if (this.#earliestAddedMs <= this.#next.expiresAtMs || this.nextMs > this.#next.expiresAtMs) {
       this.#next = startOf(this.nextMs);
     }
+    // Only recent writes show the rate to keep up with.
+    if (startMs > this.#notBeforeMs + TIMER_MAX_MS) this.#added = 0;
+    // Keys up to the applied time need no tombstones, and in a busy group that time is recent.
+    const toMs = this.nextMs <= appliedMs && this.#added > 0 && nowMs - appliedMs < INTERVAL_MS ? appliedMs : nowMs;
     const limit = Math.min(SWEEP_KEYS + this.#added, SWEEP_KEYS_MAX);
     const isBusy = this.#added > SWEEP_KEYS;
     this.#earliestAddedMs = Number.POSITIVE_INFINITY;
     this.#added = 0;
-    const { keys, next } = await this.#select(await index.read(group, this.#next, nowMs, limit));
+    const { keys, next } = await this.#select(await index.read(group, this.#next, toMs, limit));
     if (this.#isClosed) return;
-    if (next.expiresAtMs > nowMs) this.#notBeforeMs = (Math.floor(startMs / INTERVAL_MS) + 1) * INTERVAL_MS;
+    if (next.expiresAtMs > toMs) this.#notBeforeMs = (Math.floor(startMs / INTERVAL_MS) + 1) * INTERVAL_MS;
     else if (!isBusy) {
-      const pauseMs = Math.min((clock.monotonic() - startMs) / BACKLOG_SHARE, BACKLOG_PAUSE_MAX_MS);
+      const share = backlog.hasWrites ? BACKLOG_SHARE_BESIDE_WRITES : BACKLOG_SHARE;
+      const pauseMs = Math.min((clock.monotonic() - startMs) / share, BACKLOG_PAUSE_MAX_MS);
       backlog.nextMs = Math.max(backlog.nextMs, startMs) + pauseMs;
       this.#notBeforeMs = backlog.nextMs;
     }

@@ -5,11 +5,11 @@ import { until } from 'nori-testkit';
 import {
   decodeTxnResponse,
   ErrorCode,
+  EXPIRY_REVISION,
   encodeTxnRequest,
   Kv,
   Meta,
   OPERATION_KIND,
-  PROTOCOL_REVISION,
   type TxnFields,
 } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -142,6 +142,6 @@ describe.each([
 
   test('the cluster view has the protocol revision', async () => {
     const views = createClient(Meta, transport()).watchCluster({})[Symbol.asyncIterator]();
-    expect((await views.next()).value.view.protocolRevision).toBe(PROTOCOL_REVISION);
+    expect((await views.next()).value.view.protocolRevision).toBe(EXPIRY_REVISION);
   });
 });

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import { GroupSnapshots } from '../../../src/adapters/snapshot/group-snapshots.js';
 import { SnapshotExport } from '../../../src/adapters/snapshot/snapshot-export.js';
 import { LsmEffects } from '../../../src/adapters/storage/lsm-effects.js';
+import { LsmExpiryIndex } from '../../../src/adapters/storage/lsm-expiry-index.js';
 import { LsmIntegrity } from '../../../src/adapters/storage/lsm-integrity.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 
@@ -23,11 +24,20 @@ const openAt = async (dir: string, fs = new MemoryFileSystem()) => {
     executor: inlineExecutor(fs),
   });
   const effects = new LsmEffects(lsm, new WriteBatch());
-  const integrity = new LsmIntegrity(lsm, systemClock, [], effects);
+  const expiryIndex = new LsmExpiryIndex(lsm, new WriteBatch(), systemClock);
+  const integrity = new LsmIntegrity(lsm, systemClock, [], effects, expiryIndex);
   return {
     fs,
     lsm,
-    copies: await GroupSnapshots.open({ lsm, integrity, effects, fs, clock: systemClock, dir: `${dir}/copies` }),
+    copies: await GroupSnapshots.open({
+      lsm,
+      integrity,
+      effects,
+      expiryIndex,
+      fs,
+      clock: systemClock,
+      dir: `${dir}/copies`,
+    }),
   };
 };
 

@@ -21,11 +21,12 @@ let running: StoreCluster | undefined;
 afterEach(() => running?.close());
 
 /** Nodes n1, n2 and so on, with all of {@link KEYS}. Node n1 coordinates the scans. */
-const start = async (nodeCount: number) => {
+const start = async (nodeCount: number, level?: number) => {
   const nodeIds = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`);
   const hostsOf = (group: GroupId): string[] => [0, 1, 2].map((i) => nodeIds[(group + i) % nodeCount]!);
   const cluster = new StoreCluster(hostsOf);
   running = cluster;
+  cluster.level = level ?? cluster.level;
   await cluster.start(...nodeIds);
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, GROUPS));
@@ -210,9 +211,8 @@ describe('a node with a replica of every group', () => {
   });
 
   test('leaves an expiry that is not committed to the leader', async () => {
-    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3);
     // At a higher level, a sweep would commit the expiry first.
-    cluster.level = TRANSACTIONS_LEVEL;
+    const { cluster, calls, complete, write, remoteKey, scanRemote } = await start(3, TRANSACTIONS_LEVEL);
     await write([remoteKey], 'brief', { ttlMs: 500 });
     expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
     expect(calls.parts).toBe(0);

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
+import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
 import { isLongPoll, type TxnResult } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
@@ -292,10 +292,16 @@ export class RequestForwarder implements KvOperations {
       encode: (timeoutMs) => encodeForwarded({ timeoutMs, operation: { ...query, kind: 'scan' } }),
       settle: ([result]) => {
         if (result?.kind !== 'page') fail(result?.kind === 'failed' ? result.error : missingResult());
-        else if (!query.withExpiry || haveExpiry(result.page.entries)) resolve(result.page);
+        else if (!query.withExpiry || haveExpiry(result.page.entries)) resolve(asRequested(result.page, query));
         else fail(expiryUnsupported(`The leader of Raft group ${group}`));
       },
       fail,
     };
   }
 }
+
+/** An older node ignores `keysOnly` and `countOnly`. */
+const asRequested = ({ entries, nextToken, count }: ScanPage, { keysOnly, countOnly }: ScanQuery): ScanPage => {
+  if (countOnly) return { entries: [], nextToken, count: count ?? entries.length };
+  return { entries: keysOnly ? entries.map(withoutValue) : entries, nextToken };
+};

@@ -28,6 +28,10 @@ export interface ScanSelection extends ReadFreshness {
   readonly token: Uint8Array;
   /** Whether the entries must have `expiresAtMs`. Default: false. */
   readonly withExpiry?: boolean | undefined;
+  /** Whether the entries have an empty value and version 0.0, so that no value is read. Default: false. */
+  readonly keysOnly?: boolean | undefined;
+  /** Whether the page has a `count` instead of entries. A limit of 0 then leaves its size to the node. */
+  readonly countOnly?: boolean | undefined;
 }
 
 /** A key range and a direction. An undefined bound is open. */
@@ -59,4 +63,14 @@ export interface ScanPage {
   readonly entries: readonly ScanEntry[];
   /** Empty when the range is exhausted. */
   readonly nextToken: Uint8Array;
+  /** The number of keys in the page. Present only with `countOnly`. */
+  readonly count?: number;
 }
+
+/** The value and version in the entries of a keys-only scan. */
+export const NO_VALUE: Uint8Array = new Uint8Array(0);
+export const NO_VERSION: Version = { term: 0, index: 0 };
+
+/** An older node sends whole entries even if only keys were requested. */
+export const withoutValue = (entry: ScanEntry): ScanEntry =>
+  entry.version.index === 0 ? entry : { ...entry, value: NO_VALUE, version: NO_VERSION };

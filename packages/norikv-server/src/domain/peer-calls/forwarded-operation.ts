@@ -15,8 +15,17 @@ import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-e
 const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
 const LOCK_FLAG = { leave: 1, mayReturn: 2 } as const;
-const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5, txn: 6 } as const;
-const SCAN_FLAG = { start: 1, startExclusive: 2, end: 4, endInclusive: 8, reverse: 16, withExpiry: 32 } as const;
+const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5, txn: 6, count: 7 } as const;
+const SCAN_FLAG = {
+  start: 1,
+  startExclusive: 2,
+  end: 4,
+  endInclusive: 8,
+  reverse: 16,
+  withExpiry: 32,
+  keysOnly: 64,
+  countOnly: 128,
+} as const;
 /** An upper estimate of an operation's size without its key and value. */
 const OPERATION_BYTES = 48;
 
@@ -105,14 +114,16 @@ const readOperation = (from: ByteReader, tag: number): WriteOperation => {
 };
 
 const writeScan = (scan: ForwardedScan, to: ByteWriter): void => {
-  const { start, startExclusive, end, endInclusive, reverse, withExpiry } = scan;
+  const { start, startExclusive, end, endInclusive, reverse, withExpiry, keysOnly, countOnly } = scan;
   to.u8(
     (start === undefined ? 0 : SCAN_FLAG.start) |
       (startExclusive ? SCAN_FLAG.startExclusive : 0) |
       (end === undefined ? 0 : SCAN_FLAG.end) |
       (endInclusive ? SCAN_FLAG.endInclusive : 0) |
       (reverse ? SCAN_FLAG.reverse : 0) |
-      (withExpiry ? SCAN_FLAG.withExpiry : 0),
+      (withExpiry ? SCAN_FLAG.withExpiry : 0) |
+      (keysOnly ? SCAN_FLAG.keysOnly : 0) |
+      (countOnly ? SCAN_FLAG.countOnly : 0),
   );
   to.varint(scan.limit);
   for (const bytes of [scan.prefix, start, end, scan.token]) if (bytes !== undefined) to.blob(bytes);
@@ -126,6 +137,8 @@ const readScan = (from: ByteReader): Omit<ForwardedScan, 'kind' | 'consistency' 
     endInclusive: has(SCAN_FLAG.endInclusive),
     reverse: has(SCAN_FLAG.reverse),
     ...(has(SCAN_FLAG.withExpiry) ? { withExpiry: true } : {}),
+    ...(has(SCAN_FLAG.keysOnly) ? { keysOnly: true } : {}),
+    ...(has(SCAN_FLAG.countOnly) ? { countOnly: true } : {}),
     limit: from.varint(),
     prefix: from.blob(),
     start: has(SCAN_FLAG.start) ? from.blob() : undefined,
@@ -246,9 +259,15 @@ const readError = (from: ByteReader): NodeError => {
   return new NodeError(code, message, { current, leader, retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs });
 };
 
-const writePage = ({ entries, nextToken }: ScanPage, to: ByteWriter): void => {
+const kindOfPage = ({ entries, count }: ScanPage): number => {
+  if (count !== undefined) return RESULT.count;
+  return entries[0]?.expiresAtMs === undefined ? RESULT.page : RESULT.pageWithExpiry;
+};
+
+const writePage = ({ entries, nextToken, count }: ScanPage, to: ByteWriter): void => {
   to.blob(nextToken);
-  writeEntries(entries, to);
+  if (count === undefined) writeEntries(entries, to);
+  else to.varint(count);
   writeExpiries(entries, to);
 };
 
@@ -270,8 +289,7 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
   const to = new ByteWriter(bytes);
   to.varint(results.length);
   for (const result of results) {
-    const hasExpiry = result.kind === 'page' && result.page.entries[0]?.expiresAtMs !== undefined;
-    to.u8(hasExpiry ? RESULT.pageWithExpiry : RESULT[result.kind]);
+    to.u8(result.kind === 'page' ? kindOfPage(result.page) : RESULT[result.kind]);
     if (result.kind === 'failed') writeError(result.error, to);
     else if (result.kind === 'page') writePage(result.page, to);
     else if (result.kind === 'txn') encodeVerdict(result.result, to);
@@ -301,6 +319,8 @@ export const decodeResults = (bytes: Uint8Array): ForwardedResult[] => {
     } else if (kind === RESULT.absent) results.push({ kind: 'absent' });
     else if (kind === RESULT.page || kind === RESULT.pageWithExpiry) {
       results.push({ kind: 'page', page: readPage(from, kind === RESULT.pageWithExpiry) });
+    } else if (kind === RESULT.count) {
+      results.push({ kind: 'page', page: { entries: [], nextToken: from.blob(), count: from.varint() } });
     } else if (kind === RESULT.written) {
       results.push({ kind: 'written', version: readVersion(from), existed: from.u8() === 1 });
     } else if (kind === RESULT.failed) results.push({ kind: 'failed', error: readError(from) });

@@ -50,6 +50,8 @@ export interface PartRequest extends ReadFreshness, ScanRange {
   readonly timeoutMs: number;
   /** Older nodes ignore it. */
   readonly withExpiry: boolean;
+  /** Older nodes ignore it. */
+  readonly keysOnly?: boolean;
 }
 
 export interface PartResponse {
@@ -85,7 +87,8 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
   writeBound(request.lower, request.lowerExclusive, to);
   writeBound(request.upper, request.upperExclusive, to);
   to.blob(request.groups.bits);
-  if (request.withExpiry) to.u8(1);
+  if (request.withExpiry || request.keysOnly) to.u8(request.withExpiry ? 1 : 0);
+  if (request.keysOnly) to.u8(1);
   return to.view();
 };
 
@@ -114,6 +117,7 @@ export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
     upperExclusive: upper.exclusive,
     groups: new GroupSet(from.blob()),
     withExpiry: from.remaining > 0 && from.u8() === 1,
+    ...(from.remaining > 0 && from.u8() === 1 ? { keysOnly: true } : {}),
   };
 };
 

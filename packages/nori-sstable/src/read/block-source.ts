@@ -5,6 +5,11 @@ export interface BlockFile {
   readSync(offset: number, bytes: Uint8Array): Uint8Array;
   /** Reads up to `length` bytes into a new buffer. Closing the table waits for it. */
   load(offset: number, length: number): Promise<Uint8Array>;
+  /**
+   * Reads into `scratch`, only to fill the operating system's cache, and resolves to the number of bytes. It does not
+   * count as a read of the table. Closing the table waits for it.
+   */
+  warm?(offset: number, scratch: Uint8Array): Promise<number>;
 }
 
 /**

@@ -317,6 +317,13 @@ export class TableFile implements BlockFile {
     return this.read(offset, sharedMemory(length));
   }
 
+  warm(offset: number, bytes: Uint8Array): Promise<number> {
+    this.assertOpen();
+    const reading = this.#file.read(bytes, offset);
+    this.#reading.add(reading);
+    return reading.finally(() => this.#reading.delete(reading));
+  }
+
   assertOpen(): void {
     if (this.#closed)
       throw new SSTableError('SSTABLE_CLOSED', 'The table was closed. Open it again', { file: this.path });

@@ -18,8 +18,8 @@ const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelo
 
 /** Requests to a node, and the variable assignments that they use. */
 const TRIED = /^(curl|(npx )?norikv|node bin\/norikv\.js|until norikv|[A-Z]+=)/;
-/** Commands that start nodes or need a cluster, or TLS. */
-const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-stop)\b|--cacert/;
+/** Commands that start nodes or need a cluster, TLS, or the variables of `norikv lock`. */
+const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-stop)\b|--cacert|<<END/;
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {
@@ -39,6 +39,8 @@ beforeAll(async () => {
   symlinkSync(join(root, 'packages/norikv-server/bin/norikv.js'), join(scratch, 'bin/norikv'));
   symlinkSync(join(root, 'bin/norikv.js'), join(scratch, 'bin/norikv.js'));
   writeFileSync(join(scratch, 'bin/npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
+  const [, fenced] = /```sh\n(norikv txn - <<END.*?)```/s.exec(readText('docs/cli.md'))!;
+  writeFileSync(join(scratch, 'build-report'), `#!/bin/sh\n${fenced}`, { mode: 0o755 });
   // Makes curl exit with an error on an HTTP error status.
   writeFileSync(join(scratch, '.curlrc'), 'fail\n');
   node = await NodeProcess.start(join(scratch, 'data'));

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DescService, MessageInitShape } from '@bufbuild/protobuf';
-import { createClient } from '@connectrpc/connect';
+import { Code, createClient } from '@connectrpc/connect';
 import { systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
@@ -28,7 +28,7 @@ const ATTEMPTS_MAX = 5;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 
 const METHODS = (Object.values(protocol) as DescService[])
-  .filter((exported) => exported?.kind === 'service')
+  .filter((exported) => exported?.kind === 'service' && exported !== protocol.Relay)
   .flatMap(({ typeName, methods }) => methods.map((method) => ({ name: `${typeName}/${method.name}`, method })));
 
 const { KEYS_ROUTE, KEY_ROUTE, TXN_ROUTES, WATCH_ROUTE, NODE_ROUTES, EVENTS_ROUTE } = routes;
@@ -140,6 +140,13 @@ test('every method and route is classified', async () => {
   expect(Object.keys(HTTP_SAMPLES).sort()).toEqual(ROUTES.map(({ name }) => name).sort());
   // A route in a new export must be added to `ROUTES`.
   expect(Object.keys(routes).filter((name) => /_ROUTES?$/.test(name))).toHaveLength(6);
+});
+
+test('the client port does not serve the relay between nodes', async () => {
+  for (const method of protocol.Relay.methods) {
+    const relay = createClient(protocol.Relay, places.leader.tls.rpc.transport(GRPC));
+    await expect(relay[method.localName]({}, asRoot())).rejects.toMatchObject({ code: Code.Unimplemented });
+  }
 });
 
 interface Row {

@@ -81,6 +81,11 @@ export interface LsmOptions {
    * an eighth of `blockCacheBytes`. Default: no limit.
    */
   readonly tableMemoryBytes?: number;
+  /**
+   * How much of the operating system's page cache the tables can expect, in bytes. While they fit, a read that reaches
+   * the device also brings its surroundings into that cache. Needs `diskReads: 'auto'`. Default 0: never.
+   */
+  readonly pageCacheBytes?: number;
   /** Whether block cache misses block the event loop. Default `auto`: only while they are fast. */
   readonly diskReads?: DiskReadMode;
   /**

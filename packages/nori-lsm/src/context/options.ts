@@ -30,6 +30,7 @@ export interface ResolvedOptions {
   readonly memtablesMax: number;
   readonly blockCacheBytes: number;
   readonly tableMemoryBytes: number;
+  readonly pageCacheBytes: number;
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
   readonly l0Trigger: number;
@@ -94,6 +95,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     memtablesMax: integer(options, 'memtablesMax', 3, 2, 64),
     blockCacheBytes: integer(options, 'blockCacheBytes', 64 * MIB, 0, Number.MAX_SAFE_INTEGER),
     tableMemoryBytes: integer(options, 'tableMemoryBytes', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER),
+    pageCacheBytes: integer(options, 'pageCacheBytes', 0, 0, Number.MAX_SAFE_INTEGER),
     diskReads: checkDiskReads(options.diskReads ?? 'auto'),
     concurrentReadsMax:
       options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),

@@ -98,7 +98,7 @@ export class Engine {
       pins: this.#pins,
       snapshots: this.#snapshots,
       expiry: options.expiry,
-      disk: new DiskReads(options),
+      disk: new DiskReads(options, () => versions.current.bytes),
       onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
       onFailure: (error, version) => this.background.damage.readFailed(error, version),
     });

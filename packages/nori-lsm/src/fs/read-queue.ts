@@ -22,6 +22,11 @@ export class ReadQueue {
     this.#free = concurrentMax;
   }
 
+  /** Whether an optional read could start now, and still leave a slot for one that is needed. */
+  get hasSpareSlot(): boolean {
+    return this.#free > 1;
+  }
+
   /** Calls `start` when a read may begin, which may be at once. It must not throw, and must lead to one `finished`. */
   add(start: () => void): void {
     if (this.#free > 0) {

@@ -3,7 +3,8 @@ import type { Counter, Gauge, Histogram, Meter } from 'nori-observe';
 import type { BlockFile, BlockSource } from 'nori-sstable';
 import type { DiskReadMode } from '../base/types.js';
 import { type ReadQueue, readQueueFor } from '../fs/read-queue.js';
-import { DiskSpeed } from './disk-speed.js';
+import { DiskSpeed, servedBy } from './disk-speed.js';
+import { PageCacheWarmer } from './page-cache-warmer.js';
 
 export interface DiskReadOptions {
   readonly fs: FileSystem;
@@ -11,6 +12,7 @@ export interface DiskReadOptions {
   readonly meter: Meter;
   readonly diskReads: DiskReadMode;
   readonly concurrentReadsMax: number | undefined;
+  readonly pageCacheBytes: number;
 }
 
 /** An asynchronous read, shared by all operations that missed the same bytes while it was in flight. */
@@ -34,6 +36,9 @@ export const readId = (file: BlockFile, offset: number, length: number): string 
 /**
  * Performs the foreground table reads of one database, and decides whether they should block. As a `BlockSource` it
  * blocks, and times the read for {@link DiskSpeed}. A `BlockLoader` uses it to start asynchronous reads.
+ *
+ * Reads that reached the device go to the {@link PageCacheWarmer}. Its own reads are not timed, but can delay one that
+ * is. So only a read that {@link DiskSpeed} credits as fast allows warming at the higher rate.
  */
 export class DiskReads implements BlockSource {
   /** True while operations that can wait should defer their reads. */
@@ -42,6 +47,7 @@ export class DiskReads implements BlockSource {
   readonly #queue: ReadQueue;
   /** Undefined if the mode is fixed. */
   readonly #speed: DiskSpeed | undefined;
+  readonly #warmer: PageCacheWarmer;
   /** Queued and running reads, by {@link readId}. */
   readonly #pending = new Map<string, AsyncRead>();
   readonly #isAsyncGauge: Gauge;
@@ -49,11 +55,15 @@ export class DiskReads implements BlockSource {
   readonly #asyncReads: Counter;
   readonly #asyncSeconds: Histogram;
 
-  constructor({ fs, clock, meter, diskReads, concurrentReadsMax }: DiskReadOptions) {
+  /** @param tableBytes returns the current size of all tables */
+  constructor(options: DiskReadOptions, tableBytes: () => number) {
+    const { fs, clock, meter, diskReads, concurrentReadsMax, pageCacheBytes } = options;
     this.isAsync = diskReads === 'async';
     this.#clock = clock;
     this.#queue = readQueueFor(fs, concurrentReadsMax);
     this.#speed = diskReads === 'auto' ? new DiskSpeed() : undefined;
+    const mayWarm = diskReads === 'auto' && pageCacheBytes > 0;
+    this.#warmer = new PageCacheWarmer(this.#queue, meter, () => mayWarm && tableBytes() <= pageCacheBytes);
     this.#isAsyncGauge = meter.gauge(
       'lsm_async_reads_active',
       {},
@@ -78,16 +88,22 @@ export class DiskReads implements BlockSource {
     const speed = this.#speed;
     if (speed === undefined) return file.readSync(offset, buffer);
     const startMs = this.#clock.monotonic();
+    let bytes: Uint8Array;
+    let endMs: number;
     try {
-      return file.readSync(offset, buffer);
+      bytes = file.readSync(offset, buffer);
     } finally {
+      endMs = this.#clock.monotonic();
       // A failed read counts too. Otherwise every read of a failing disk would be a probe.
-      speed.record(startMs, this.#clock.monotonic(), length);
+      speed.record(startMs, endMs, length);
       if (speed.isSlow !== this.isAsync) {
         this.isAsync = speed.isSlow;
         this.#isAsyncGauge.set(Number(this.isAsync));
       }
     }
+    const source = servedBy(endMs - startMs, length);
+    if (source !== 'cache') this.#warmer.missed(file, offset, length, source, endMs);
+    return bytes;
   }
 
   /** False if the next read should block: the disk is fast, or a probe is due. */
@@ -106,6 +122,8 @@ export class DiskReads implements BlockSource {
     this.#queue.add(async () => {
       try {
         read.outcome = { bytes: await file.load(offset, length) };
+        // Its duration includes event loop lag, so it cannot tell a page cache hit from a miss.
+        this.#warmer.missed(file, offset, length, 'slow', this.#clock.monotonic());
       } catch (error) {
         read.outcome = { error };
       }

@@ -13,6 +13,13 @@ const EXCESS_MS_MAX = 8;
 const PROBE_PAUSE_FACTOR = 200;
 const PROBE_PAUSE_MS_MAX = 5_000;
 
+/** What has probably served a blocking read: the page cache, a fast device or a slow one. */
+export const servedBy = (durationMs: number, bytes: number): 'cache' | 'fast' | 'slow' => {
+  const waitMs = durationMs - bytes * ALLOWANCE_MS_PER_BYTE;
+  if (waitMs <= FAST_DEVICE_MS.min) return 'cache';
+  return waitMs < FAST_DEVICE_MS.max ? 'fast' : 'slow';
+};
+
 /**
  * Decides from the duration of blocking reads whether the disk is slow.
  *
@@ -37,7 +44,7 @@ export class DiskSpeed {
   record(startMs: number, endMs: number, bytes: number): void {
     const durationMs = endMs - startMs;
     const waitMs = durationMs - bytes * ALLOWANCE_MS_PER_BYTE;
-    const isFastDevice = waitMs > FAST_DEVICE_MS.min && waitMs < FAST_DEVICE_MS.max;
+    const isFastDevice = servedBy(durationMs, bytes) === 'fast';
     const overMs = isFastDevice ? -SAMPLE_MS_MAX : Math.min(waitMs - ALLOWANCE_MS, SAMPLE_MS_MAX);
     // Page cache hits say nothing about the device, so they earn no credit.
     const leastMs = isFastDevice ? -CREDIT_READS_MAX * SAMPLE_MS_MAX : Math.min(0, this.#excessMs);

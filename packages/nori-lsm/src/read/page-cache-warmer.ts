@@ -1,0 +1,76 @@
+import type { Counter, Meter } from 'nori-observe';
+import type { BlockFile } from 'nori-sstable';
+import type { ReadQueue } from '../fs/read-queue.js';
+
+const REGION_BYTES = 256 * 1024;
+/** Reads of this size come from cursors that read ahead, as the kernel then does too, or from large values. */
+const SEQUENTIAL_BYTES = 32 * 1024;
+/** A region is not read again for this long. A page cache hit can look like a device read on a busy machine. */
+const REPEAT_AFTER_MS = 30_000;
+
+/** One region per `intervalMs` on average, and at most `burst` at once or in flight. */
+const LIMITS = {
+  /** 250 MiB/s. */
+  fast: { intervalMs: 1, burst: 16 },
+  /** 31 MiB/s. A network volume has little bandwidth, and shares it with the log. */
+  slow: { intervalMs: 8, burst: 2 },
+} as const;
+
+/** Nothing looks at its contents, so all reads share it. */
+let scratch: Uint8Array | undefined;
+
+/**
+ * Brings tables into the operating system's page cache. After a read that reached the device, it reads the surrounding
+ * region in the background, which costs about as much as six single blocks and saves up to 64.
+ *
+ * The bytes are discarded: filling the block cache this fast would cause full garbage collections. They are not
+ * verified, and failures are ignored, so warming never fails a read or reports damage. A region that the limits refuse
+ * is not queued, because its next miss asks again.
+ */
+export class PageCacheWarmer {
+  readonly #queue: ReadQueue;
+  readonly #tablesFit: () => boolean;
+  readonly #warmedBytes: Counter;
+  /** By file and region: the monotonic time from which it may be read again. */
+  readonly #repeatAtMs = new WeakMap<BlockFile, number[]>();
+  /** The monotonic time until which earlier reads have used up each rate. */
+  readonly #spentUntilMs = { fast: Number.NEGATIVE_INFINITY, slow: Number.NEGATIVE_INFINITY };
+  #inFlight = 0;
+
+  /** @param tablesFit whether the page cache can hold all tables. Otherwise, warming would evict useful pages. */
+  constructor(queue: ReadQueue, meter: Meter, tablesFit: () => boolean) {
+    this.#queue = queue;
+    this.#tablesFit = tablesFit;
+    this.#warmedBytes = meter.counter(
+      'lsm_page_cache_warmed_bytes_total',
+      {},
+      { help: 'Bytes of SSTables read in the background to bring them into the page cache.' },
+    );
+  }
+
+  /** Reports a successful read that a `fast` or `slow` device has probably served. */
+  missed(file: BlockFile, offset: number, length: number, device: keyof typeof LIMITS, nowMs: number): void {
+    if (file.warm === undefined || length >= SEQUENTIAL_BYTES) return;
+    const { intervalMs, burst } = LIMITS[device];
+    const spentUntilMs = Math.max(this.#spentUntilMs[device], nowMs - (burst - 1) * intervalMs);
+    if (spentUntilMs > nowMs || this.#inFlight >= burst || !this.#queue.hasSpareSlot || !this.#tablesFit()) return;
+    const region = Math.floor(offset / REGION_BYTES);
+    const repeatAtMs = this.#repeatAtMs.get(file) ?? [];
+    if (nowMs < (repeatAtMs[region] ?? nowMs)) return;
+    repeatAtMs[region] = nowMs + REPEAT_AFTER_MS;
+    this.#repeatAtMs.set(file, repeatAtMs);
+    this.#spentUntilMs[device] = spentUntilMs + intervalMs;
+    this.#queue.add(() => void this.#read(file, region));
+  }
+
+  async #read(file: BlockFile, region: number): Promise<void> {
+    this.#inFlight++;
+    try {
+      this.#warmedBytes.inc(await file.warm!(region * REGION_BYTES, (scratch ??= new Uint8Array(REGION_BYTES))));
+    } catch {
+      // The table was closed, or a read that needs these bytes will report the failure.
+    }
+    this.#inFlight--;
+    this.#queue.finished();
+  }
+}

@@ -435,6 +435,7 @@ class NodeLifecycle {
       memtableBytes: this.#ownMemtableBytes(memtableBytes),
       blockCacheBytes,
       tableMemoryBytes: pinnedAllowanceBytes === undefined ? undefined : blockCacheBytes + pinnedAllowanceBytes,
+      pageCacheBytes: this.#config.pageCacheBytes,
       logSegmentBytes,
       historyBytes: this.#config.historyBytes,
       snapshotBytesPerSecond: this.#config.snapshotBytesPerSecond,

@@ -2,7 +2,7 @@ import type { z } from 'zod';
 import { type Address, formatAddress, isIpAddress, isLoopback, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
-import { budgetBytesOf, planMemory } from './memory-budget.js';
+import { budgetBytesOf, pageCacheBytesOf, planMemory } from './memory-budget.js';
 import type { MemorySize } from './memory-size.js';
 import type { AuthMode, NodeConfig, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
@@ -96,7 +96,7 @@ const derivedSettings = (config: Readonly<Record<string, unknown>>, machine: Mac
     blockCacheBytes: given<number>('blockCacheBytes'),
   });
   const modes = { certsDir: given<string>('certsDir'), tls: given<TlsMode>('tls'), auth: given<AuthMode>('auth') };
-  return { ...sizes, ...securityModesOf(modes) };
+  return { ...sizes, pageCacheBytes: pageCacheBytesOf(sizes, machine), ...securityModesOf(modes) };
 };
 
 /** The valid values of one source. */

@@ -30,6 +30,11 @@ const CACHE_BYTES = { min: 4 * MIB, max: 1024 * MIB };
 /** Resident bytes per cached byte. Evicted blocks and their objects stay until a full garbage collection. */
 const CACHE_COST = 1.25;
 
+/** Without a limit, other processes use the page cache too. A node counts on this share, or on its budget if larger. */
+const OWN_MACHINE_SHARE = 1 / 2;
+/** The tables' share of the page cache. The rest is for the log, key files and the output of compactions. */
+const TABLES_SHARE = 3 / 4;
+
 /** The sizes that follow from a budget. */
 export interface MemoryPlan {
   readonly memoryBudgetBytes: number;
@@ -78,6 +83,17 @@ export const planMemory = (memoryBudgetBytes: number, given: GivenSizes = {}): M
   const blockCacheBytes = clamp(tableBytes, CACHE_BYTES);
   const pinnedAllowanceBytes = Math.max(0, wholeMib(tableBytes - blockCacheBytes));
   return { memoryBudgetBytes, memtableBytes, blockCacheBytes, pinnedAllowanceBytes };
+};
+
+/** The size up to which a node's tables can stay in the page cache. It includes the unused part of a large budget. */
+export const pageCacheBytesOf = (plan: MemoryPlan, { usableBytes, isLimited }: MachineMemory): number => {
+  const { memoryBudgetBytes, memtableBytes, blockCacheBytes } = plan;
+  const ownBytes = clamp(memoryBudgetBytes, {
+    min: usableBytes * (isLimited ? 1 : OWN_MACHINE_SHARE),
+    max: usableBytes,
+  });
+  const processBytes = runtimeBytes(memoryBudgetBytes) + MEMTABLES * memtableBytes + blockCacheBytes * CACHE_COST;
+  return Math.max(0, wholeMib((ownBytes - processBytes) * TABLES_SHARE));
 };
 
 /** The resident memory to expect under load. nori-lsm shrinks a cache that yields to an eighth at most. */

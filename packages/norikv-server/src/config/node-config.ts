@@ -85,7 +85,7 @@ export interface NodeConfig {
   /** The number of Raft groups, used only when the cluster is bootstrapped. Default: one per shard. */
   readonly replicationGroups?: number;
   /**
-   * The target for the process's resident memory. `loadConfig` derives the three sizes below from it. Default: none,
+   * The target for the process's resident memory. `loadConfig` derives the four sizes below from it. Default: none,
    * and the node does not check whether they fit.
    */
   readonly memoryBudgetBytes?: number;
@@ -93,6 +93,8 @@ export interface NodeConfig {
   readonly blockCacheBytes: number;
   /** Once the indexes and filters of tables take more than this, the block cache shrinks. Default: it never does. */
   readonly pinnedAllowanceBytes?: number;
+  /** The size up to which tables can stay in the page cache. Default: 512 MiB, and the node does not warm it. */
+  readonly pageCacheBytes?: number;
   readonly logSegmentBytes: number;
   /** How much of the newest log stays readable after it is flushed, for incremental backups. Default: 0. */
   readonly historyBytes?: number;

@@ -32,6 +32,8 @@ export interface StoreSettings {
   readonly blockCacheBytes: number;
   /** Limit for the block cache and the pinned indexes and filters together. Default: none. */
   readonly tableMemoryBytes?: number | undefined;
+  /** The size up to which tables can stay in the page cache. Default: 512 MiB, without warming. */
+  readonly pageCacheBytes?: number | undefined;
   readonly logSegmentBytes: number;
   /** How much of the newest log stays readable after it is flushed. Default: 0. */
   readonly historyBytes?: number | undefined;
@@ -146,6 +148,7 @@ export const openStore = async (
             memtableBytes: settings.memtableBytes,
             blockCacheBytes: settings.blockCacheBytes,
             tableMemoryBytes: settings.tableMemoryBytes,
+            pageCacheBytes: settings.pageCacheBytes,
             ...(executor === undefined ? {} : { executor }),
             ...environment.tableReads,
           },

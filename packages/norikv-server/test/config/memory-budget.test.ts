@@ -85,6 +85,17 @@ describe('the sizes', () => {
   });
 });
 
+test.each([
+  [machine(24_576), {}, 7680],
+  [machine(24_576), { 'memory-budget': '100%' }, 16_896],
+  [container(4096), {}, 1536],
+  [container(4096), { 'memory-budget': '1GiB' }, 2304],
+  [container(4096), { 'memory-budget': '8GiB' }, 1536],
+  [container(1024), { 'block-cache-mb': '2048' }, 0],
+])('%o with %o leaves %i MiB of page cache for tables', async (memory, flags, mib) => {
+  expect((await load(memory, flags)).config.pageCacheBytes).toBe(mib * MIB);
+});
+
 describe('the warning names the fix for', () => {
   test('a limit below the minimum', () => {
     expect(memoryProblem(planMemory(256 * MIB), container(256))).toMatch(/Raise the memory limit of 256 MiB$/);

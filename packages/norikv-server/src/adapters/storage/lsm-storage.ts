@@ -33,8 +33,9 @@ import {
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
-/** Tables up to this size are taken to stay in the operating system's cache, however small the block cache is. */
-const CACHED_BYTES_MIN = 512 * 1024 * 1024;
+const PAGE_CACHE_BYTES_DEFAULT = 512 * 1024 * 1024;
+/** Tables that exceeded the cache fit again at this share of it. Their size swings with every flush and compaction. */
+const FITS_AGAIN_SHARE = 0.8;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
@@ -50,6 +51,8 @@ export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concu
   readonly blockCacheBytes: number;
   /** Limit for the block cache and the pinned indexes and filters together. Default: none. */
   readonly tableMemoryBytes?: number | undefined;
+  /** The size up to which tables can stay in the page cache. Default: 512 MiB, without warming. */
+  readonly pageCacheBytes?: number | undefined;
   /** Default: nori-lsm's own (worker threads on the real file system). */
   readonly executor?: TaskExecutor;
 }
@@ -121,6 +124,7 @@ export class LsmStorage implements Storage {
       memtableBytes: options.memtableBytes,
       paceBackground: options.paceBackground ?? true,
       blockCacheBytes: options.blockCacheBytes,
+      pageCacheBytes: options.pageCacheBytes ?? 0,
       ...(options.tableMemoryBytes === undefined ? {} : { tableMemoryBytes: options.tableMemoryBytes }),
       ...(options.executor === undefined ? {} : { executor: options.executor }),
       ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
@@ -203,11 +207,13 @@ export class LsmStorage implements Storage {
   }
 
   get exceedsCache(): boolean {
-    const { clock, blockCacheBytes } = this.#options;
+    const { clock, blockCacheBytes, pageCacheBytes = PAGE_CACHE_BYTES_DEFAULT } = this.#options;
     const nowMs = clock.monotonic();
     if (nowMs >= this.#nextSizeCheckMs) {
       this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
-      this.#exceedsCache = this.stats().tableBytes > Math.max(blockCacheBytes, CACHED_BYTES_MIN);
+      // The block cache mostly duplicates the page cache, so their sizes do not add up.
+      const cacheBytes = Math.max(blockCacheBytes, pageCacheBytes);
+      this.#exceedsCache = this.stats().tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
     }
     return this.#exceedsCache;
   }

@@ -16,6 +16,7 @@ const { keyOf, newValue, scramble, sortedIds, verifyScan, verifyValue } = await 
 const { DISTRIBUTIONS, zeta } = await load('ycsb/distributions.mjs');
 const { TASKS } = await load('ycsb/tasks.mjs');
 const { joinLoads } = await load('ycsb/scenarios.mjs');
+const { timeWithin } = await load('ycsb/paired-load.mjs');
 const { renderYcsb } = await load('tables/ycsb.mjs');
 
 const ignore = (): void => undefined;
@@ -100,6 +101,14 @@ test('the generator loads a node, reads it back, and counts the reads of a damag
     const job = { from: 0, records: 1500, callers: 64 };
     expect(await TASKS.load(client, job, ignore)).toMatchObject({ count: 1500, attempts: 1500 });
     expect(await TASKS['read-back'](client, job, ignore)).toMatchObject({ count: 1500 });
+    const scans = { ...job, loaded: 1500, shares: { scan: 1 }, scanMin: 5, scanMax: 5, distribution: 'uniform' };
+    const open = { warmupCount: 70, warmupMs: 60_000, durationMs: 100, perSecond: 200, inFlightMax: 4 };
+    expect(await TASKS.mix(client, { ...scans, ...open }, ignore)).toMatchObject({ warmedUp: 70, attempts: 90 });
+    const long = (mode: string) => TASKS['long-scan'](client, { ...job, keys: 1500, mode, durationMs: 0 }, ignore);
+    for (const mode of ['values', 'keys', 'count']) expect(await long(mode)).toMatchObject({ count: 1500 });
+    await client.delete(keyOf(scramble(0)));
+    expect((await long('keys')).errors).toEqual({ WRONG_SCAN_GAP: 2 });
+    expect((await long('count')).errors).toEqual({ WRONG_SCAN_LENGTH: 2 });
     await client.put(keyOf(scramble(0)), 'damaged');
     expect((await TASKS['read-back'](client, job, ignore)).errors).toEqual({ WRONG_VALUE: 1 });
     const gets = { ...job, loaded: 1, shares: {}, distribution: 'uniform', warmupMs: 0, durationMs: 50 };
@@ -112,10 +121,30 @@ test('the generator loads a node, reads it back, and counts the reads of a damag
   }
 });
 
+test('a paired load is timed only during its own slices', () => {
+  const slices = [0, 200, 400, 600].map((start) => [start, start + 100]);
+  expect(timeWithin(slices, [70, 420])).toBe(150);
+});
+
+test.each([
+  [14, 'goal'],
+  [16, 'floor'],
+  [41, '**below the floor**'],
+])("a scan p95 of %i ms beside etcd's 40 ms is judged as %s", (p95Ms, verdict) => {
+  const result = { perSecond: 500, p50Ms: 5, p95Ms: 40, p99Ms: 50, maxMs: 60, errors: {} };
+  const table = renderYcsb({
+    ...{ machine: {}, baseline: { syncMs: 0.2, busyPercent: 0 }, versions: {}, skipped: [], failures: [] },
+    plan: { rows: ['scan-rate'], stores: ['nori', 'etcd'], records: 100_000, nodeFlags: {} },
+    results: { nori: { 'scan-rate': { ...result, p95Ms } }, etcd: { scan: result, 'scan-rate': result } },
+  });
+  expect(table).toContain('at 250/s');
+  expect(table).toContain(`| 1 x | 0.5 x and 15 ms | ${verdict} |`);
+});
+
 test('the table judges both parts of the load together, and shows failed puts', () => {
   const part = (count: number, seconds: number, maxMs: number, errors: object) => ({
     ...{ count, attempts: count, seconds, maxMs, errors },
-    ...{ p50Ms: 5, p99Ms: 20, windows: [], serverCpuMicros: 50, generatorCpuMicros: 5 },
+    ...{ p50Ms: 5, p95Ms: 10, p99Ms: 20, windows: [], serverCpuMicros: 50, generatorCpuMicros: 5 },
   });
   const table = renderYcsb({
     machine: {},

@@ -38,7 +38,7 @@ const collect = async (generator, servers, onMeasuring) => {
     const message = JSON.parse(line);
     if (message.event === 'measuring') {
       readCpu = watchCpu(processes);
-      onMeasuring?.();
+      onMeasuring?.(generator);
     } else if (message.event === 'measured') cpu = readCpu();
     else result = message.result;
   });
@@ -50,7 +50,7 @@ const collect = async (generator, servers, onMeasuring) => {
 /**
  * Runs a generator to its end. Rejects as soon as a server exits.
  * @param command the program and its arguments
- * @param onMeasuring called when the measurement window begins
+ * @param onMeasuring called with the generator's process when the measurement window begins
  * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
  */
 export const runGenerator = async (command, servers, onMeasuring) => {

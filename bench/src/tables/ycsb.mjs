@@ -1,8 +1,9 @@
 // The `ycsb` table: its lines, their targets, and its Markdown form. bench/README.md describes the rows.
 import { factor, mebibytes, microseconds, perSecond, seconds } from '../figures.mjs';
 import { busyLine, grid, machineLine, verdictOf } from '../report.mjs';
+import { pairedCount } from '../ycsb/paired-load.mjs';
 import { WRONG } from '../ycsb/records.mjs';
-import { largeCount, smallCount } from '../ycsb/scenarios.mjs';
+import { largeCount, longCount, scanRateOf, smallCount } from '../ycsb/scenarios.mjs';
 
 const NONE = '–';
 
@@ -29,11 +30,21 @@ const beside = (row, what, floor, goal) => ({
   relativeTo: (figureOf) => figureOf('etcd', row),
 });
 
+const P95 = { figure: ({ p95Ms }) => p95Ms, format: latency, smallerIsBetter: true };
+const PAIRED = {
+  ...RATE,
+  row: 'load-paired',
+  withLatency: false,
+  relativeTo: (figureOf) => figureOf('previous', 'load-paired'),
+};
+const LONG = { ...RATE, row: 'long-scan' };
+const withValues = (figureOf) => figureOf('nori', 'long-scan-values');
+
 /**
  * Each line shows `figure` of the result named `from`, which defaults to `row`. If `relativeTo` returns another
- * figure, the targets apply to the ratio of the two.
+ * figure, the targets apply to the ratio of the two. With `goalMs`, the goal also limits the figure itself.
  */
-const linesOf = (plan) => [
+const linesOf = (plan, results) => [
   beside('load', `load of ${number(plan.records)} records`, 4, 8),
   {
     ...beside('load', '… slowest put', 1, 0.3),
@@ -43,14 +54,29 @@ const linesOf = (plan) => [
     smallerIsBetter: true,
   },
   { ...FAILED, row: 'load', what: '… failed puts' },
-  beside('get', 'uniform gets right after the load', 4, 10),
-  beside('scan-small', `50-key scans, ${number(smallCount(plan))} records`, 0.7, 2),
-  beside('scan', `50-key scans, ${number(plan.records)} records`, 0.7, 2),
+  {
+    ...PAIRED,
+    what: `load of ${number(pairedCount(plan))} records; ratio to the previous build`,
+    floor: 0.93,
+    goal: 1,
+  },
+  { ...PAIRED, what: '… server CPU per put', figure: ({ serverCpuMicros }) => serverCpuMicros, format: microseconds },
+  beside('get', 'uniform gets right after the load', 2, 4),
+  beside('scan-small', `50-key scans, ${number(smallCount(plan))} records`, 0.7, 1.2),
+  beside('scan', `50-key scans, ${number(plan.records)} records`, 0.8, 1.5),
+  {
+    ...beside('scan-rate', `p95 of those scans at ${scanRateOf(plan, results) ?? NONE}/s`, 1, 0.5),
+    ...P95,
+    goalMs: 15,
+  },
+  { ...LONG, from: 'long-scan-values', what: `one scan of ${number(longCount(plan))} keys: keys per second` },
+  { ...LONG, what: '… keys only; ratio to the scan with values', relativeTo: withValues, floor: 4, goal: 10 },
+  { ...LONG, from: 'long-scan-count', what: '… count; the same ratio', relativeTo: withValues },
   beside('a', 'A: 50 % gets, 50 % updates', 3, 8),
   beside('b', 'B: 95 % gets, 5 % updates', 3, 8),
   beside('c', 'C: gets only', 3, 8),
   beside('d', 'D: 95 % gets of recent records, 5 % inserts', 3, 8),
-  beside('e', 'E: 95 % scans of 1 to 100 keys, 5 % inserts'),
+  beside('e', 'E: 95 % scans of 1 to 100 keys, 5 % inserts', 0.7, 1.2),
   beside('f', 'F: 50 % gets, 50 % read-modify-writes', 3, 8),
   { ...RATE, row: 'slow-disk', from: 'slow-disk-1', what: 'one node, 1 ms disk reads: gets, one caller' },
   { ...beside('slow-disk', '… 64 callers; ratio to one caller', 8, 40), relativeTo: oneCaller },
@@ -92,7 +118,7 @@ const linesOf = (plan) => [
 ];
 
 const cellsOf = (line, { plan, results }) => {
-  const { row, from = row, figure, format, relativeTo, floor, goal } = line;
+  const { row, from = row, figure, format, relativeTo, floor, goal, goalMs } = line;
   const figureOf = (store, name) => results[store]?.[name] && figure(results[store][name], results[store]);
   const storeCells = (store) => {
     const result = results[store]?.[from];
@@ -109,7 +135,8 @@ const cellsOf = (line, { plan, results }) => {
     if (own === undefined) return verdictOf({});
     if (hasWrongReads(results.nori[from])) return '**wrong reads**';
     if (floor === undefined || (relativeTo && ratio === undefined)) return NONE;
-    return verdictOf({ ...line, figure: ratio ?? own });
+    const reached = verdictOf({ ...line, figure: ratio ?? own });
+    return reached === 'goal' && own > goalMs ? 'floor' : reached;
   };
   return [
     line.what.startsWith('…') ? '' : `\`${row}\``,
@@ -117,7 +144,7 @@ const cellsOf = (line, { plan, results }) => {
     ...plan.stores.flatMap(storeCells),
     ratio === undefined ? '' : factor(ratio),
     target(floor),
-    target(goal),
+    goalMs === undefined ? target(goal) : `${target(goal)} and ${goalMs} ms`,
     verdict(),
   ];
 };
@@ -126,8 +153,9 @@ const cellsOf = (line, { plan, results }) => {
 export const describeResult = (result) => {
   const { serverCpuMicros, generatorCpuMicros, peakResidentMib, blockReads, clients } = result;
   return [
-    `${rate(result.perSecond)}, p50 ${latency(result.p50Ms)}, p99 ${latency(result.p99Ms)}, ` +
-      `max ${latency(result.maxMs)}`,
+    `${rate(result.perSecond)}, p50 ${latency(result.p50Ms)}, p95 ${latency(result.p95Ms)}, ` +
+      `p99 ${latency(result.p99Ms)}, max ${latency(result.maxMs)}`,
+    result.warmedUp !== undefined && `warm-up of ${number(result.warmedUp)} operations`,
     serverCpuMicros !== undefined &&
       `CPU per operation: servers ${microseconds(serverCpuMicros)}, generator ${microseconds(generatorCpuMicros)}`,
     peakResidentMib !== undefined && `peak resident ${mebibytes(peakResidentMib)}`,
@@ -135,6 +163,7 @@ export const describeResult = (result) => {
     Number.isFinite(blockReads) &&
       `${(blockReads / result.attempts).toFixed(2)} block reads per operation, ` +
         `${mebibytes(result.compactedBytes / 2 ** 20)} compacted, ${result.stalls} write stalls`,
+    result.warmedBytes > 0 && `${mebibytes(result.warmedBytes / 2 ** 20)} read to warm the page cache`,
     clients !== undefined && `${clients} connections to ${result.toLeader ? 'the leader' : 'all members'}`,
     ...Object.entries(result.errors).map(([name, count]) => `**${name} ${number(count)} times**`),
   ]
@@ -145,9 +174,13 @@ export const describeResult = (result) => {
 /** Renders a report. Rows that have not been measured yet are empty. */
 export const renderYcsb = (report) => {
   const { machine, baseline, plan, versions, results, skipped, failures } = report;
-  const names = { nori: 'NoriKV', etcd: `etcd ${versions.etcd ?? ''}`.trim() };
+  const names = {
+    nori: 'NoriKV',
+    previous: `previous ${versions.previous ?? ''}`.trim(),
+    etcd: `etcd ${versions.etcd ?? ''}`.trim(),
+  };
   const header = plan.stores.flatMap((store) => [names[store], 'p99, max', 'Errors']);
-  const rows = linesOf(plan)
+  const rows = linesOf(plan, results)
     .filter(({ row }) => plan.rows.includes(row))
     .map((line) => cellsOf(line, report));
   const flags = Object.entries(plan.nodeFlags).flat().join(' ');
@@ -156,7 +189,8 @@ export const renderYcsb = (report) => {
   );
   return (
     `${grid(['Row', 'Workload', ...header, 'Ratio', 'Floor', 'Goal', 'Reached'], rows)}\n\n` +
-    `\`npm run bench -- ycsb\`: ${machineLine(machine)}; ${plan.durationS} s after ${plan.warmupS} s of warm-up; ` +
+    `\`npm run bench -- ycsb\`: ${machineLine(machine)}; ` +
+    `${plan.durationS} s after at most ${plan.warmupS} s of warm-up; ` +
     `node flags: ${flags === '' ? 'none' : `\`${flags}\``}${plan.quick ? '; quick mode' : ''}.\n` +
     `Baseline: ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (median before the run).\n` +
     `${[...skipped, ...failures].map((text) => `\n**${text}**\n`).join('')}${busyLine(baseline)}` +

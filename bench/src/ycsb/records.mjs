@@ -63,6 +63,16 @@ export const verifyValue = (id, bytes) => {
   }
 };
 
+/** Throws unless a long scan has returned the key of `id`. Comparing each value would dominate the scan's cost. */
+export const verifyEntry = (id, entry, keysOnly) => {
+  if (idOf(entry.key) !== id) throw wrong('SCAN_GAP');
+  if (!keysOnly && (entry.value.length !== VALUE_BYTES || wordAt(entry.value, 0) !== id)) throw wrong('VALUE');
+};
+
+export const verifyCount = (expected, count) => {
+  if (count !== expected) throw wrong('SCAN_LENGTH');
+};
+
 /** The IDs of the first `count` records, in key order. */
 export const sortedIds = (count) => new Uint32Array(count).map((_, number) => scramble(number)).sort();
 

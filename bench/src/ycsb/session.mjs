@@ -10,7 +10,7 @@ import { cpuMicrosOf } from '../compare.mjs';
 import { peakResidentMibOf } from '../process-stats.mjs';
 import { syncDisks } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
-import { CALLERS, WORKLOADS } from './workloads.mjs';
+import { CALLERS, WARMUP_COUNT, WORKLOADS } from './workloads.mjs';
 
 const GENERATOR = fileURLToPath(new URL('./generator.mjs', import.meta.url));
 /** A large young generation keeps the generator's garbage collection cheap. */
@@ -19,6 +19,7 @@ const GENERATOR_OPTIONS = ['--min-semi-space-size=16', '--max-semi-space-size=32
 const COUNTERS = {
   blockReads: 'norikv_sstable_reads_total',
   compactedBytes: 'norikv_lsm_compaction_written_bytes_total',
+  warmedBytes: 'norikv_lsm_page_cache_warmed_bytes_total',
   stalls: 'norikv_lsm_stalls_total',
 };
 
@@ -32,14 +33,16 @@ const TRIAL_WORKLOADS = {
 };
 
 const sum = (values) => values.reduce((total, value) => total + value, 0);
-const monotonicMicros = () => Number(process.hrtime.bigint() / 1000n);
+export const monotonicMicros = () => Number(process.hrtime.bigint() / 1000n);
 
 /** Tracks how many records the store holds, and adds CPU and memory usage to each job's result. */
-class Session {
+export class Session {
   /** The number of records from `load`. */
   loaded = 0;
   /** The same, plus the inserts of workloads. */
   records = 0;
+  /** The generator of the latest measurement. */
+  #generator;
 
   constructor(cluster, plan) {
     this.cluster = cluster;
@@ -56,7 +59,13 @@ class Session {
   /** Runs a timed workload. */
   mix(workload, row) {
     const { warmupS, durationS } = this.plan;
-    return this.run({ task: 'mix', warmupMs: warmupS * 1000, durationMs: durationS * 1000, ...workload }, row);
+    const timing = { warmupCount: WARMUP_COUNT, warmupMs: warmupS * 1000, durationMs: durationS * 1000 };
+    return this.run({ task: 'mix', ...timing, ...workload }, row);
+  }
+
+  /** Sends a signal to the servers, and to the generator once it is measuring. */
+  signal(name) {
+    for (const each of [...this.cluster.servers, this.#generator]) each?.child.kill(name);
   }
 
   /** @param row the table row that the job measures */
@@ -65,7 +74,8 @@ class Session {
     const command = await this.commandOf({ loaded: this.loaded, records: this.records, ...job }, row);
     const before = await this.counters();
     let fromMicros;
-    const result = await runGenerator(command, servers, () => {
+    const result = await runGenerator(command, servers, (generator) => {
+      this.#generator = generator;
       fromMicros = monotonicMicros();
     });
     const after = await this.counters();
@@ -148,8 +158,9 @@ export const withSession = (store, plan, { nodes, flags, env }, use) =>
       if (store === 'etcd') return await use(new EtcdSession(await openEtcd({ nodes, dir, servers }), plan));
       const execArgv = (name) => (isProfiled ? profilerOptions(plan, name) : []);
       const all = { ...plan.nodeFlags, ...flags };
-      const options = { nodes, dir, servers, root: plan.root, execArgv, flags: Object.entries(all).flat(), env };
-      return await use(new NoriSession(await openNori(options), plan));
+      const root = store === 'previous' ? plan.previous : plan.root;
+      const options = { nodes, dir, servers, root, execArgv, flags: Object.entries(all).flat(), env };
+      return await use(new NoriSession(await openNori(options), { ...plan, root }));
     } finally {
       // Under a profiler, the servers need a clean exit to write their profiles.
       await Promise.all(servers.map((server) => server.end(isProfiled ? 'SIGTERM' : 'SIGKILL')));

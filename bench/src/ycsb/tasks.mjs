@@ -2,13 +2,25 @@
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DISTRIBUTIONS } from './distributions.mjs';
-import { keyOf, newValue, rankOf, scramble, sortedIds, verifyScan, verifyValue } from './records.mjs';
+import {
+  keyOf,
+  newValue,
+  rankOf,
+  scramble,
+  sortedIds,
+  verifyCount,
+  verifyEntry,
+  verifyScan,
+  verifyValue,
+} from './records.mjs';
 
 const PAUSE_AFTER_ERROR_MS = 10;
 /** A failed insert is retried, because later reads expect the record. Every failed attempt counts as an error. */
 const INSERT_ATTEMPTS_MAX = 10;
 const PROBE_PAUSE_MS = 2;
 const READ_BACK_KEYS = 1000;
+/** An open loop abandons its backlog this long after the window. */
+const BACKLOG_MS = 2000;
 
 /**
  * Counts and latencies of one task. Throughput counts the operations that succeeded within the window. Latency covers
@@ -20,9 +32,14 @@ class Tally {
   #attempts = 0;
   #errors = {};
 
-  constructor(warmupMs = 0, durationMs = Number.POSITIVE_INFINITY) {
-    this.fromMs = performance.now() + warmupMs;
+  /** Until `start`, operations belong to the warm-up. */
+  fromMs = Number.POSITIVE_INFINITY;
+  toMs = Number.POSITIVE_INFINITY;
+
+  start(durationMs = Number.POSITIVE_INFINITY) {
+    this.fromMs = performance.now();
     this.toMs = this.fromMs + durationMs;
+    return this;
   }
 
   /** Records an operation that ends now, and returns the time. */
@@ -47,6 +64,7 @@ class Tally {
       perSecond: this.#count / seconds,
       errors: this.#errors,
       p50Ms: at(50),
+      p95Ms: at(95),
       p99Ms: at(99),
       maxMs: this.#histogram.max / 1000,
     };
@@ -79,7 +97,7 @@ const insert = async (client, tally, number) => {
 
 /** Inserts the records from number `from` up to `records`. */
 const load = async (client, { from, records, callers }, tell) => {
-  const tally = new Tally();
+  const tally = new Tally().start();
   let next = from;
   tell('measuring');
   await inParallel(callers, async () => {
@@ -90,9 +108,9 @@ const load = async (client, { from, records, callers }, tell) => {
 };
 
 /** Reads one record from the memtable again and again, to show how long other reads delay a cache hit. */
-const probe = async (client, { fromMs, toMs }, id) => {
+const probe = async (client, { toMs }, id) => {
   await put(client, id);
-  const tally = new Tally(fromMs - performance.now(), toMs - fromMs);
+  const tally = new Tally().start(toMs - performance.now());
   for (let startMs = performance.now(); startMs < toMs; startMs = performance.now()) {
     try {
       verifyValue(id, (await client.get(keyOf(id)))?.value);
@@ -105,13 +123,46 @@ const probe = async (client, { fromMs, toMs }, id) => {
   return tally.summary();
 };
 
-/** A closed loop that draws each operation from `job.shares`. The remaining share is gets. */
+/** Runs `warmupCount` operations in a closed loop, for at most `warmupMs`. Returns how many it ran. */
+const warmUp = async ({ callers, warmupCount, warmupMs }, operate) => {
+  const endMs = performance.now() + warmupMs;
+  let count = 0;
+  await inParallel(callers, async () => {
+    while (count < warmupCount && performance.now() < endMs) {
+      count++;
+      await operate(performance.now());
+    }
+  });
+  return count;
+};
+
+const closedLoop = ({ callers }, { toMs }, operate) =>
+  inParallel(callers, async () => {
+    for (let startMs = performance.now(); startMs < toMs; ) startMs = await operate(startMs);
+  });
+
+/** Times each operation from its scheduled start, so the wait for a timer or for one of `inFlightMax` slots counts. */
+const openLoop = ({ perSecond, durationMs, inFlightMax }, tally, operate) => {
+  const count = Math.floor((perSecond * durationMs) / 1000);
+  let next = 0;
+  return inParallel(inFlightMax, async () => {
+    while (next < count) {
+      const dueMs = tally.fromMs + (next++ * 1000) / perSecond;
+      // Timers can fire up to a millisecond early.
+      while (performance.now() < dueMs) await sleep(Math.ceil(dueMs - performance.now()));
+      if (performance.now() < tally.toMs + BACKLOG_MS) await operate(dueMs);
+      else tally.add(dueMs, { code: 'NOT_STARTED' });
+    }
+  });
+};
+
+/** Draws each operation from `job.shares`; the remaining share is gets. With `job.perSecond`, the loop is open. */
 const mix = async (client, job, tell) => {
   const { update = 0, readModifyWrite = 0, insert: inserts = 0, scan: scans = 0 } = job.shares;
   const ids = scans > 0 ? sortedIds(job.records) : undefined;
   const counts = { loaded: job.loaded, acknowledged: job.records };
   const draw = DISTRIBUTIONS[job.distribution](counts, Math.random);
-  const tally = new Tally(job.warmupMs, job.durationMs);
+  const tally = new Tally();
   const finished = new Set();
   let next = job.records;
 
@@ -123,45 +174,80 @@ const mix = async (client, job, tell) => {
     while (finished.delete(counts.acknowledged)) counts.acknowledged++;
   };
   const scanLength = () => job.scanMin + Math.floor(Math.random() * (job.scanMax - job.scanMin + 1));
-  const call = async () => {
-    for (let startMs = performance.now(); startMs < tally.toMs; ) {
-      const choice = Math.random();
-      if (choice < inserts) {
-        await insertNext();
-        startMs = performance.now();
-        continue;
+  /** Returns the time at which the caller may continue. */
+  const operate = async (startMs) => {
+    const choice = Math.random();
+    if (choice < inserts) {
+      await insertNext();
+      return performance.now();
+    }
+    const id = scramble(draw());
+    try {
+      if (choice < inserts + update) await put(client, id);
+      else if (choice < inserts + update + scans) await scan(client, ids, rankOf(ids, id), scanLength());
+      else {
+        verifyValue(id, (await client.get(keyOf(id)))?.value);
+        if (choice < inserts + update + scans + readModifyWrite) await put(client, id);
       }
-      const id = scramble(draw());
-      try {
-        if (choice < inserts + update) await put(client, id);
-        else if (choice < inserts + update + scans) await scan(client, ids, rankOf(ids, id), scanLength());
-        else {
-          verifyValue(id, (await client.get(keyOf(id)))?.value);
-          if (choice < inserts + update + scans + readModifyWrite) await put(client, id);
-        }
-        startMs = tally.add(startMs);
-      } catch (error) {
-        tally.add(startMs, error);
-        await sleep(PAUSE_AFTER_ERROR_MS);
-        startMs = performance.now();
-      }
+      return tally.add(startMs);
+    } catch (error) {
+      tally.add(startMs, error);
+      await sleep(PAUSE_AFTER_ERROR_MS);
+      return performance.now();
     }
   };
-  const announce = async () => {
-    await sleep(tally.fromMs - performance.now());
-    tell('measuring');
-    await sleep(tally.toMs - performance.now());
-    tell('measured');
+
+  const warmedUp = await warmUp(job, operate);
+  tell('measuring');
+  tally.start(job.durationMs);
+  const [probed] = await Promise.all([
+    job.withProbe ? probe(client, tally, scramble(0)) : undefined,
+    sleep(job.durationMs).then(() => tell('measured')),
+    (job.perSecond === undefined ? closedLoop : openLoop)(job, tally, operate),
+  ]);
+  return { ...tally.summary(), records: next, warmedUp, probe: probed };
+};
+
+/**
+ * One caller reads the first `keys` keys: once as a warm-up, and then repeatedly for at least `durationMs`. `mode` is
+ * `values`, `keys` or `count`. Latencies and errors are per pass; `count` and `perSecond` are keys.
+ */
+const longScan = async (client, { records, keys, mode, durationMs }, tell) => {
+  if (mode !== 'values' && client.count === undefined) return { records, isUnsupported: true };
+  const ids = sortedIds(records);
+  const range = { gte: Buffer.from(keyOf(ids[0])), lte: Buffer.from(keyOf(ids[keys - 1])) };
+  const keysOnly = mode === 'keys';
+  const tally = new Tally();
+  const iterate = async () => {
+    let rank = 0;
+    for await (const entry of client.scan(keysOnly ? { ...range, keysOnly } : range)) {
+      verifyEntry(ids[rank++], entry, keysOnly);
+    }
+    return rank;
   };
-  const probing = job.withProbe ? probe(client, tally, scramble(0)) : undefined;
-  const [probed] = await Promise.all([probing, inParallel(job.callers, call), announce()]);
-  return { ...tally.summary(), records: next, probe: probed };
+  const pass = async () => {
+    const startMs = performance.now();
+    try {
+      verifyCount(keys, await (mode === 'count' ? client.count(range) : iterate()));
+      tally.add(startMs);
+    } catch (error) {
+      tally.add(startMs, error);
+    }
+  };
+  await pass();
+  tell('measuring');
+  tally.start();
+  do await pass();
+  while (performance.now() < tally.fromMs + durationMs);
+  tell('measured');
+  const { count, attempts, perSecond, ...summary } = tally.summary();
+  return { ...summary, count: count * keys, attempts: attempts * keys, perSecond: perSecond * keys, records };
 };
 
 /** Scans and verifies all records. Latencies and errors are per scan; `count` and `perSecond` are records. */
 const readBack = async (client, { records, callers }, tell) => {
   const ids = sortedIds(records);
-  const tally = new Tally();
+  const tally = new Tally().start();
   let next = 0;
   let count = 0;
   tell('measuring');
@@ -186,4 +272,4 @@ const readBack = async (client, { records, callers }, tell) => {
 };
 
 /** Each takes a client, a job, and a function that reports the start and end of the measurement window. */
-export const TASKS = { load, mix, 'read-back': readBack };
+export const TASKS = { load, mix, 'long-scan': longScan, 'read-back': readBack };

@@ -3,6 +3,11 @@
 export const CALLERS = 512;
 export const SCAN_CALLERS = 16;
 
+/** Operations before the measurement. A count gives the caches and compilers of a slow and a fast store equal work. */
+export const WARMUP_COUNT = 100_000;
+
+const scans = { callers: SCAN_CALLERS, like: 'scan', warmupCount: 5000 };
+const scan = { ...scans, shares: { scan: 1 }, scanMin: 50, scanMax: 50, distribution: 'uniform' };
 const zipfian = { distribution: 'zipfian', callers: CALLERS };
 
 /**
@@ -11,18 +16,13 @@ const zipfian = { distribution: 'zipfian', callers: CALLERS };
  */
 export const WORKLOADS = {
   get: { shares: {}, distribution: 'uniform', callers: CALLERS, like: 'get' },
-  scan: { shares: { scan: 1 }, scanMin: 50, scanMax: 50, distribution: 'uniform', callers: SCAN_CALLERS, like: 'scan' },
+  scan,
+  // The scenario adds `perSecond`. Only the generator is new, because `scan` has just warmed up the servers.
+  'scan-rate': { ...scan, warmupCount: 2000, inFlightMax: 256 },
   a: { ...zipfian, shares: { update: 0.5 }, like: 'put' },
   b: { ...zipfian, shares: { update: 0.05 }, like: 'get' },
   c: { ...zipfian, shares: {}, like: 'get' },
   f: { ...zipfian, shares: { readModifyWrite: 0.5 }, like: 'put' },
   d: { shares: { insert: 0.05 }, distribution: 'latest', callers: CALLERS, like: 'get' },
-  e: {
-    ...zipfian,
-    shares: { scan: 0.95, insert: 0.05 },
-    scanMin: 1,
-    scanMax: 100,
-    callers: SCAN_CALLERS,
-    like: 'scan',
-  },
+  e: { ...zipfian, ...scans, shares: { scan: 0.95, insert: 0.05 }, scanMin: 1, scanMax: 100 },
 };

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -12,13 +13,18 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const insertAttemptsMax = 10
+const (
+	insertAttemptsMax = 10
+	// An open loop abandons its backlog this long after the window.
+	backlog = 2 * time.Second
+)
 
 type ycsbJob struct {
-	From, Loaded, Records int
-	Distribution          string
-	ScanMin, ScanMax      int
-	Shares                struct{ Update, ReadModifyWrite, Insert, Scan float64 }
+	From, Loaded, Records    int
+	Distribution             string
+	ScanMin, ScanMax         int
+	WarmupCount, InFlightMax int
+	Shares                   struct{ Update, ReadModifyWrite, Insert, Scan float64 }
 }
 
 // One of the concurrent callers, with its own results.
@@ -30,8 +36,7 @@ type caller struct {
 }
 
 // Runs and records one operation. Failed operations count towards latency, and errors during the warm-up count too.
-func (c *caller) timed(operation func(context.Context) error) bool {
-	start := time.Now()
+func (c *caller) timed(start time.Time, operation func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 	err := operation(ctx)
 	cancel()
@@ -81,15 +86,15 @@ func (c *caller) scan(ctx context.Context, ids []uint32, id uint32, limit int) e
 
 func (c *caller) insert(number int) {
 	for range insertAttemptsMax {
-		if c.timed(func(ctx context.Context) error { return c.put(ctx, scramble(number)) }) {
+		if c.timed(time.Now(), func(ctx context.Context) error { return c.put(ctx, scramble(number)) }) {
 			return
 		}
 	}
 }
 
 // Runs all callers to their end, and returns their results.
-func runCallers(j job, clients []connection, w window, run func(*caller)) (records []*record, attempts int) {
-	callers := make([]*caller, j.Callers)
+func runCallers(count int, clients []connection, w window, run func(*caller)) (records []*record, attempts int) {
+	callers := make([]*caller, count)
 	var group sync.WaitGroup
 	for at := range callers {
 		callers[at] = &caller{record: newRecord(), client: clients[at%len(clients)].etcd, window: w}
@@ -103,10 +108,10 @@ func runCallers(j job, clients []connection, w window, run func(*caller)) (recor
 	return records, attempts
 }
 
-func emitYcsbResult(records []*record, duration time.Duration, attempts, stored int) {
+func ycsbResult(records []*record, duration time.Duration, attempts, stored int) map[string]any {
 	result := summarize(records, duration)
 	result["seconds"], result["attempts"], result["records"] = duration.Seconds(), attempts, stored
-	emitResult(result)
+	return result
 }
 
 func ycsbLoad(j job) {
@@ -115,14 +120,14 @@ func ycsbLoad(j job) {
 	next.Store(int64(j.From))
 	start := time.Now()
 	emit(map[string]any{"event": "measuring"})
-	records, attempts := runCallers(j, clients, window{start, start.AddDate(1, 0, 0)}, func(c *caller) {
+	records, attempts := runCallers(j.Callers, clients, window{start, start.AddDate(1, 0, 0)}, func(c *caller) {
 		for number := int(next.Add(1)) - 1; number < j.Records; number = int(next.Add(1)) - 1 {
 			c.insert(number)
 		}
 	})
 	duration := time.Since(start)
 	emit(map[string]any{"event": "measured"})
-	emitYcsbResult(records, duration, attempts, j.Records)
+	emitResult(ycsbResult(records, duration, attempts, j.Records))
 }
 
 // Assigns record numbers to inserts. Reads only choose records below the lowest insert in flight.
@@ -143,6 +148,46 @@ func (counter *insertCounter) insert(c *caller) {
 	}
 }
 
+// Performs one operation, timed from `start`.
+type operator func(c *caller, start time.Time)
+
+// Runs WarmupCount operations in a closed loop, for at most WarmupMs. Its records hold only errors.
+func warmUp(j job, clients []connection, operate operator) (records []*record, attempts int) {
+	end := time.Now().Add(time.Duration(j.WarmupMs) * time.Millisecond)
+	never := end.AddDate(1, 0, 0)
+	var started atomic.Int64
+	return runCallers(j.Callers, clients, window{never, never}, func(c *caller) {
+		for int(started.Add(1)) <= j.WarmupCount && time.Now().Before(end) {
+			operate(c, time.Now())
+		}
+	})
+}
+
+func closedLoop(j job, clients []connection, w window, operate operator) (records []*record, attempts int) {
+	return runCallers(j.Callers, clients, w, func(c *caller) {
+		for start := time.Now(); start.Before(w.to); start = time.Now() {
+			operate(c, start)
+		}
+	})
+}
+
+// Times each operation from its scheduled start, so the wait for a timer or for one of InFlightMax slots counts.
+func openLoop(j job, clients []connection, w window, operate operator) (records []*record, attempts int) {
+	count := int64(j.PerSecond * float64(j.DurationMs) / 1000)
+	var next atomic.Int64
+	return runCallers(j.InFlightMax, clients, w, func(c *caller) {
+		for number := next.Add(1) - 1; number < count; number = next.Add(1) - 1 {
+			due := w.from.Add(time.Duration(float64(number) / j.PerSecond * float64(time.Second)))
+			time.Sleep(time.Until(due))
+			if time.Since(w.to) < backlog {
+				operate(c, due)
+			} else {
+				c.timed(due, func(context.Context) error { return errors.New("NOT_STARTED") })
+			}
+		}
+	})
+}
+
 func ycsbMix(j job) {
 	shares := j.Shares
 	var ids []uint32
@@ -154,30 +199,37 @@ func ycsbMix(j job) {
 	inserts.acknowledged.Store(int64(j.Records))
 	draw := distribution(j.Distribution, j.Loaded, func() int { return int(inserts.acknowledged.Load()) })
 	clients := connect(j, false)
-	w := planned(j)
-	announce(w)
-	records, attempts := runCallers(j, clients, w, func(c *caller) {
-		for time.Now().Before(w.to) {
-			choice := rand.Float64()
-			if choice < shares.Insert {
-				inserts.insert(c)
-				continue
-			}
-			id := scramble(draw())
-			c.timed(func(ctx context.Context) error {
-				switch {
-				case choice < shares.Insert+shares.Update:
-					return c.put(ctx, id)
-				case choice < shares.Insert+shares.Update+shares.Scan:
-					return c.scan(ctx, ids, id, j.ScanMin+rand.IntN(j.ScanMax-j.ScanMin+1))
-				}
-				err := c.get(ctx, id)
-				if err == nil && choice < shares.Insert+shares.Update+shares.Scan+shares.ReadModifyWrite {
-					return c.put(ctx, id)
-				}
-				return err
-			})
+	operate := func(c *caller, start time.Time) {
+		choice := rand.Float64()
+		if choice < shares.Insert {
+			inserts.insert(c)
+			return
 		}
-	})
-	emitYcsbResult(records, w.to.Sub(w.from), attempts, int(inserts.next.Load()))
+		id := scramble(draw())
+		c.timed(start, func(ctx context.Context) error {
+			switch {
+			case choice < shares.Insert+shares.Update:
+				return c.put(ctx, id)
+			case choice < shares.Insert+shares.Update+shares.Scan:
+				return c.scan(ctx, ids, id, j.ScanMin+rand.IntN(j.ScanMax-j.ScanMin+1))
+			}
+			err := c.get(ctx, id)
+			if err == nil && choice < shares.Insert+shares.Update+shares.Scan+shares.ReadModifyWrite {
+				return c.put(ctx, id)
+			}
+			return err
+		})
+	}
+	warmup, warmedUp := warmUp(j, clients, operate)
+	loop := closedLoop
+	if j.PerSecond > 0 {
+		loop = openLoop
+	}
+	start, duration := time.Now(), time.Duration(j.DurationMs)*time.Millisecond
+	w := window{start, start.Add(duration)}
+	announce(w)
+	records, attempts := loop(j, clients, w, operate)
+	result := ycsbResult(append(records, warmup...), duration, attempts+warmedUp, int(inserts.next.Load()))
+	result["warmedUp"] = warmedUp
+	emitResult(result)
 }

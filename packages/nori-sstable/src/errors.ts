@@ -14,6 +14,7 @@ export const SSTABLE_ERROR_CODES = [
   'SSTABLE_LIMIT_EXCEEDED',
   'SSTABLE_INVALID_OPTION',
   'SSTABLE_CLOSED',
+  'SSTABLE_INVALID_KEY_FILE',
 ] as const;
 
 /** The README explains each code and its remedy. */

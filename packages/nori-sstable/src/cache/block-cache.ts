@@ -1,8 +1,10 @@
 import { SSTableError } from '../errors.js';
 import { DataBlock } from '../format/data-block.js';
+import type { KeyBlock } from '../keys/key-block.js';
 import { sharedMemory } from '../shared-memory.js';
 import { type Cacheable, CacheUnit, type SlotArray, UNIT_OVERHEAD_BYTES } from './cache-unit.js';
 import { copyEntryIndex, prepareEntryIndex, writeEntryIndex } from './entry-index.js';
+import { KeyBlockClock, type KeyBlockSlots } from './key-block-clock.js';
 
 const SLAB_BYTES_MAX = 64 * 1024;
 const SLAB_BYTES_MIN = 1024;
@@ -19,6 +21,10 @@ const SWEEP_ON_INSERT = 64;
 const SLOT_BYTES = 12;
 /** Pinned memory never shrinks the cache below this share of its configured size. */
 const SHARE_MIN = 1 / 8;
+/** The share of the cache that key blocks may take. */
+const KEY_SHARE_MAX = 1 / 2;
+/** If the tables exceed the cache, a scanned block is admitted on its second miss within at most this many misses. */
+const SCAN_WINDOW_MISSES = 8192;
 
 /** A unit filled with blocks from front to back. Its cost includes an extra 1/16 for their objects. */
 class Slab extends CacheUnit {
@@ -52,6 +58,8 @@ export interface BlockCacheStats {
   readonly blocks: number;
   /** Cache memory, including overhead. Never exceeds `bytesMax`. */
   readonly bytes: number;
+  /** The part of `bytes` that holds blocks of key files. */
+  readonly keyBytes: number;
   /** The current limit. See `totalBytesMax` of the constructor. */
   readonly bytesMax: number;
   /** Memory that open tables pin outside the cache: top-level index, filter and properties. Not part of `bytes`. */
@@ -74,6 +82,8 @@ export interface BlockCacheStats {
  * 3. Eviction (CLOCK). The front unit is removed and its referenced members are requeued. At most half of a slab's
  *    blocks, rounded up, are copied forward, so eviction makes progress.
  *
+ * Blocks of key files are always admitted, and take up to half of the cache. Data blocks never evict them.
+ *
  * Invariants:
  * - Cache memory never exceeds `bytesMax`, which falls as open tables pin more of `totalBytesMax`.
  * - Slab memory is never reused. A value stays valid after eviction, and keeps its slab from being collected.
@@ -81,7 +91,9 @@ export interface BlockCacheStats {
 export class BlockCache {
   readonly #configuredBytes: number;
   readonly #totalBytesMax: number;
+  /** The limit for the queue: what the key blocks leave. */
   #bytesMax: number;
+  readonly #keys = new KeyBlockClock();
   #pinnedBytes = 0;
   /** Data blocks of all open tables. */
   #slots = 0;
@@ -129,7 +141,24 @@ export class BlockCache {
   pin(bytes: number, blocks: number): void {
     this.#pinnedBytes += bytes;
     this.#slots += blocks;
-    const target = this.#targetBytes();
+    this.#keys.shrinkTo(this.#targetBytes() * KEY_SHARE_MAX);
+    this.#resize();
+  }
+
+  /** @internal */
+  insertKeyBlock(slots: KeyBlockSlots, slot: number, block: KeyBlock): void {
+    this.#keys.insert(slots, slot, block, this.#targetBytes() * KEY_SHARE_MAX);
+    this.#resize();
+  }
+
+  /** Drops the blocks of a closed key file. @internal */
+  removeKeyBlocks(slots: KeyBlockSlots): void {
+    for (const block of slots) if (block !== undefined) this.#keys.remove(block);
+    this.#resize();
+  }
+
+  #resize(): void {
+    const target = this.#targetBytes() - this.#keys.bytes;
     // Shrink by a slab at a time, because an eviction evicts recursively until its survivors fit.
     do {
       this.#bytesMax = Math.max(target, this.#bytesMax - SLAB_BYTES_MAX);
@@ -147,11 +176,26 @@ export class BlockCache {
     if (bytes > this.#bytesMax) return false;
     const roomBytes = Math.max(bytes, this.#slabBytes) + UNIT_OVERHEAD_BYTES + BLOCK_OVERHEAD_BYTES;
     if (this.#bytes + roomBytes <= this.#bytesMax) return true;
+    return this.#missedWithin(slots, slot, Math.max(this.#blocks, 2 * SLAB_PARTS_MIN));
+  }
+
+  /**
+   * As `admits`, for a block that a scan has read through a key file. It needs a second miss even while there is room,
+   * because filling a large cache with blocks that are not read again costs many garbage collections.
+   * @internal
+   */
+  admitsScanned(slots: SlotArray<Cacheable>, slot: number, bytes: number): boolean {
+    const capacity = this.#bytesMax / (bytes + BLOCK_OVERHEAD_BYTES);
+    const window = this.#slots <= capacity ? Number.POSITIVE_INFINITY : Math.min(capacity, SCAN_WINDOW_MISSES);
+    return capacity >= 1 && this.#missedWithin(slots, slot, window);
+  }
+
+  #missedWithin(slots: SlotArray<Cacheable>, slot: number, window: number): boolean {
     const misses = (slots.misses ??= new Uint32Array(slots.items.length));
     const last = misses[slot]!;
     const now = (this.#fullMisses = (this.#fullMisses + 1) >>> 0);
     misses[slot] = now;
-    return last !== 0 && now - last <= Math.max(this.#blocks, 2 * SLAB_PARTS_MIN);
+    return last !== 0 && now - last <= window;
   }
 
   /** Inserts a copy of `source` and returns it, or undefined if it is larger than the cache. @internal */
@@ -191,8 +235,9 @@ export class BlockCache {
       indexMisses: this.indexMisses,
       evictions: this.#evictions,
       blocks: this.#blocks,
-      bytes: this.#bytes,
-      bytesMax: this.#bytesMax,
+      bytes: this.#bytes + this.#keys.bytes,
+      keyBytes: this.#keys.bytes,
+      bytesMax: this.#bytesMax + this.#keys.bytes,
       pinnedBytes: this.#pinnedBytes,
     };
   }

@@ -14,7 +14,7 @@ export interface Cacheable {
 /** The cached items of one table or index partition, by block number. */
 export class SlotArray<T extends Cacheable> {
   readonly items: (T | undefined)[];
-  /** For each slot, the cache's miss counter at its last miss while the cache was full. 0 means never. */
+  /** For each slot, the cache's miss counter at its last miss that was not admitted at once. 0 means never. */
   misses: Uint32Array | undefined = undefined;
   isClosed = false;
 

@@ -93,6 +93,13 @@ export class IndexBuilder {
     return upper.build();
   }
 
+  /** After the index was built: the number of the first block of each partition, or `[0]` for a single level. */
+  get partStarts(): number[] {
+    const starts = [0];
+    if (this.isLarge) for (const { count } of this.#partitions.slice(0, -1)) starts.push(starts.at(-1)! + count);
+    return starts;
+  }
+
   #endPartition(): void {
     const partition = { start: this.#partitionStart, end: this.#length, count: this.#partitionCount };
     this.#partitions.push({ ...partition, key: this.#lastKey, seq: this.#lastSeq });

@@ -123,6 +123,11 @@ export class SSTableReader {
     return new SSTableReader(new TableFile(file, metadata, options), options.fs);
   }
 
+  /** For its key file. @internal */
+  get file(): TableFile {
+    return this.#table;
+  }
+
   get path(): string {
     return this.#table.path;
   }

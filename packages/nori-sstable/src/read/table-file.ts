@@ -91,6 +91,10 @@ export class TableFile implements BlockFile {
     );
   }
 
+  get cache(): BlockCache | undefined {
+    return this.#cache;
+  }
+
   /** The part that would contain (key, seq), or `partCount` if all parts end before it. */
   findPart(key: Uint8Array, seq: number): number {
     return this.#single === undefined ? this.metadata.index.find(key, seq) : 0;
@@ -213,6 +217,15 @@ export class TableFile implements BlockFile {
     this.#countMiss();
     const block = this.decodeBlock(part, i, bytes);
     return (fillCache ? this.#admitted(block, part, p, i) : undefined) ?? block;
+  }
+
+  /** Counts the miss of a block that a `ValueRead` has decoded. Returns the cached copy if it is admitted. */
+  scannedBlock(block: DataBlock, part: IndexBlock, p: number, i: number, fillCache: boolean): DataBlock {
+    this.#countMiss();
+    const cache = this.#cache;
+    if (cache === undefined || !fillCache) return block;
+    const slots = (this.#blockSlots[p] ??= new SlotArray<DataBlock>(part.count));
+    return (cache.admitsScanned(slots, i, block.size) ? cache.insertBlock(slots, i, block) : undefined) ?? block;
   }
 
   // Offers `block` to the cache, and returns the cached copy if it is admitted.

@@ -1,5 +1,5 @@
 // Loads and verifies the metadata that an open table pins: footer, properties, filter and top-level index.
-import { codecFor } from 'nori-io';
+import { codecFor, readU32LE } from 'nori-io';
 import { damagedPart, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, unsupportedCompression } from '../format/block-contents.js';
 import { BloomFilter } from '../format/bloom-filter.js';
@@ -28,6 +28,19 @@ export interface ReadRequest {
   readonly length: number;
 }
 
+/** The CRCs in the trailers of a table's metadata blocks. `filter` is 0 if there is none. */
+export interface MetadataChecksums {
+  readonly index: number;
+  readonly properties: number;
+  readonly filter: number;
+}
+
+/** Collects them from `bytes`, which holds the file from offset `start`. */
+export function checksumsOf(footer: Omit<Footer, 'tailStart'>, bytes: Uint8Array, start: number): MetadataChecksums {
+  const of = (block?: BlockHandle): number => (block ? readU32LE(bytes, block.offset - start + block.size + 1) : 0);
+  return { index: of(footer.index), properties: of(footer.properties), filter: of(footer.filter) };
+}
+
 /** The pinned metadata of an open table. */
 export interface TableMetadata {
   readonly footer: Footer;
@@ -37,6 +50,8 @@ export interface TableMetadata {
   readonly filter: BloomFilter | undefined;
   /** Why the table's filter is not used, if it is corrupt. */
   readonly filterProblem?: SSTableError | undefined;
+  /** Undefined if the metadata comes from a layout. */
+  readonly checksums?: MetadataChecksums;
   /** Total memory use. */
   readonly memoryBytes: number;
 }
@@ -128,7 +143,7 @@ function decodeTail(path: string, fileBytes: number, footer: Footer, tail: Uint8
     } else if (decoded !== 'unknown') filter = decoded;
   }
   const memoryBytes = index.memoryBytes + (filter ? footer.filter!.size : 0) + footer.properties.size;
-  return { footer, properties, index, filter, filterProblem, memoryBytes };
+  return { footer, properties, index, filter, filterProblem, checksums: checksumsOf(footer, tail, start), memoryBytes };
 }
 
 function boundsOf(footer: Footer, properties: TableProperties): IndexBounds {

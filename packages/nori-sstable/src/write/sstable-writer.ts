@@ -17,6 +17,8 @@ import { type BlockHandle, encodeFooter } from '../format/footer.js';
 import { IndexBuilder } from '../format/index-block.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
 import { encodeProperties } from '../format/properties-block.js';
+import { KeyCollector } from '../keys/key-collector.js';
+import { checksumsOf } from '../read/table-metadata.js';
 import type { EntryKind, TableProperties } from '../types.js';
 import { TableOutput } from './table-output.js';
 import { resolveWriterOptions, type SSTableWriterOptions, type WriterSettings } from './writer-options.js';
@@ -50,6 +52,7 @@ export class SSTableWriter {
   readonly #isSync: boolean;
   readonly #index: IndexBuilder;
   readonly #filter: BloomFilterBuilder | undefined;
+  readonly #keyFile: KeyCollector | undefined;
   readonly #hash = new KeyHash();
   #isFileClosed = false;
   #state: 'open' | 'finishing' | 'finished' | 'abandoned' = 'open';
@@ -85,6 +88,8 @@ export class SSTableWriter {
     this.#output = new TableOutput(file, isSync);
     this.#index = new IndexBuilder(settings.indexPartitionBytes);
     if (settings.bloomBitsPerKey > 0) this.#filter = new BloomFilterBuilder(settings.bloomBitsPerKey);
+    const { fs, keyFile } = options;
+    this.#keyFile = keyFile && new KeyCollector(fs, keyFile.path, keyFile.entryBytesMin ?? 0);
   }
 
   /**
@@ -169,6 +174,7 @@ export class SSTableWriter {
     }
     if (this.#blockEntries === 0) this.#blockStart = this.#output.length;
     if (isRestart) this.#addRestart();
+    if (this.#keyFile?.encoder !== undefined) this.#collectKey(key, seq, kind, expiresAtMs, valueLength);
 
     const output = this.#output;
     output.reserve(ENTRY_HEADER_BYTES_MAX + keyLength + valueLength);
@@ -190,6 +196,18 @@ export class SSTableWriter {
     return at + keyLength - shared;
   }
 
+  #collectKey(key: Uint8Array, seq: number, kind: EntryKind, expiresAtMs: number, valueLength: number): void {
+    const encoder = this.#keyFile!.encoder!;
+    const { entry } = encoder;
+    entry.seq = seq;
+    entry.kind = kind;
+    entry.expiresAtMs = expiresAtMs;
+    entry.valueLength = valueLength;
+    entry.dataBlock = this.#index.count;
+    entry.entryOffset = this.#output.length - this.#blockStart;
+    encoder.add(key, key.length);
+  }
+
   /** Completes an entry whose value was copied to `at`, and updates the table statistics. */
   #endEntry(keyLength: number, seq: number, kind: EntryKind, at: number, valueLength: number): void {
     this.#output.length = at + valueLength;
@@ -206,6 +224,11 @@ export class SSTableWriter {
   /** Entries added so far. */
   get entries(): number {
     return this.#entries;
+  }
+
+  /** Size of the key file that `finish` has written; 0 if it wrote none. */
+  get keyFileBytes(): number {
+    return this.#keyFile?.writtenBytes ?? 0;
   }
 
   /** Approximate file size if the table were finished now. */
@@ -238,6 +261,7 @@ export class SSTableWriter {
     this.#isFileClosed = true;
     await this.#file.close();
     this.#state = 'finished';
+    if (this.#keyFile) await this.#keyFile.write();
     return properties;
   }
 
@@ -257,6 +281,7 @@ export class SSTableWriter {
     this.#isFileClosed = true;
     this.#file.closeSync();
     this.#state = 'finished';
+    this.#keyFile?.writeSync();
     return properties;
   }
 
@@ -331,6 +356,7 @@ export class SSTableWriter {
     output.length += 4;
     const handle = this.#writeTrailer(this.#blockStart, this.#compressBlock());
     this.#index.add(separatorKey, separatorLength, separatorSeq, handle.offset, handle.size);
+    this.#keyFile?.endDataBlock(output.buffer, output.length, this.#entries, this.#keyBytes, this.#valueBytes);
     this.#blockEntries = 0;
     this.#restartCount = 0;
     output.flushIfFull();
@@ -397,14 +423,20 @@ export class SSTableWriter {
       restartInterval: this.#settings.restartInterval,
       bloomBitsPerKey: this.#settings.bloomBitsPerKey,
       compression: this.#settings.codec.name,
-      extra: this.#settings.extra,
+      extra: this.#keyFile?.withDigest(this.#settings.extra) ?? this.#settings.extra,
     };
     const propertiesHandle = this.#writeBlock(encodeProperties(properties));
-    const footer = encodeFooter({ index, properties: propertiesHandle, filter, hasTwoLevelIndex });
+    const handles = { index, properties: propertiesHandle, filter, hasTwoLevelIndex };
+    const footer = encodeFooter(handles);
     const output = this.#output;
     output.reserve(footer.length);
     output.buffer.set(footer, output.length);
     output.length += footer.length;
+    this.#keyFile?.endTable(
+      output.position,
+      checksumsOf(handles, output.buffer, output.fileOffset),
+      this.#index.partStarts,
+    );
     return { ...properties, fileBytes: output.position };
   }
 

@@ -41,6 +41,11 @@ export interface SSTableWriterOptions {
   readonly level?: number;
   /** User properties. A name is 1 to 255 bytes of UTF-8 and must not begin with `nori.`. */
   readonly properties?: Iterable<readonly [name: string, value: Uint8Array]>;
+  /**
+   * Also writes a key file at `path`, if key and value average at least `entryBytesMin` (default 0). A failure to write
+   * it does not fail the table; see `SSTableWriter.keyFileBytes`.
+   */
+  readonly keyFile?: { readonly path: string; readonly entryBytesMin?: number } | undefined;
 }
 
 /** Validated {@link SSTableWriterOptions} with defaults applied. */
@@ -60,6 +65,13 @@ export interface WriterSettings {
  */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
   checkLocation(options);
+  if (options.keyFile !== undefined) {
+    const { path, entryBytesMin = 0 } = options.keyFile ?? {};
+    if (typeof path !== 'string' || path === '' || path === options.path || !(entryBytesMin >= 0)) {
+      const message = "keyFile needs a path other than the table's, and its entryBytesMin must be 0 or more";
+      throw new SSTableError('SSTABLE_INVALID_OPTION', message);
+    }
+  }
   const extra = new Map<string, Uint8Array>();
   for (const [name, value] of options.properties ?? []) {
     checkBytes('value', value);

@@ -1,0 +1,53 @@
+import type { File } from 'nori-io';
+import { SSTableError } from '../errors.js';
+import type { BlockFile } from '../read/block-source.js';
+
+/** The descriptor of a key file. It can be closed while cursors use it: their later reads fail. */
+export class KeyFileHandle implements BlockFile {
+  readonly path: string;
+  isClosed = false;
+  readonly #file: File;
+  readonly #reading = new Set<Promise<number>>();
+
+  constructor(file: File, path: string) {
+    this.#file = file;
+    this.path = path;
+  }
+
+  sizeSync(): number {
+    return this.#file.sizeSync();
+  }
+
+  readSync(offset: number, bytes: Uint8Array): Uint8Array {
+    this.assertOpen();
+    const count = this.#file.readSync(bytes, offset);
+    return count === bytes.length ? bytes : bytes.subarray(0, count);
+  }
+
+  async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
+    this.assertOpen();
+    const reading = this.#file.read(bytes, offset);
+    this.#reading.add(reading);
+    try {
+      return bytes.subarray(0, await reading);
+    } finally {
+      this.#reading.delete(reading);
+    }
+  }
+
+  load(offset: number, length: number): Promise<Uint8Array> {
+    return this.read(offset, new Uint8Array(length));
+  }
+
+  assertOpen(): void {
+    if (!this.isClosed) return;
+    throw new SSTableError('SSTABLE_CLOSED', 'The key file was closed. Open it again', { file: this.path });
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    // Another file may get the descriptor's number before the thread pool has run these reads.
+    if (this.#reading.size > 0) await Promise.allSettled(this.#reading);
+    await this.#file.close();
+  }
+}

@@ -172,6 +172,17 @@ export class Lsm extends KeyedStore {
   }
 
   /**
+   * Builds the missing key files of the current tables now, instead of when scans want them. Tables with known damage
+   * get none. A read-only view only opens the existing files. Does nothing with `keyFiles: 'never'`.
+   * @throws LsmError `LSM_NO_SPACE`, `LSM_IO_FAILED`, `LSM_CORRUPT_TABLE`; `LSM_CLOSED`, also if the database closes
+   *   meanwhile
+   */
+  async buildKeyFiles(): Promise<void> {
+    this.#database.assertOpen();
+    return this.#database.engine.keyFiles.buildAll();
+  }
+
+  /**
    * Creates an independent copy of the database in `dir`, which must be empty or not exist. The copy holds every write
    * acknowledged before the call. Writes continue meanwhile. Tables are hard-linked, which takes little time and space,
    * or copied if that fails, for example across file systems.
@@ -183,7 +194,7 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Reads and checks every table while the database is in use.
+   * Reads and checks every table while the database is in use. An invalid key file is discarded, and is not a problem.
    * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile
    */
   async verify(): Promise<VerifyReport> {
@@ -191,8 +202,9 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Verifies the checksums of all tables once, and records what it finds in {@link damage}. It costs far less than
-   * {@link verify}, because it decodes no entries. Tables that are compacted meanwhile are skipped.
+   * Verifies the checksums of all tables once, and records what it finds in {@link damage}. It costs less than
+   * {@link verify}, because it decodes entries only to compare them with a key file. Tables that are compacted
+   * meanwhile are skipped.
    * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile; `LSM_IO_FAILED`; the reason of `signal`
    */
   async scrub(options: ScrubOptions = {}): Promise<void> {

@@ -10,12 +10,12 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
-import type { Task, TaskExecutor, TaskResult } from './base/task.js';
+import type { KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
 /** The message to a worker thread. */
 export interface TaskRequest {
   readonly id: number;
-  readonly task: Task;
+  readonly task: Task | KeyFileTask;
 }
 /** The `workerData` of a worker thread. */
 export interface ThreadData {
@@ -75,7 +75,7 @@ class Thread {
     worker.unref();
   }
 
-  run(task: Task): Promise<TaskResult> {
+  run(task: Task | KeyFileTask): Promise<TaskResult> {
     this.#worker.ref();
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
@@ -113,7 +113,7 @@ class Lane {
     this.#data = data;
   }
 
-  run(task: Task): Promise<TaskResult> {
+  run(task: Task | KeyFileTask): Promise<TaskResult> {
     return this.#started().run(task);
   }
 
@@ -151,6 +151,11 @@ class WorkerExecutor implements TaskExecutor {
 
   async run(task: Task): Promise<TaskResult> {
     return this.#lane(task.kind, task.isUrgent ?? false).run(task);
+  }
+
+  /** Builds are short and rare, so they share the thread of exports. */
+  async buildKeyFile(task: KeyFileTask): Promise<TaskResult> {
+    return this.#lane('export', false).run(task);
   }
 
   prepare(): void {

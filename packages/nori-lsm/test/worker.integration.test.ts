@@ -44,6 +44,16 @@ test('flushes and compacts in worker threads, and finds everything after reopeni
   await again.close();
 });
 
+test('writes and builds key files in worker threads', async () => {
+  const db = await open();
+  for (const bytes of [1, 1000]) await db.put('a', 'x'.repeat(bytes)).then(() => db.flush());
+  expect(db.stats().keyFiles).toMatchObject({ tables: 1, built: 0 });
+  await db.buildKeyFiles();
+  await db.verify();
+  expect(db.stats().keyFiles).toMatchObject({ tables: 2, built: 1, discarded: 0 });
+  await db.close();
+});
+
 test('databases share the threads, and a failed task reports its cause', async () => {
   const [one, other] = [await open(), await open()];
   await Promise.all([one.put('a', '1'), other.put('a', '2')]);

@@ -41,6 +41,13 @@ export const tableName = (number: number): string => `${String(number).padStart(
 export const tableNumber = (name: string): number | undefined =>
   /^\d{6,15}\.sst$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
+/** File name of a table's key file. */
+export const keyFileName = (number: number): string => `${String(number).padStart(6, '0')}.keys`;
+
+/** The number in a key file's name; undefined for other files. */
+export const keyFileNumber = (name: string): number | undefined =>
+  /^\d{6,15}\.keys$/.test(name) ? Number.parseInt(name, 10) : undefined;
+
 /** The metadata of a newly written table. */
 export const metaOf = (number: number, properties: TableProperties): TableMeta => ({
   number,

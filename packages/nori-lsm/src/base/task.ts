@@ -17,6 +17,16 @@ export interface TableSettings {
 /** The time up to which expired entries may be dropped: one for all keys, or one per 2-byte key prefix. */
 export type ExpiryHorizon = number | Float64Array;
 
+/** Which output tables get a key file. */
+export interface KeyFileSettings {
+  /** Only tables whose entries average at least this size. */
+  readonly entryBytesMin: number;
+  /** Also the tables after `splitKey`. */
+  readonly afterSplitKey: boolean;
+  /** None if the disk has less free space at the start of the task. */
+  readonly freeBytesMin: number;
+}
+
 /** Fields common to all tasks. */
 export interface TaskSettings {
   readonly dir: string;
@@ -25,6 +35,8 @@ export interface TaskSettings {
   readonly hasMappedKeys: boolean;
   /** A stored key after which a flush or compaction always ends its table. */
   readonly splitKey?: Uint8Array | undefined;
+  /** For flushes and compactions. Absent: no key files are written. */
+  readonly keyFiles?: KeyFileSettings | undefined;
   /** Sequence numbers of the open snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly horizon: ExpiryHorizon;
@@ -137,11 +149,21 @@ export interface ExportTask extends TaskSettings {
 
 export type Task = FlushTask | CompactTask | ExportTask;
 
+/** Writes the key file of an existing table. See {@link TaskExecutor.buildKeyFile}. */
+export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
+  readonly kind: 'keys';
+  readonly meta: TableMeta;
+  /** The share of the time that the task works. */
+  readonly dutyPercent: number;
+}
+
 /** The output of a task: zero or more tables in key order. Their data is synced, but the directory is not. */
 export interface TaskResult {
   readonly tables: readonly TableMeta[];
   readonly bytesRead: number;
   readonly bytesWritten: number;
+  /** The numbers of the tables that got a key file. Key files are not synced, nor counted in `bytesWritten`. */
+  readonly keyFiles?: readonly number[];
   /** If an export stopped at `bytesMax`: the first key that it did not write, in the output encoding. */
   readonly next?: Uint8Array | undefined;
   /** The partition boundaries at which a flush was split. */
@@ -158,6 +180,8 @@ export interface TaskExecutor {
    * paused, and a flush runs concurrently with a compaction. A task that fails removes its output as far as possible.
    */
   run(task: Task): Promise<TaskResult>;
+  /** Without this method, the database builds key files in slices on its own thread. */
+  buildKeyFile?(task: KeyFileTask): Promise<TaskResult>;
   /** A hint that a flush is likely soon, so that a thread can be started. `run` must work without it. */
   prepare?(): void;
   /** Frees the memory of idle threads. The next task starts a new thread. */

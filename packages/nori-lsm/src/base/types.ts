@@ -27,6 +27,15 @@ export type Durability = 'sync' | 'batch' | 'os' | 'none';
  */
 export type DiskReadMode = 'auto' | 'sync' | 'async';
 
+/**
+ * Which tables get a key file, from which keys-only and merged cursors read keys without values.
+ * - `auto`: new tables whose entries average 256 bytes or more, except those after `splitKey`, and any table that such
+ *   cursors read often. This is the default.
+ * - `always`: every new table, and any other as soon as such a cursor reads it.
+ * - `never`: none. Opening the database for writing deletes existing key files.
+ */
+export type KeyFileMode = 'auto' | 'always' | 'never';
+
 /** The clock for expiry. Times are milliseconds since the epoch. */
 export interface ExpirySource {
   /** The current time for a read of `key`. Entries that expire at or before it are hidden. */
@@ -115,6 +124,8 @@ export interface LsmOptions {
    * itself belongs to the lower side. Default: none.
    */
   readonly splitKey?: Uint8Array;
+  /** Which tables get a key file. Default `auto`. */
+  readonly keyFiles?: KeyFileMode;
   /** Rate limit for compaction output. Not for flushes, or while writes are slowed. Default: unlimited. */
   readonly compactionBytesPerSecond?: number;
   /**
@@ -335,6 +346,23 @@ export interface LevelStats {
   readonly score: number;
 }
 
+/** The key files in {@link LsmStats}. Those on disk are opened and counted shortly after the database has opened. */
+export interface KeyFileStats {
+  /** Tables with a key file in use. */
+  readonly tables: number;
+  /** Their disk space, in addition to `tableBytes`. */
+  readonly bytes: number;
+  /** Memory of their indexes, which is part of {@link LsmStats.pinnedBytes}. */
+  readonly pinnedBytes: number;
+  /** Their part of the block cache. */
+  readonly cachedBytes: number;
+  /** Files built for existing tables. Those that flushes and compactions write are not counted. */
+  readonly built: number;
+  readonly failedBuilds: number;
+  /** Files that were corrupt, stale or unreadable. */
+  readonly discarded: number;
+}
+
 /** The result of {@link Lsm.stats}. Counters start at 0 when the database is opened. */
 export interface LsmStats {
   /** Bytes used in the active memtable. */
@@ -350,11 +378,12 @@ export interface LsmStats {
   readonly baseLevel: number;
   /** Bytes of all tables. */
   readonly tableBytes: number;
+  readonly keyFiles: KeyFileStats;
   /** Compaction debt: the estimated bytes to write until all levels meet their targets. */
   readonly pendingCompactionBytes: number;
   /** Size of all tables divided by the size of the deepest level in use. */
   readonly spaceAmplification: number;
-  /** Memory used by the indexes and filters of open tables, in addition to the block cache. */
+  /** Memory used by the indexes and filters of open tables and key files, in addition to the block cache. */
   readonly pinnedBytes: number;
   readonly cache: { readonly hits: number; readonly misses: number; readonly bytes: number };
   /** Bytes of keys and values that callers wrote. */

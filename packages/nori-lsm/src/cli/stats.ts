@@ -19,6 +19,8 @@ export const stats: Command = {
     const dir = args.positionals[0]!;
     const db = await openToRead(dir);
     try {
+      // In a read-only view, this only opens the key files that exist.
+      await db.buildKeyFiles();
       const summary: Summary = {
         stats: db.stats(),
         keyspaces: db.keyspaces().map((name) => ({ name, ...db.keyspace(name).settings })),
@@ -61,6 +63,7 @@ const asText = ({ stats: found, keyspaces, marks, logBytes }: Summary): string =
   const inMemory = found.memtableEntries === 0 ? '' : `, ${found.memtableEntries} entries not flushed yet`;
   const lines = [
     `tables: ${tables}, ${mib(found.tableBytes)}`,
+    `key files: ${found.keyFiles.tables}, ${mib(found.keyFiles.bytes)}`,
     logBytes === undefined ? 'log: none (wal: false)' : `log: ${mib(logBytes)}${inMemory}`,
     `space amplification: ${found.spaceAmplification.toFixed(2)}`,
     `compaction debt: ${mib(found.pendingCompactionBytes)}`,

@@ -2,6 +2,7 @@
 import { nodeFileSystem } from 'nori-io';
 import { toLsmError } from '../base/errors.js';
 import { type Examination, examine } from '../repair/examine.js';
+import { examineKeyFiles, type KeyFileFindings } from '../repair/examine-key-files.js';
 import { whileLocked } from '../repair.js';
 import type { Command } from './command.js';
 import { EXIT, problemLine } from './failure.js';
@@ -25,12 +26,17 @@ export const verify: Command = {
   },
 };
 
-const examineLocked = async (dir: string): Promise<Examination> => {
+type Findings = Examination & KeyFileFindings;
+
+const examineLocked = async (dir: string): Promise<Findings> => {
   const progress = new Progress();
   const show = ({ done, total }: { readonly done: number; readonly total: number | undefined }): void =>
     progress.update(() => `checked ${done} of ${total} tables`);
   try {
-    return await whileLocked(nodeFileSystem, dir, () => examine(nodeFileSystem, dir, show));
+    return await whileLocked(nodeFileSystem, dir, async () => {
+      const found = await examine(nodeFileSystem, dir, show);
+      return { ...found, ...(await examineKeyFiles(nodeFileSystem, dir, found)) };
+    });
   } catch (error) {
     throw toLsmError(error, `Cannot check ${dir}`);
   } finally {
@@ -38,17 +44,19 @@ const examineLocked = async (dir: string): Promise<Examination> => {
   }
 };
 
-const countsOf = ({ tables, unlisted, log }: Examination) => ({
+const countsOf = ({ tables, unlisted, log, keyFiles, invalidKeyFiles }: Findings) => ({
   tables: tables.length,
   entries: tables.reduce((sum, { entriesKept }) => sum + entriesKept, 0),
   bytes: tables.reduce((sum, { properties }) => sum + (properties?.fileBytes ?? 0), 0),
   unlistedTables: unlisted.length,
+  keyFiles,
+  invalidKeyFiles,
   logSegments: log.segments,
   logRecords: log.records,
   operationsInLogAlone: log.operations,
 });
 
-const asText = (found: Examination): string => {
+const asText = (found: Findings): string => {
   const counts = countsOf(found);
   const lines = found.problems.map((problem) => problemLine(problem));
   const log =
@@ -56,6 +64,9 @@ const asText = (found: Examination): string => {
   lines.push(`${counts.tables} tables, ${counts.entries} entries, ${mib(counts.bytes)}; ${log}`);
   if (counts.unlistedTables > 0)
     lines.push(`${counts.unlistedTables} orphan tables are not in the manifest; the next open deletes them`);
+  for (const name of found.invalidKeyFiles) {
+    lines.push(`key file ${name} is invalid; no data is lost, and the database rebuilds it when scans need it`);
+  }
   lines.push(found.problems.length === 0 ? 'sound' : `${found.problems.length} problems`);
   return `${lines.join('\n')}\n`;
 };

@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import { callbackError, type LsmError, toLsmError } from '../base/errors.js';
 import { keyCodecOf, PLAIN_KEYS } from '../base/key-codec.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
-import type { ExpiryHorizon, Task, TaskResult, TaskSettings } from '../base/task.js';
+import type { ExpiryHorizon, KeyFileSettings, Task, TaskResult, TaskSettings } from '../base/task.js';
 import { isOutOfDescriptors } from '../fs/file-cache.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { LiveRangeTombstones } from '../read/live-range-tombstones.js';
@@ -26,6 +26,9 @@ const WRITES_IDLE_MS = 1_000;
 
 /** Open file limit of a task. A merge usually reads fewer at once: one table per sorted run. */
 const TASK_FILES_MAX = 32;
+
+/** With smaller entries, a key file adds more than a tenth to its table. It is then built only if scans want it. */
+const KEY_FILE_ENTRY_BYTES_MIN = 256;
 
 /**
  * The state that flushes, compactions, ingestion and export share: dependencies, task settings and background errors.
@@ -150,19 +153,38 @@ export class BackgroundContext {
     };
   }
 
+  /** Which outputs of a flush or compaction of `inputBytes` get a key file. */
+  keyFileSettings(inputBytes: number): KeyFileSettings | undefined {
+    const { keyFiles } = this.options;
+    if (keyFiles === 'never') return undefined;
+    return {
+      entryBytesMin: keyFiles === 'always' ? 0 : KEY_FILE_ENTRY_BYTES_MIN,
+      afterSplitKey: keyFiles === 'always',
+      freeBytesMin: this.keyFileHeadroom(inputBytes),
+    };
+  }
+
+  /** The free space below which key files for `tableBytes` of tables could take what those or the next flush need. */
+  keyFileHeadroom(tableBytes: number): number {
+    return 2 * (tableBytes + this.options.memtableBytes);
+  }
+
   /**
    * Runs a task. If it runs out of file descriptors, closes cached table files, which a worker cannot do, and retries
    * once.
    */
   async run(task: Task): Promise<TaskResult> {
     const { executor, openFiles } = this.options;
+    let result: TaskResult;
     try {
-      return await executor.run(task);
+      result = await executor.run(task);
     } catch (error) {
       const isExhausted = isOutOfDescriptors(error) || isOutOfDescriptors((error as Error | undefined)?.cause);
       if (!isExhausted || !openFiles.evict(1)) throw error;
-      return executor.run(task);
+      result = await executor.run(task);
     }
+    this.versions.keyFiles.add(result.keyFiles ?? []);
+    return result;
   }
 
   /**

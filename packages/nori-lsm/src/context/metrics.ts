@@ -3,6 +3,7 @@ import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
 import type { Pin } from '../read/pins.js';
+import { KeyFileMetrics } from './key-file-metrics.js';
 
 interface FinishedCompaction {
   readonly kind: 'merge' | 'move' | 'drop';
@@ -28,6 +29,7 @@ export class LsmMetrics {
   readonly stalls: Counter;
   readonly stallSeconds: Histogram;
   readonly delaySeconds: Counter;
+  readonly keyFiles: KeyFileMetrics;
   readonly #l0Runs: Gauge;
   readonly #tables: Gauge[];
   readonly #levelBytes: Gauge[];
@@ -48,6 +50,7 @@ export class LsmMetrics {
 
   constructor(meter: Meter) {
     this.meter = meter;
+    this.keyFiles = new KeyFileMetrics(meter);
     this.memtableBytes = meter.gauge('lsm_memtable_size_bytes', {}, { help: 'Bytes used in the active memtable.' });
     this.sealedMemtables = meter.gauge('lsm_sealed_memtables', {}, { help: 'Sealed memtables waiting to be flushed.' });
     this.damagedTables = meter.gauge(
@@ -156,6 +159,7 @@ export class LsmMetrics {
 
   /** Updates the level gauges. */
   recordVersion(version: Version): void {
+    this.keyFiles.record(version);
     this.#l0Runs.set(version.l0Runs.length);
     for (let level = 0; level < LEVELS; level++) {
       this.#tables[level]!.set(version.tablesIn(level).length);

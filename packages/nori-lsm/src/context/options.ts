@@ -6,7 +6,7 @@ import { type CompactionFilterSpec, filterSpec } from '../base/compaction-filter
 import { LsmError, type LsmErrorCode } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
 import type { TaskExecutor } from '../base/task.js';
-import type { DiskReadMode, Durability, ExpirySource, LsmOptions } from '../base/types.js';
+import type { DiskReadMode, Durability, ExpirySource, KeyFileMode, LsmOptions } from '../base/types.js';
 import { FileCache, sharedFileCache } from '../fs/file-cache.js';
 import { inlineExecutor } from '../task/inline-executor.js';
 
@@ -16,6 +16,7 @@ const MIB = 1024 * KIB;
 const PARTITIONS = 16;
 const DURABILITIES: readonly Durability[] = ['sync', 'batch', 'os', 'none'];
 const DISK_READ_MODES: readonly DiskReadMode[] = ['auto', 'sync', 'async'];
+const KEY_FILE_MODES: readonly KeyFileMode[] = ['auto', 'always', 'never'];
 
 /** Validated options, with defaults applied. */
 export interface ResolvedOptions {
@@ -41,6 +42,7 @@ export interface ResolvedOptions {
   readonly levelRatio: number;
   readonly tableBytes: number;
   readonly splitKey: Uint8Array | undefined;
+  readonly keyFiles: KeyFileMode;
   /** Target size of the tables into which a flush is split. */
   readonly partitionBytes: number;
   /** Limits the L0 input of one compaction. */
@@ -96,7 +98,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     blockCacheBytes: integer(options, 'blockCacheBytes', 64 * MIB, 0, Number.MAX_SAFE_INTEGER),
     tableMemoryBytes: integer(options, 'tableMemoryBytes', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER),
     pageCacheBytes: integer(options, 'pageCacheBytes', 0, 0, Number.MAX_SAFE_INTEGER),
-    diskReads: checkDiskReads(options.diskReads ?? 'auto'),
+    diskReads: checkMode('diskReads', options.diskReads ?? 'auto', DISK_READ_MODES),
     concurrentReadsMax:
       options.concurrentReadsMax === undefined ? undefined : integer(options, 'concurrentReadsMax', 0, 1, 1_024),
     l0Trigger,
@@ -106,6 +108,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     levelRatio: integer(options, 'levelRatio', 10, 2, 100),
     tableBytes,
     splitKey: checkSplitKey(options.splitKey),
+    keyFiles: checkMode('keyFiles', options.keyFiles ?? 'auto', KEY_FILE_MODES),
     partitionBytes: Math.max(memtableBytes / PARTITIONS, tableBytes / 4, 2 * KIB),
     compactionBytesMax: Math.max(levelBytesBase / 2, 4 * memtableBytes, 8 * tableBytes),
     compactionBytesPerSecond:
@@ -166,9 +169,9 @@ export const checkDurability = (
   return durability;
 };
 
-const checkDiskReads = (mode: DiskReadMode): DiskReadMode => {
-  if (DISK_READ_MODES.includes(mode)) return mode;
-  throw invalid(`diskReads must be one of ${DISK_READ_MODES.join(', ')}, not ${String(mode)}`);
+const checkMode = <Mode extends string>(name: string, mode: Mode, modes: readonly Mode[]): Mode => {
+  if (modes.includes(mode)) return mode;
+  throw invalid(`${name} must be one of ${modes.join(', ')}, not ${String(mode)}`);
 };
 
 /** Rejects an unavailable codec at open, instead of failing the first flush. */

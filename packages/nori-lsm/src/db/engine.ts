@@ -6,6 +6,7 @@ import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/li
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
+import { KeyFileScheduler } from '../compaction/key-file-scheduler.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
 import { BackgroundContext } from '../context/background.js';
 import type { LsmMetrics } from '../context/metrics.js';
@@ -58,6 +59,7 @@ export class Engine {
   readonly background: BackgroundContext;
   readonly flusher: Flusher;
   readonly compactor: Compactor;
+  readonly keyFiles: KeyFileScheduler;
   readonly writeController: WriteController;
   readonly deletions: DeleteFlushTrigger;
   readonly #options: ResolvedOptions;
@@ -91,6 +93,7 @@ export class Engine {
     this.background = new BackgroundContext(options, versions, this.#snapshots, metrics, this.#ranges);
     this.flusher = new Flusher(this.background, () => this.#dropFlushed());
     this.compactor = new Compactor(this.background);
+    this.keyFiles = new KeyFileScheduler(this.background);
     this.reader = new Reader({
       state: this.#state,
       versions,
@@ -270,7 +273,7 @@ export class Engine {
   stats(): LsmStats {
     const version = this.#versions.current;
     const { counts } = this.#metrics;
-    const { hits, misses, bytes } = this.#cache.stats();
+    const { hits, misses, bytes, keyBytes } = this.#cache.stats();
     return {
       ...counts,
       ...treeStats(version, this.#options, counts),
@@ -279,6 +282,7 @@ export class Engine {
       sealedMemtables: this.#state.sealed.length,
       sealedBytes: this.#state.sealed.reduce((sum, { entries }) => sum + entries.usedBytes, 0),
       cache: { hits, misses, bytes },
+      keyFiles: { ...this.#metrics.keyFiles.stats(version), cachedBytes: keyBytes },
       stalled: this.writeController.reason,
       snapshots: this.#snapshots.size,
       rangeTombstones: this.#ranges.set.list.length,
@@ -293,7 +297,12 @@ export class Engine {
     this.deletions.stop();
     this.background.stop();
     this.writeController.stop();
-    await Promise.all([this.flusher.stopped(), this.compactor.stopped(), this.reader.settled()]);
+    await Promise.all([
+      this.flusher.stopped(),
+      this.compactor.stopped(),
+      this.keyFiles.stopped(),
+      this.reader.settled(),
+    ]);
     this.#pins.stop();
     for (const pin of this.#pins) if (pin.kind === 'cursor') pin.close();
     if (this.#snapshots.size > 0) this.#metrics.closedWithSnapshots(this.#snapshots.size, this.#options.clock.now());
@@ -401,7 +410,9 @@ const treeStats = (
   const scores = levelScores(version, shape, targets);
   const deepestBytes = version.bytesIn(version.deepestLevel);
   let pinnedBytes = 0;
-  for (const tables of version.levels) for (const table of tables) pinnedBytes += table.pinnedBytes;
+  for (const tables of version.levels) {
+    for (const table of tables) pinnedBytes += table.pinnedBytes + (table.keyFile?.pinnedBytes ?? 0);
+  }
   const { flushedBytes, compactionWrittenBytes } = counts;
   return {
     levels: version.levels.map((tables, level) => ({

@@ -7,6 +7,7 @@ import { EVERY_KEY } from '../base/key-range.js';
 import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { StoredDamage } from '../context/damage-tracker.js';
+import { verifyKeyFile } from '../table/verify-key-file.js';
 
 /** See `KeyedStore.damage`. */
 export const damageIn = (report: readonly StoredDamage[], keys: KeyCodec): DamagedTable[] => {
@@ -51,7 +52,10 @@ export const scrubTree = async (background: BackgroundContext, options: ScrubOpt
       await pace?.(bytes, (doneBytes + readBytes) / totalBytes);
       assertRunning();
     };
-    if (table !== undefined) await background.damage.scan(table, afterRead);
+    if (table !== undefined) {
+      await background.damage.scan(table, afterRead);
+      await verifyKeyFile(table, afterRead);
+    }
     assertRunning();
     doneBytes += fileBytes;
   }

@@ -6,9 +6,10 @@ import { tableName } from '../base/table-meta.js';
 import type { VerifyReport } from '../base/types.js';
 import type { DamageTracker } from '../context/damage-tracker.js';
 import type { Version } from '../manifest/version.js';
+import { verifyKeyFile } from '../table/verify-key-file.js';
 
 /**
- * Verifies the tables of a version, which it retains meanwhile, and records their damage.
+ * Verifies the tables of a version, which it retains meanwhile, and records their damage. Discards invalid key files.
  * @throws the signal's reason, if it is aborted
  */
 export const verifyTree = async (
@@ -38,6 +39,7 @@ export const verifyTree = async (
           await damage.verifyFailed(table, problem);
           signal.throwIfAborted();
         }
+        await verifyKeyFile(table, () => signal.throwIfAborted());
         if (level > 0 && before !== undefined && compareKeys(before, table.smallestKey) >= 0) {
           const what = `Table ${file} overlaps its neighbour in level ${level}.`;
           problems.push(new LsmError('LSM_CORRUPT_MANIFEST', what, { file, offset: 0 }));

@@ -26,6 +26,11 @@ export class FileCache {
     this.max = max;
   }
 
+  /** True if opening another file would evict one. */
+  get isFull(): boolean {
+    return this.#open.length + this.#opening >= this.max;
+  }
+
   /** Wraps `fs` so that an open evicts table files and retries if the process is out of descriptors. */
   withEviction(fs: FileSystem): FileSystem {
     return withOpening(fs, {

@@ -1,10 +1,12 @@
 // Syncs tables incrementally while they are written, like RocksDB's bytes_per_sync. Otherwise a table accumulates in
 // the page cache, and its one long sync delays the WAL's syncs on the same disk. Only synchronous writes are covered. A
 // failed sync fails the write that triggered it, and so the table.
+import { basename } from 'node:path';
 import type { File, FileSystem } from 'nori-io';
+import { keyFileNumber } from '../base/table-meta.js';
 import { withOpening } from './with-opening.js';
 
-/** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. */
+/** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. Key files are never synced. */
 export const withIncrementalSync = (fs: FileSystem, stepBytes: number): FileSystem =>
   wrapCreated(fs, (file) => new IncrementallySyncedFile(file, stepBytes));
 
@@ -15,7 +17,7 @@ const wrapCreated = (fs: FileSystem, wrap: (file: File) => File): FileSystem =>
   withOpening(fs, {
     openSync: (path, mode) => {
       const file = fs.openSync(path, mode);
-      return mode === 'create' ? wrap(file) : file;
+      return mode === 'create' && keyFileNumber(basename(path)) === undefined ? wrap(file) : file;
     },
   });
 

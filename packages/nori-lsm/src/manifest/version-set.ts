@@ -5,6 +5,7 @@ import type { BlockCache, SSTableReader } from 'nori-sstable';
 import { type LsmError, toLsmError } from '../base/errors.js';
 import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
+import { KeyFileSet } from '../table/key-file-set.js';
 import { openTable } from '../table/open-table.js';
 import { Table } from '../table/table.js';
 import type { Manifest } from './manifest.js';
@@ -23,6 +24,7 @@ export interface VersionSetOptions {
   readonly onCorruptTable: (error: LsmError) => void;
   /** See `LsmOptions.tolerateDamage`. */
   readonly tolerateDamage?: boolean;
+  readonly readOnly?: boolean;
 }
 
 /**
@@ -30,7 +32,7 @@ export interface VersionSetOptions {
  *
  * Flushes, compactions, ingestions and keyspace changes all go through `install`:
  *
- * 1. Open and validate the added tables.
+ * 1. Open and validate the added tables and their key files.
  * 2. Sync the directory, so that their names are durable.
  * 3. Append the edit to the manifest and sync it.
  * 4. In one synchronous step, switch to the new version, range tombstones, marks and `flushedSeq`.
@@ -44,6 +46,7 @@ export interface VersionSetOptions {
  */
 export class VersionSet {
   readonly manifest: Manifest;
+  readonly keyFiles: KeyFileSet;
   /** Called when damage is found in an open table, or turns out to be gone. */
   onDamageChange: () => void = () => {};
   readonly #options: VersionSetOptions;
@@ -59,6 +62,7 @@ export class VersionSet {
   private constructor(manifest: Manifest, options: VersionSetOptions) {
     this.manifest = manifest;
     this.#options = options;
+    this.keyFiles = new KeyFileSet(options.fs, options.dir, options.readOnly ?? false);
     this.#nextNumber = manifest.state.nextNumber;
   }
 
@@ -112,6 +116,11 @@ export class VersionSet {
     return this.#open.get(number);
   }
 
+  /** True if the current version has the table with this number. */
+  isListed(number: number): boolean {
+    return this.#installed.levels.some((tables) => tables.has(number));
+  }
+
   /** Allocates `count` consecutive file numbers and returns the first. */
   allocate(count = 1): number {
     const first = this.#nextNumber;
@@ -138,7 +147,15 @@ export class VersionSet {
         ...(await Promise.all(some.map(async ({ level, meta }) => ({ level, table: await this.#openNewTable(meta) })))),
       );
     }
-    if (added.length > 0) await this.#options.fs.syncDir(this.#options.dir);
+    // Key files open during the sync, so that they add little to a flush. A table that is held is merely moved.
+    const keyFiles = added
+      .filter(({ table }) => !table.isHeld && this.keyFiles.canOpen(table))
+      .map(({ table }) => this.keyFiles.open(table));
+    try {
+      if (added.length > 0) await this.#options.fs.syncDir(this.#options.dir);
+    } finally {
+      for (const opening of keyFiles) await opening;
+    }
     globalThis.NORI_CHECKS &&
       mustAscend('flushedSeq never decreases', this.flushedSeq, edit.flushedSeq ?? this.flushedSeq);
     await this.manifest.append({ nextNumber: this.#nextNumber, ...edit });
@@ -158,7 +175,7 @@ export class VersionSet {
   /** Closes the tables and the manifest. Tables of retained versions stay open until those are released. */
   async close(): Promise<void> {
     this.#current.release();
-    await Promise.all(this.#closing);
+    await Promise.all([...this.#closing, this.keyFiles.settled()]);
     // Tables of edits that failed.
     for (const table of this.#open.values()) if (!table.isHeld) await table.close();
     await this.manifest.close();
@@ -205,6 +222,8 @@ export class VersionSet {
     const table = new Table(meta, await this.#openReader(meta), {
       unused: (unused) => this.#releaseTable(unused),
       damageChanged: () => this.onDamageChange(),
+      keyFileWanted: (sought, seeks) => this.keyFiles.listener?.wanted(sought, seeks),
+      keyFileFailed: (failed) => this.keyFiles.discard(failed),
     });
     this.#open.set(meta.number, table);
     return table;
@@ -233,6 +252,7 @@ export class VersionSet {
     // One at a time. Deleting many large files at once would delay WAL writes, which share the thread pool.
     const closing = this.#lastClosing
       .then(() => table.close())
+      .then(() => (isObsolete ? this.keyFiles.delete(table) : undefined))
       .then(() => (isObsolete ? fs.unlink(`${dir}/${tableName(number)}`) : undefined))
       .catch(() => {
         // If this fails, the next open deletes the table as an orphan.

@@ -14,7 +14,7 @@
 //   only after the directory sync has made that CURRENT durable.
 import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
-import { tableNumber } from '../base/table-meta.js';
+import { keyFileNumber, tableNumber } from '../base/table-meta.js';
 import type { ResolvedOptions } from '../context/options.js';
 import { type DirectoryState, inspectDirectory, LOCK_FILE, manifestNumber } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
@@ -84,22 +84,33 @@ const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: Resolv
 
 /**
  * Deletes tables that the manifest does not list: outputs of interrupted tasks, and obsolete inputs. If the manifest
- * could not be rewritten for lack of space, tries that again afterwards.
+ * could not be rewritten for lack of space, tries that again afterwards. Also deletes key files without a listed table,
+ * which versions that do not know them leave behind.
+ * @returns the numbers of the tables that have a key file
  */
-export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<void> => {
-  await removeUnlisted(options, manifest);
-  if (manifest.isSettled) return;
+export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<number[]> => {
+  const keyFiles = await removeUnlisted(options, manifest);
+  if (manifest.isSettled) return keyFiles;
   await manifest.settle();
   if (manifest.isSettled) await removeUnlisted(options, manifest);
+  return keyFiles;
 };
 
-const removeUnlisted = async ({ fs, dir }: ResolvedOptions, manifest: Manifest): Promise<void> => {
+const removeUnlisted = async ({ fs, dir, keyFiles }: ResolvedOptions, manifest: Manifest): Promise<number[]> => {
   const { levels } = manifest.state;
+  const isListed = (number: number): boolean => levels.some((tables) => tables.has(number));
+  const kept: number[] = [];
   for (const name of await fs.readdir(dir)) {
+    const owner = keyFileNumber(name);
+    if (owner !== undefined) {
+      if (keyFiles !== 'never' && isListed(owner)) kept.push(owner);
+      else await fs.unlink(`${dir}/${name}`).catch(() => {});
+    }
     const number = tableNumber(name);
-    if (number === undefined || levels.some((tables) => tables.has(number))) continue;
+    if (number === undefined || isListed(number)) continue;
     if (!manifest.mayStillList(number)) await fs.unlink(`${dir}/${name}`);
   }
+  return kept;
 };
 
 /** Takes the lock of a directory. @throws LsmError `LSM_LOCKED` */

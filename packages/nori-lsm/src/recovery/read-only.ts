@@ -128,7 +128,8 @@ class ViewOpener {
     const onCorruptTable = (error: LsmError): void => {
       if (meter.wantsEvents) meter.event({ type: 'lsm.background_error', atMs: clock.now(), message: error.message });
     };
-    const versions = await VersionSet.open(manifest, { fs: this.#preopened.fs, dir, cache, meter, onCorruptTable });
+    const { fs } = this.#preopened;
+    const versions = await VersionSet.open(manifest, { fs, dir, cache, meter, onCorruptTable, readOnly: true });
     const engine = new Engine({ options: this.#options, versions, cache, metrics: new LsmMetrics(meter) });
     try {
       if (ownLog) await this.#replayLog(manifest, engine);

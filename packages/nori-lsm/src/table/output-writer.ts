@@ -1,12 +1,12 @@
 import type { FileSystem } from 'nori-io';
-import { SSTableWriter } from 'nori-sstable';
+import { SSTableWriter, type SSTableWriterOptions } from 'nori-sstable';
 import { compareRange, prefixHigh } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { keyspaceOf } from '../base/key-codec.js';
 import { KIND_PUT, KIND_TOMBSTONE } from '../base/limits.js';
-import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
-import type { TableSettings } from '../base/task.js';
+import { keyFileName, metaOf, type TableMeta, tableName } from '../base/table-meta.js';
+import type { KeyFileSettings, TableSettings } from '../base/task.js';
 
 const NO_VALUE = new Uint8Array(0);
 const CUT_FROM = 0.8;
@@ -32,6 +32,7 @@ export interface OutputSettings {
   readonly splitBytesMin?: number;
   /** A table of any size ends after this key. */
   readonly splitKey?: Uint8Array | undefined;
+  readonly keyFiles?: KeyFileSettings | undefined;
 }
 
 /**
@@ -45,6 +46,8 @@ export interface OutputSettings {
  * `splitKey`.
  */
 export class OutputWriter {
+  /** The numbers of the finished tables that got a key file. */
+  readonly keyFiles: number[] = [];
   readonly #fs: FileSystem;
   readonly #settings: OutputSettings;
   readonly #done: TableMeta[] = [];
@@ -129,9 +132,8 @@ export class OutputWriter {
   /** Removes what was written, as far as possible. */
   async abandon(): Promise<void> {
     await this.#writer?.abandon().catch(() => {});
-    for (const { number } of this.#done) {
-      await this.#fs.unlink(`${this.#settings.dir}/${tableName(number)}`).catch(() => {});
-    }
+    const names = [...this.keyFiles.map(keyFileName), ...this.#done.map(({ number }) => tableName(number))];
+    for (const name of names) await this.#fs.unlink(`${this.#settings.dir}/${name}`).catch(() => {});
   }
 
   #enter(of: number): void {
@@ -150,10 +152,18 @@ export class OutputWriter {
       path,
       level,
       ...(this.#keyspaces.get(this.#keyspace) ?? tables),
+      ...this.#keyFileOption(firstNumber + this.#used),
     });
     this.#used++;
     this.#cutsPassed = 0;
     return this.#writer;
+  }
+
+  #keyFileOption(number: number): Pick<SSTableWriterOptions, 'keyFile'> {
+    const { dir, keyFiles, splitKey } = this.#settings;
+    const isAfterSplitKey = splitKey !== undefined && this.#splitKey.isAtEnd;
+    if (keyFiles === undefined || (isAfterSplitKey && !keyFiles.afterSplitKey)) return {};
+    return { keyFile: { path: `${dir}/${keyFileName(number)}`, entryBytesMin: keyFiles.entryBytesMin } };
   }
 
   #finishTable(): void {
@@ -162,7 +172,9 @@ export class OutputWriter {
     const properties = writer.finishSync();
     this.#writer = undefined;
     this.#doneBytes += properties.fileBytes;
-    this.#done.push(metaOf(this.#settings.firstNumber + this.#used - 1, properties));
+    const number = this.#settings.firstNumber + this.#used - 1;
+    this.#done.push(metaOf(number, properties));
+    if (writer.keyFileBytes > 0) this.keyFiles.push(number);
   }
 }
 

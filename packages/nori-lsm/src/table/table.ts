@@ -1,6 +1,7 @@
 import type {
   BlockDamage,
   BlockSource,
+  KeyFile,
   KeyHash,
   SSTableReader,
   TableCursor,
@@ -21,6 +22,8 @@ interface TableEvents {
   /** The last reference was released. */
   unused(table: Table): void;
   damageChanged(): void;
+  keyFileWanted(table: Table, seeks: number): void;
+  keyFileFailed(table: Table): void;
 }
 
 /** Damage outside the table's blocks. */
@@ -51,6 +54,8 @@ export class Table implements IterableTable {
   #references = 0;
   /** Undefined until `Lsm.sampleExpiries` samples the table. */
   expirySample: ExpirySample | undefined;
+  /** Set by `KeyFileSet`. It can appear or be closed while a cursor reads the table. */
+  keyFile: KeyFile | undefined;
 
   /** @param reader the open table, or the error from opening it */
   constructor(meta: TableMeta, reader: SSTableReader | LsmError, events: TableEvents) {
@@ -147,6 +152,16 @@ export class Table implements IterableTable {
     return this.reader.cursor({ ...options, skipDamage });
   }
 
+  /** Records that a cursor read the table for lack of a key file. 64 entries of an iteration count as one seek. */
+  noteKeyFileWanted(seeks: number): void {
+    this.#events.keyFileWanted(this, seeks);
+  }
+
+  /** Stops using a key file that proved invalid or unreadable, unless it has been replaced already. */
+  discardKeyFile(keyFile: KeyFile): void {
+    if (keyFile === this.keyFile && this.isHeld) this.#events.keyFileFailed(this);
+  }
+
   /** The range of all its keys. */
   get range(): BoundedRange {
     return { lower: this.smallestKey, upper: keyAfter(this.largestKey) };
@@ -205,8 +220,9 @@ export class Table implements IterableTable {
     if (--this.#references === 0) this.#events.unused(this);
   }
 
-  /** Closes the file, if it is open. */
+  /** Closes the table and its key file, if they are open. */
   async close(): Promise<void> {
+    if (this.keyFile !== undefined) await this.keyFile.close().catch(() => {});
     if (!(this.#reader instanceof Error)) await this.#reader.close();
   }
 }

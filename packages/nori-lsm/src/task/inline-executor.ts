@@ -1,7 +1,7 @@
 import type { Clock, FileSystem } from 'nori-io';
 import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
 import { taskClock } from './pacing.js';
-import { runTask } from './run-task.js';
+import { runTask, type TaskHost } from './run-task.js';
 
 /** Options of {@link inlineExecutor}. */
 export interface InlineExecutorOptions {
@@ -11,16 +11,20 @@ export interface InlineExecutorOptions {
   readonly clock?: Clock;
 }
 
+/** Lets a task share the calling thread. */
+export const inlineHost = (clock: Clock | undefined): TaskHost => ({
+  pause: () => (clock === undefined ? Promise.resolve() : new Promise((resolve) => clock.nextTurn(resolve))),
+  clock: clock && taskClock(clock),
+});
+
 /**
  * Creates an executor that runs tasks on the calling thread, in slices. Use it for file systems that exist only in this
  * thread, as in tests and simulations, or where worker threads are unavailable.
  */
 export const inlineExecutor = (fs: FileSystem, options: InlineExecutorOptions = {}): TaskExecutor => {
-  const { clock } = options;
-  const pause = (): Promise<void> =>
-    clock === undefined ? Promise.resolve() : new Promise((resolve) => clock.nextTurn(resolve));
+  const host = inlineHost(options.clock);
   return {
-    run: (task: Task): Promise<TaskResult> => runTask(fs, task, { pause, clock: clock && taskClock(clock) }),
+    run: (task: Task): Promise<TaskResult> => runTask(fs, task, host),
     acquire: () => {},
     release: () => {},
   };

@@ -10,7 +10,15 @@ import { keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import { checkEntrySize, KIND_TOMBSTONE } from '../base/limits.js';
 import { FragmentedRangeTombstones, RangeTombstoneCursor } from '../base/range-tombstones.js';
 import { isDescribedBy, type TableMeta, tableName } from '../base/table-meta.js';
-import type { CompactTask, ExpiryHorizon, ExportTask, FlushTask, Task, TaskResult } from '../base/task.js';
+import type {
+  CompactTask,
+  ExpiryHorizon,
+  ExportTask,
+  FlushTask,
+  KeyFileSettings,
+  Task,
+  TaskResult,
+} from '../base/task.js';
 import { FileCache } from '../fs/file-cache.js';
 import { withIncrementalSync, withoutSync } from '../fs/incremental-sync.js';
 import { BTree } from '../memtable/btree.js';
@@ -57,6 +65,10 @@ const withSyncPolicy = (fs: FileSystem, task: Task): FileSystem => {
   return task.syncStepBytes === undefined ? fs : withIncrementalSync(fs, task.syncStepBytes);
 };
 
+/** The task's key file settings, unless the disk is nearly full. */
+const affordableKeyFiles = async (fs: FileSystem, { dir, keyFiles }: Task): Promise<KeyFileSettings | undefined> =>
+  keyFiles !== undefined && (await fs.freeBytes(dir).catch(() => 0)) >= keyFiles.freeBytesMin ? keyFiles : undefined;
+
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {
   const source = new MemtableIterator(BTree.attach(task.arena), true);
   const merge = new MergingIterator([source]);
@@ -69,10 +81,12 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
     splitKey: task.splitKey,
     tableBytes: Infinity,
     boundaries,
+    keyFiles: await affordableKeyFiles(fs, task),
   };
+  const output = new OutputWriter(fs, settings);
   // Older tables may hold any key, so a flush keeps its tombstones.
-  const tables = await writeMerged(new OutputWriter(fs, settings), merge, task, () => false, host);
-  return { tables, bytesRead: 0, bytesWritten: sumBytes(tables), boundaries };
+  const tables = await writeMerged(output, merge, task, () => false, host);
+  return { tables, bytesRead: 0, bytesWritten: sumBytes(tables), boundaries, keyFiles: output.keyFiles };
 };
 
 /** Opens the input tables of a task for the duration of `work`. */
@@ -111,9 +125,10 @@ const runCompaction = async (
   bytesRead: number,
 ): Promise<TaskResult> => {
   const deeper = new KeyRanges(task.deeper);
-  const output = new OutputWriter(fs, { ...outputSettings(task), ...task, level: task.outputLevel });
+  const keyFiles = await affordableKeyFiles(fs, task);
+  const output = new OutputWriter(fs, { ...outputSettings(task), ...task, level: task.outputLevel, keyFiles });
   const tables = await writeMerged(output, merge, task, (source) => !deeper.mayHold(keyOf(source)), host);
-  return { tables, bytesRead, bytesWritten: sumBytes(tables) };
+  return { tables, bytesRead, bytesWritten: sumBytes(tables), keyFiles: output.keyFiles };
 };
 
 const runExport = async (

@@ -291,6 +291,18 @@ test('verify passes an intact database and reports every corruption', async () =
   expect(problems).toContainEqual(expect.objectContaining({ code: 'LSM_CORRUPT_TABLE', file: first, offset: 0 }));
 });
 
+test('stats counts key files, and verify names an invalid one without failing', async () => {
+  const dir = join(root, 'key-files');
+  const db = await Lsm.open({ dir, keyFiles: 'always' });
+  for (const key of ['a', 'b']) await db.put(key, key).then(() => db.flush());
+  await db.close();
+  expect((await run(['stats', dir])).out).toContain('key files: 2, ');
+  await writeFile(join(dir, '000001.keys'), '');
+  const { code, out } = await run(['verify', dir, '--json']);
+  expect([code, JSON.parse(out)]).toMatchObject([0, { sound: true, keyFiles: 2, invalidKeyFiles: ['000001.keys'] }]);
+  expect((await run(['dump', dir, '--keys'])).out).toBe('a\nb\n');
+});
+
 test('repair salvages data, reports losses and leaves an intact database', async () => {
   const dir = await copyOfSample('repaired');
   expect((await run(['repair', dir])).out).toMatch(/^sound: 3 tables; nothing was changed\n/);

@@ -1,0 +1,32 @@
+// Compares key files with their tables, offline. An invalid key file is not damage, and repair ignores it.
+import type { FileSystem } from 'nori-io';
+import { KeyFile, SSTableReader } from 'nori-sstable';
+import { keyFileName } from '../base/table-meta.js';
+import type { Examination } from './examine.js';
+
+export interface KeyFileFindings {
+  /** Number of key files that belong to intact tables. */
+  readonly keyFiles: number;
+  /** The names of those that are corrupt, stale or unreadable. */
+  readonly invalidKeyFiles: readonly string[];
+}
+
+export const examineKeyFiles = async (fs: FileSystem, dir: string, found: Examination): Promise<KeyFileFindings> => {
+  const names = new Set(found.names);
+  const tables = found.tables.filter(({ number, state }) => state === 'sound' && names.has(keyFileName(number)));
+  const invalidKeyFiles: string[] = [];
+  for (const { number, file } of tables) {
+    const table = await SSTableReader.open({ fs, path: `${dir}/${file}` });
+    let keyFile: KeyFile | undefined;
+    try {
+      keyFile = await KeyFile.open({ fs, path: `${dir}/${keyFileName(number)}`, table });
+      for await (const _ of keyFile.verify());
+    } catch {
+      invalidKeyFiles.push(keyFileName(number));
+    } finally {
+      await keyFile?.close();
+      await table.close();
+    }
+  }
+  return { keyFiles: tables.length, invalidKeyFiles };
+};

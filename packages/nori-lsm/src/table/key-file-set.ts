@@ -1,0 +1,72 @@
+import type { FileSystem } from 'nori-io';
+import { KeyFile } from 'nori-sstable';
+import { keyFileName } from '../base/table-meta.js';
+import type { Table } from './table.js';
+
+/** Receives what decides whether a key file is built. */
+export interface KeyFileListener {
+  wanted(table: Table, seeks: number): void;
+  discarded(table: Table): void;
+}
+
+/**
+ * Opens and deletes the key files of one directory. A key file is a cache, so no method fails. A file that cannot be
+ * used is discarded, and one that cannot be deleted is left to the next open of the database.
+ */
+export class KeyFileSet {
+  listener: KeyFileListener | undefined;
+  readonly #fs: FileSystem;
+  readonly #dir: string;
+  readonly #isReadOnly: boolean;
+  /** The numbers of the tables that have a key file on disk, valid or not. */
+  readonly #onDisk = new Set<number>();
+  #discarding: Promise<void> = Promise.resolve();
+
+  constructor(fs: FileSystem, dir: string, isReadOnly: boolean) {
+    this.#fs = fs;
+    this.#dir = dir;
+    this.#isReadOnly = isReadOnly;
+  }
+
+  /** Records that the tables with these numbers have a key file on disk. */
+  add(numbers: Iterable<number>): void {
+    for (const number of numbers) this.#onDisk.add(number);
+  }
+
+  /** True if the table has a key file that is not open yet. */
+  canOpen(table: Table): boolean {
+    return table.keyFile === undefined && table.isOpen && this.#onDisk.has(table.meta.number);
+  }
+
+  /** Sets `table.keyFile`, or discards the file. The caller keeps the table open meanwhile. */
+  async open(table: Table): Promise<void> {
+    try {
+      table.keyFile = await KeyFile.open({ fs: this.#fs, path: this.#pathOf(table), table: table.reader });
+    } catch {
+      this.discard(table);
+    }
+  }
+
+  /** Takes the table's key file out of use at once, and deletes it in the background. */
+  discard(table: Table): void {
+    const { keyFile } = table;
+    table.keyFile = undefined;
+    this.#discarding = this.#discarding.then(() => keyFile?.close().catch(() => {})).then(() => this.delete(table));
+    this.listener?.discarded(table);
+  }
+
+  /** Deletes the table's key file, if it has one. It must not be open. */
+  async delete(table: Table): Promise<void> {
+    if (!this.#onDisk.delete(table.meta.number) || this.#isReadOnly) return;
+    await this.#fs.unlink(this.#pathOf(table)).catch(() => {});
+  }
+
+  /** Resolves once the files discarded so far are deleted. */
+  settled(): Promise<void> {
+    return this.#discarding;
+  }
+
+  #pathOf({ meta }: Table): string {
+    return `${this.#dir}/${keyFileName(meta.number)}`;
+  }
+}

@@ -511,8 +511,14 @@ type StorageStatus struct {
 	LevelTables     []uint32  `protobuf:"varint,4,rep,packed,name=level_tables,json=levelTables,proto3" json:"level_tables,omitempty"`
 	LevelBytes      []float64 `protobuf:"fixed64,5,rep,packed,name=level_bytes,json=levelBytes,proto3" json:"level_bytes,omitempty"`
 	BlockCacheBytes uint64    `protobuf:"varint,6,opt,name=block_cache_bytes,json=blockCacheBytes,proto3" json:"block_cache_bytes,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Number of tables with a key file, from which scans read keys. Older nodes do not set it.
+	KeyFiles *uint32 `protobuf:"varint,7,opt,name=key_files,json=keyFiles,proto3,oneof" json:"key_files,omitempty"`
+	// Disk space of the key files, in addition to table_bytes.
+	KeyFileBytes uint64 `protobuf:"varint,8,opt,name=key_file_bytes,json=keyFileBytes,proto3" json:"key_file_bytes,omitempty"`
+	// Memory of the key files: their indexes, and their part of block_cache_bytes.
+	KeyFileMemoryBytes uint64 `protobuf:"varint,9,opt,name=key_file_memory_bytes,json=keyFileMemoryBytes,proto3" json:"key_file_memory_bytes,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StorageStatus) Reset() {
@@ -583,6 +589,27 @@ func (x *StorageStatus) GetLevelBytes() []float64 {
 func (x *StorageStatus) GetBlockCacheBytes() uint64 {
 	if x != nil {
 		return x.BlockCacheBytes
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetKeyFiles() uint32 {
+	if x != nil && x.KeyFiles != nil {
+		return *x.KeyFiles
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetKeyFileBytes() uint64 {
+	if x != nil {
+		return x.KeyFileBytes
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetKeyFileMemoryBytes() uint64 {
+	if x != nil {
+		return x.KeyFileMemoryBytes
 	}
 	return 0
 }
@@ -1290,7 +1317,7 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x19\n" +
 	"\bsince_ms\x18\x03 \x01(\x04R\asinceMs\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x16\n" +
-	"\x06advice\x18\x05 \x01(\tR\x06advice\"\xe5\x01\n" +
+	"\x06advice\x18\x05 \x01(\tR\x06advice\"\xee\x02\n" +
 	"\rStorageStatus\x12%\n" +
 	"\x0ememtable_bytes\x18\x01 \x01(\x04R\rmemtableBytes\x12\x1c\n" +
 	"\tmemtables\x18\x02 \x01(\rR\tmemtables\x12\x1f\n" +
@@ -1299,7 +1326,12 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\flevel_tables\x18\x04 \x03(\rR\vlevelTables\x12\x1f\n" +
 	"\vlevel_bytes\x18\x05 \x03(\x01R\n" +
 	"levelBytes\x12*\n" +
-	"\x11block_cache_bytes\x18\x06 \x01(\x04R\x0fblockCacheBytes\"=\n" +
+	"\x11block_cache_bytes\x18\x06 \x01(\x04R\x0fblockCacheBytes\x12 \n" +
+	"\tkey_files\x18\a \x01(\rH\x00R\bkeyFiles\x88\x01\x01\x12$\n" +
+	"\x0ekey_file_bytes\x18\b \x01(\x04R\fkeyFileBytes\x121\n" +
+	"\x15key_file_memory_bytes\x18\t \x01(\x04R\x12keyFileMemoryBytesB\f\n" +
+	"\n" +
+	"_key_files\"=\n" +
 	"\tLogStatus\x12\x1a\n" +
 	"\bsegments\x18\x01 \x01(\rR\bsegments\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x0e\n" +
@@ -1426,6 +1458,7 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[4].OneofWrappers = []any{}
 	file_norikv_v1_admin_proto_msgTypes[11].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),

@@ -75,6 +75,14 @@ export const Storage = ({ model }: { readonly model: Model }) => {
                   <dd>{bytes(report.log.bytes)}</dd>
                   <dt>Block cache size</dt>
                   <dd>{bytes(report.storage.blockCacheBytes)}</dd>
+                  {report.storage.keyFiles !== undefined && (
+                    <>
+                      <dt>Key files on disk</dt>
+                      <dd>{bytes(report.storage.keyFiles.bytes)}</dd>
+                      <dt>Key files in memory</dt>
+                      <dd>{bytes(report.storage.keyFiles.memoryBytes)}</dd>
+                    </>
+                  )}
                   <dt>SSTable reads/s</dt>
                   <dd>{count(report.latest?.tableReads ?? 0)}</dd>
                   {report.integrity !== undefined && <IntegrityRows status={report.integrity} nowMs={report.atMs} />}

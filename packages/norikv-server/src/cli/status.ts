@@ -131,7 +131,7 @@ const resultRow = (result: NodeResult): string[] => {
     status.version,
     formatDuration(Number(status.uptimeMs)),
     status.groupCount === 0 ? '-' : `${status.activeGroups}/${status.groupCount}`,
-    formatBytes(Number(status.storage?.tableBytes ?? 0)),
+    formatBytes(Number(status.storage?.tableBytes ?? 0) + Number(status.storage?.keyFileBytes ?? 0)),
     formatBytes(Number(status.log?.bytes ?? 0)),
   ];
 };
@@ -161,11 +161,15 @@ const resultText = (result: NodeResult): string => {
     ['shards', `${status.activeShards} of ${status.shardCount} belong to groups with data on this node`],
     ['memtables', `${storage?.memtables ?? 0}, ${formatBytes(Number(storage?.memtableBytes ?? 0))}`],
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
+    ...(storage?.keyFiles === undefined ? [] : [['key files', keyFilesText(storage)]]),
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
     ['log', `${log?.segments ?? 0} segments, ${formatBytes(Number(log?.bytes ?? 0))}`],
     ...(status.lastBackupMs === undefined ? [] : [['last backup', backupText(Number(status.lastBackupMs))]]),
   ]);
 };
+
+const keyFilesText = ({ keyFiles, keyFileBytes, keyFileMemoryBytes }: NonNullable<StatusResponse['storage']>): string =>
+  `${keyFiles}, ${formatBytes(Number(keyFileBytes))} on disk, ${formatBytes(Number(keyFileMemoryBytes))} in memory`;
 
 const backupText = (timeMs: number): string => {
   const nowMs = Date.now();

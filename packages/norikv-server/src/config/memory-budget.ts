@@ -2,6 +2,7 @@
 //
 //   budget = runtime + 3 memtables + block cache with its overhead + pinned indexes and filters
 //
+// Key files need no part of their own: their blocks are in the block cache, and their indexes count as pinned.
 // The runtime's part is measured, not enforced: see docs/operations/sizing.md.
 import type { MachineMemory } from './machine-memory.js';
 import { MEMORY_SIZE_BYTES_MIN, type MemorySize } from './memory-size.js';

@@ -62,6 +62,8 @@ export interface StorageStats {
   readonly levelTables: readonly number[];
   readonly levelBytes: readonly number[];
   readonly blockCacheBytes: number;
+  /** Absent in the reports of older nodes. `memoryBytes` counts their indexes and their part of the block cache. */
+  readonly keyFiles?: { readonly count: number; readonly bytes: number; readonly memoryBytes: number };
 }
 
 /** Block cache lookups since the start, and the memory that reads use. */
@@ -69,7 +71,9 @@ export interface CacheStats {
   readonly hits: number;
   readonly misses: number;
   readonly bytes: number;
-  /** Indexes and filters of all tables, which stay in memory. */
+  /** The part of `bytes` that holds blocks of key files. */
+  readonly keyBytes: number;
+  /** Indexes and filters of all tables and key files, which stay in memory. */
   readonly pinnedBytes: number;
 }
 

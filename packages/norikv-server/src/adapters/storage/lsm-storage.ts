@@ -334,8 +334,8 @@ export class LsmStorage implements Storage {
   }
 
   cacheStats(): CacheStats {
-    const { cache, pinnedBytes } = this.#lsm.stats();
-    return { hits: cache.hits, misses: cache.misses, bytes: cache.bytes, pinnedBytes };
+    const { cache, pinnedBytes, keyFiles } = this.#lsm.stats();
+    return { hits: cache.hits, misses: cache.misses, bytes: cache.bytes, keyBytes: keyFiles.cachedBytes, pinnedBytes };
   }
 
   stats(): StorageStats {
@@ -353,6 +353,11 @@ export class LsmStorage implements Storage {
       levelTables: Array.from(levelTables, (tables) => tables ?? 0),
       levelBytes: Array.from(levelBytes, (bytes) => bytes ?? 0),
       blockCacheBytes: stats.cache.bytes,
+      keyFiles: {
+        count: stats.keyFiles.tables,
+        bytes: stats.keyFiles.bytes,
+        memoryBytes: stats.keyFiles.pinnedBytes + stats.keyFiles.cachedBytes,
+      },
     };
   }
 

@@ -530,7 +530,14 @@ describe('a Connect client', () => {
       uptimeMs: 1234n,
       ready: true,
       activeShards: 3,
-      storage: { memtableBytes: 100n, levelTables: [1, 2], levelBytes: [500, 1500] },
+      storage: {
+        memtableBytes: 100n,
+        levelTables: [1, 2],
+        levelBytes: [500, 1500],
+        keyFiles: 2,
+        keyFileBytes: 60n,
+        keyFileMemoryBytes: 40n,
+      },
       log: { segments: 1, bytes: 4096n },
     });
     await admin.flush({});

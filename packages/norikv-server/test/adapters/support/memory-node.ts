@@ -241,6 +241,7 @@ export class MemoryNode implements KvNode {
         levelTables: [1, 2],
         levelBytes: [500, 1500],
         blockCacheBytes: 300,
+        keyFiles: { count: 2, bytes: 60, memoryBytes: 40 },
       },
       log: { segments: 1, bytes: 4096 },
     };

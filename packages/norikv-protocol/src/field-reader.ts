@@ -123,6 +123,14 @@ export abstract class FieldReader {
     return view;
   }
 
+  /** A copy with its own buffer. The message must not be a `Buffer`, whose `slice` returns a view. */
+  protected ownBytes(wire: number): Uint8Array {
+    this.#expect(wire, WIRE.bytes);
+    const length = this.#length();
+    this.#at += length;
+    return this.#bytes.slice(this.#at - length, this.#at);
+  }
+
   /** Limits reading to the nested message that follows. @returns the argument for {@link FieldReader.leave} */
   protected enter(wire: number): number {
     this.#expect(wire, WIRE.bytes);

@@ -27,11 +27,14 @@ export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT 
 export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';
+export { encodeScanRequest, type ScanRequestFields } from './scan-request.js';
 export {
   encodeScanResponse,
   ScanResponseDecoder,
   type ScanResponseEntry,
   type ScanResponsePage,
+  scanResponseSize,
+  writeScanResponse,
 } from './scan-response.js';
 export {
   decodeTxnRequest,

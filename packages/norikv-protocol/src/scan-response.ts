@@ -2,7 +2,7 @@
 import { FieldReader, type VersionFields } from './field-reader.js';
 import { varintSize } from './field-writer.js';
 
-/** One entry of a `ScanResponse`. */
+/** One entry of a `ScanResponse`. With `keys_only` it has an empty value and version 0.0, which are not sent. */
 export interface ScanResponseEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -16,12 +16,15 @@ export interface ScanResponsePage {
   readonly entries: readonly ScanResponseEntry[];
   /** Empty on the last page. */
   readonly nextToken: Uint8Array;
+  /** With `count_only`: the number of keys in the page. Absent means 0. */
+  readonly count?: number;
 }
 
 /** Protobuf tags: field number << 3 | wire type. */
 const TAG = {
   entry: 0x0a,
   nextToken: 0x12,
+  count: 0x18,
   key: 0x0a,
   value: 0x12,
   version: 0x1a,
@@ -30,6 +33,7 @@ const TAG = {
   index: 0x10,
 } as const;
 const NO_BYTES = new Uint8Array(0);
+const NO_VERSION: VersionFields = { term: 0, index: 0 };
 
 // Fields with default values are omitted, except for the optional expiry.
 const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
@@ -37,8 +41,8 @@ const bytesSize = ({ length }: Uint8Array): number => numberSize(length) + lengt
 const versionSize = ({ version }: ScanResponseEntry): number => numberSize(version.term) + numberSize(version.index);
 const expirySize = ({ expiresAtMs }: ScanResponseEntry): number =>
   expiresAtMs === undefined ? 0 : 1 + varintSize(expiresAtMs);
-const entrySize = (entry: ScanResponseEntry): number =>
-  bytesSize(entry.key) + bytesSize(entry.value) + 2 + versionSize(entry) + expirySize(entry);
+const entrySize = (entry: ScanResponseEntry, versionBytes: number): number =>
+  bytesSize(entry.key) + bytesSize(entry.value) + numberSize(versionBytes) + versionBytes + expirySize(entry);
 
 const writeField = (target: Uint8Array, offset: number, tag: number, value: number): number => {
   let at = offset;
@@ -56,32 +60,44 @@ const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint
   return at + bytes.length;
 };
 
+/** The encoded size of a page. */
+export const scanResponseSize = ({ entries, nextToken, count = 0 }: ScanResponsePage): number => {
+  let size = bytesSize(nextToken) + numberSize(count);
+  for (const entry of entries) {
+    const length = entrySize(entry, versionSize(entry));
+    size += 1 + varintSize(length) + length;
+  }
+  return size;
+};
+
+/** Encodes a page into {@link scanResponseSize} bytes of `target`. @returns the offset after them */
+export const writeScanResponse = (page: ScanResponsePage, target: Uint8Array, offset: number): number => {
+  let at = offset;
+  for (const entry of page.entries) {
+    const { term, index } = entry.version;
+    const versionBytes = versionSize(entry);
+    at = writeField(target, at, TAG.entry, entrySize(entry, versionBytes));
+    at = writeBytes(target, at, TAG.key, entry.key);
+    at = writeBytes(target, at, TAG.value, entry.value);
+    if (versionBytes !== 0) at = writeField(target, at, TAG.version, versionBytes);
+    if (term !== 0) at = writeField(target, at, TAG.term, term);
+    if (index !== 0) at = writeField(target, at, TAG.index, index);
+    if (entry.expiresAtMs !== undefined) at = writeField(target, at, TAG.expiry, entry.expiresAtMs);
+  }
+  at = writeBytes(target, at, TAG.nextToken, page.nextToken);
+  return page.count ? writeField(target, at, TAG.count, page.count) : at;
+};
+
 /**
  * Encodes a page to the same bytes as protobuf-es. Terms and indexes must be below 2^53.
  * @param allocate returns a buffer of exactly that size, which need not be zeroed
  */
 export const encodeScanResponse = (
-  { entries, nextToken }: ScanResponsePage,
+  page: ScanResponsePage,
   allocate: (size: number) => Uint8Array = (size) => new Uint8Array(size),
 ): Uint8Array => {
-  let size = bytesSize(nextToken);
-  for (const entry of entries) {
-    const length = entrySize(entry);
-    size += 1 + varintSize(length) + length;
-  }
-  const target = allocate(size);
-  let at = 0;
-  for (const entry of entries) {
-    const { term, index } = entry.version;
-    at = writeField(target, at, TAG.entry, entrySize(entry));
-    at = writeBytes(target, at, TAG.key, entry.key);
-    at = writeBytes(target, at, TAG.value, entry.value);
-    at = writeField(target, at, TAG.version, versionSize(entry));
-    if (term !== 0) at = writeField(target, at, TAG.term, term);
-    if (index !== 0) at = writeField(target, at, TAG.index, index);
-    if (entry.expiresAtMs !== undefined) at = writeField(target, at, TAG.expiry, entry.expiresAtMs);
-  }
-  writeBytes(target, at, TAG.nextToken, nextToken);
+  const target = allocate(scanResponseSize(page));
+  writeScanResponse(page, target, 0);
   return target;
 };
 
@@ -92,40 +108,42 @@ export class ScanResponseDecoder extends FieldReader {
   }
 
   /**
-   * @returns a page that does not refer to `message`: each key and value has its own buffer
+   * @returns a page that does not refer to `message`: each key and value has its own buffer, except that entries
+   *   without a version share their empty value
    * @throws ProtocolError `PROTOCOL_MALFORMED`
    */
   decode(message: Uint8Array): ScanResponsePage {
     const entries: ScanResponseEntry[] = [];
     let nextToken: Uint8Array = NO_BYTES;
-    this.begin(message);
+    let count = 0;
+    this.begin(new Uint8Array(message.buffer, message.byteOffset, message.length));
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) entries.push(this.#entry(tag & 7));
-      else if (tag >>> 3 === 2) nextToken = new Uint8Array(this.bytes(tag & 7));
+      else if (tag >>> 3 === 2) nextToken = this.ownBytes(tag & 7);
+      else if (tag >>> 3 === 3) count = this.integer(tag & 7);
       else this.skip(tag & 7);
     }
     this.begin(NO_BYTES);
-    return { entries, nextToken };
+    return count === 0 ? { entries, nextToken } : { entries, nextToken, count };
   }
 
   #entry(wire: number): ScanResponseEntry {
     const outerEnd = this.enter(wire);
     let key: Uint8Array = NO_BYTES;
     let value: Uint8Array = NO_BYTES;
-    let version: VersionFields = { term: 0, index: 0 };
+    let version = NO_VERSION;
     let expiresAtMs: number | undefined;
     while (this.hasMore) {
       const tag = this.tag();
-      if (tag >>> 3 === 1) key = this.bytes(tag & 7);
-      else if (tag >>> 3 === 2) value = this.bytes(tag & 7);
+      if (tag >>> 3 === 1) key = this.ownBytes(tag & 7);
+      else if (tag >>> 3 === 2) value = this.ownBytes(tag & 7);
       else if (tag >>> 3 === 3) version = this.version(tag & 7, version);
       else if (tag >>> 3 === 4) expiresAtMs = this.integer(tag & 7);
       else this.skip(tag & 7);
     }
     this.leave(outerEnd);
-    key = new Uint8Array(key);
-    value = new Uint8Array(value);
+    if (value === NO_BYTES && version !== NO_VERSION) value = new Uint8Array(0);
     return expiresAtMs === undefined ? { key, value, version } : { key, value, version, expiresAtMs };
   }
 }

@@ -5,22 +5,33 @@ import { encodeScanResponse, ProtocolError, ScanResponseDecoder, ScanResponseSch
 
 const bytes = fc.uint8Array({ maxLength: 200, size: 'max' });
 const number = fc.oneof(fc.nat(200), fc.maxSafeNat());
+const version = fc.oneof(fc.record({ term: number, index: number }), fc.constant({ term: 0, index: 0 }));
 const entry = fc.record(
-  { key: bytes, value: bytes, version: fc.record({ term: number, index: number }), expiresAtMs: number },
+  { key: bytes, value: bytes, version, expiresAtMs: number },
   { requiredKeys: ['key', 'value', 'version'] },
 );
-const pages = fc.record({ entries: fc.array(entry, { maxLength: 4 }), nextToken: bytes });
+const pages = fc.record(
+  { entries: fc.array(entry, { maxLength: 4 }), nextToken: bytes, count: number.filter((count) => count > 0) },
+  { requiredKeys: ['entries', 'nextToken'] },
+);
 
 test('a page encodes to the bytes of protobuf-es, and decodes to buffers of its own', () => {
   fc.assert(
     fc.property(pages, (page) => {
       const entries = page.entries.map(({ key, value, version: { term, index }, expiresAtMs }) => {
         const expiry = expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(expiresAtMs) };
-        return { key, value, version: { term: BigInt(term), index: BigInt(index) }, ...expiry };
+        return {
+          key,
+          value,
+          version: term + index === 0 ? undefined : { term: BigInt(term), index: BigInt(index) },
+          ...expiry,
+        };
       });
       const encoded = encodeScanResponse(page);
-      expect(encoded).toEqual(toBinary(ScanResponseSchema, create(ScanResponseSchema, { ...page, entries })));
-      const decoded = new ScanResponseDecoder().decode(encoded);
+      expect(encoded).toEqual(
+        toBinary(ScanResponseSchema, create(ScanResponseSchema, { ...page, entries, count: BigInt(page.count ?? 0) })),
+      );
+      const decoded = new ScanResponseDecoder().decode(Buffer.from(encoded.buffer));
       encoded.fill(0);
       expect(decoded).toEqual(page);
       for (const { value } of decoded.entries) expect(value.buffer.byteLength).toBe(value.length);

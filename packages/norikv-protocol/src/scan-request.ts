@@ -1,0 +1,40 @@
+// Encodes `ScanRequest` without reflection, for both TypeScript clients.
+import { encodeFields, type FieldWriter } from './field-writer.js';
+
+/** The fields of a `ScanRequest` that all pages of a scan share. */
+export interface ScanRequestFields {
+  readonly prefix: Uint8Array;
+  /** Undefined if unbounded. */
+  readonly start?: Uint8Array | undefined;
+  readonly startExclusive: boolean;
+  /** Undefined if unbounded. */
+  readonly end?: Uint8Array | undefined;
+  readonly endInclusive: boolean;
+  readonly reverse: boolean;
+  /** A value of `Consistency`. */
+  readonly consistency: number;
+  readonly maxStalenessMs: number;
+  readonly withExpiry: boolean;
+  readonly keysOnly: boolean;
+  readonly countOnly: boolean;
+  readonly forDelete: boolean;
+}
+
+/** Encodes the request for the page that follows `token`, to the same bytes as protobuf-es. */
+export const encodeScanRequest = (fields: ScanRequestFields, token: Uint8Array, limit: number): Uint8Array =>
+  encodeFields(fields, (scan: ScanRequestFields, to: FieldWriter): void => {
+    to.bytes(1, scan.prefix);
+    if (scan.start !== undefined) to.element(2, scan.start);
+    to.integer(3, Number(scan.startExclusive));
+    if (scan.end !== undefined) to.element(4, scan.end);
+    to.integer(5, Number(scan.endInclusive));
+    to.integer(6, Number(scan.reverse));
+    to.integer(7, limit);
+    to.integer(8, scan.consistency);
+    to.bytes(9, token);
+    to.integer(10, scan.maxStalenessMs);
+    to.integer(11, Number(scan.withExpiry));
+    to.integer(12, Number(scan.keysOnly));
+    to.integer(13, Number(scan.countOnly));
+    to.integer(14, Number(scan.forDelete));
+  });

@@ -2,10 +2,11 @@
 import { type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
 import { BaseClient, NO_OPTIONS } from './common/base-client.js';
-import { BATCH, DELETE, GET, PUT, SCAN, WATCH_CLUSTER } from './common/call-options.js';
+import { BATCH, DELETE, GET, PUT, WATCH_CLUSTER } from './common/call-options.js';
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
+import { deleteBatchSize } from './common/delete-prefix.js';
 import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import { putKeepingTtl } from './common/keep-ttl.js';
 import { LockSession } from './common/lock-session.js';
@@ -24,8 +25,6 @@ import type {
   OperationOptions,
   PutOptions,
   PutResult,
-  ScanEntry,
-  ScanOptions,
 } from './common/types.js';
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
@@ -34,8 +33,10 @@ import { Operation } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
-import { scan } from './scan.js';
+import { Scanner } from './scan.js';
 import { checkCall, warn } from './warn.js';
+
+const DELETE_BATCH_MAX = 256;
 
 /**
  * A client for one NoriKV cluster. Share one instance per process: it batches concurrent operations.
@@ -66,6 +67,12 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       sendTxn: (...args) => this.#sendTxn(...args),
       watch: (...args) => new ChangeFeed(scope, watchRoutes.open, ...args),
       updateHost: () => this.#updateHost(),
+      scanSource: (range, timeoutMs) => new Scanner(dispatcher, range, timeoutMs, (key) => this.#shardOf(key)),
+      deleter: (options) => {
+        const traceparent = dispatcher.options.traceparent();
+        return (key) => this.#write(() => deleteRow(key, undefined), options, traceparent) as Promise<DeleteResult>;
+      },
+      deleteBatchSize: deleteBatchSize(DELETE_BATCH_MAX, dispatcher.options),
     });
     this.#dispatcher = dispatcher;
     this.#hasher = hasher;
@@ -153,10 +160,6 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (first === undefined) return results as BatchResult[];
     const message = `${failed.length} of ${rows.length} operations failed; the first: ${first.message}`;
     throw new NoriError(first.code, message, { ...first.details, results }, { cause: first });
-  }
-
-  scan(options: ScanOptions = NO_OPTIONS, extra?: never): AsyncGenerator<ScanEntry, void, undefined> {
-    return scan(this.#dispatcher, checkCall(options, SCAN, extra), (key) => this.#shardOf(key));
   }
 
   /** Yields the current cluster view and then each newer one. Ends when the client closes. */

@@ -1,18 +1,14 @@
-import { create, toBinary } from '@bufbuild/protobuf';
-import { hashTagOf, OPERATION_KIND, type ScanRequest, ScanRequestSchema } from 'norikv-protocol';
-import { checkTimeout } from './common/checks.js';
-import { runScan, type ScanPage, type ScanSource, scanRange } from './common/scan-pages.js';
-import type { ScanEntry, ScanOptions } from './common/types.js';
+import { encodeScanRequest, hashTagOf, OPERATION_KIND } from 'norikv-protocol';
+import type { ScanPage, ScanRange, ScanSource } from './common/scan-pages.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ANY_SHARD, Operation } from './operation.js';
-import { toBytes } from './requests.js';
 
 const NO_BYTES = new Uint8Array(0);
 
 /** Fetches the pages of one scan. Each page is an operation, batched and retried like a get. */
-class Scanner implements ScanSource {
+export class Scanner implements ScanSource {
   readonly #dispatcher: Dispatcher;
-  readonly #request: ScanRequest;
+  readonly #range: ScanRange;
   readonly #timeoutMs: number;
   readonly #shard: number;
   /** Taken when the scan is created, because later pages are requested in other contexts. */
@@ -21,12 +17,17 @@ class Scanner implements ScanSource {
   #operation: Operation | undefined;
   #stopped: { readonly reason: unknown } | undefined;
 
-  /** @param shard the shard of all keys in the range, or {@link ANY_SHARD} */
-  constructor(dispatcher: Dispatcher, request: ScanRequest, timeoutMs: number, shard: number) {
+  constructor(
+    dispatcher: Dispatcher,
+    range: ScanRange,
+    timeoutMs: number | undefined,
+    shardOf: (key: Uint8Array) => number,
+  ) {
     this.#dispatcher = dispatcher;
-    this.#request = request;
-    this.#timeoutMs = timeoutMs;
-    this.#shard = shard;
+    this.#range = range;
+    this.#timeoutMs = timeoutMs ?? dispatcher.options.timeoutMs;
+    // A prefix that contains a complete hash tag selects one shard.
+    this.#shard = hashTagOf(range.prefix) === range.prefix ? ANY_SHARD : shardOf(range.prefix);
     this.#traceparent = dispatcher.options.traceparent();
   }
 
@@ -41,7 +42,7 @@ class Scanner implements ScanSource {
   }
 
   page(token: Uint8Array, limit: number): Promise<ScanPage> {
-    const value = toBinary(ScanRequestSchema, { ...this.#request, token, limit });
+    const value = encodeScanRequest(this.#range, token, limit);
     const row = { kind: OPERATION_KIND.scan, key: NO_BYTES, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined };
     const operation = new Operation(row, false, 0);
     operation.shard = this.#shard;
@@ -53,16 +54,3 @@ class Scanner implements ScanSource {
     return page;
   }
 }
-
-/** Starts a scan. Invalid options throw immediately; the first `next()` fetches the first page. */
-export const scan = (
-  dispatcher: Dispatcher,
-  options: ScanOptions,
-  shardOf: (key: Uint8Array) => number,
-): AsyncGenerator<ScanEntry, void, undefined> => {
-  const request = create(ScanRequestSchema, scanRange(options, toBytes));
-  // A prefix that contains a complete hash tag selects one shard.
-  const shard = hashTagOf(request.prefix) === request.prefix ? ANY_SHARD : shardOf(request.prefix);
-  const timeoutMs = options.timeoutMs === undefined ? dispatcher.options.timeoutMs : checkTimeout(options.timeoutMs);
-  return runScan(new Scanner(dispatcher, request, timeoutMs, shard), options);
-};

@@ -1,25 +1,34 @@
-import { type CallChecker, LIVE_MAP, LOCK, UPDATE, WATCH } from './call-options.js';
+import { LIMITS } from 'norikv-protocol';
+import { type CallChecker, COUNT, DELETE_PREFIX, LIVE_MAP, LOCK, SCAN, UPDATE, WATCH } from './call-options.js';
+import { checkInteger, checkSignal, checkTimeout } from './checks.js';
 import type { ClientScope } from './client-scope.js';
+import { checkDeletePrefix, deleteKeys } from './delete-prefix.js';
 import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
+import { iterateScan } from './scan-iterator.js';
+import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
 import { Transactions, type TxnSender } from './transactions.js';
 import type { Counter, IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite } from './txn-types.js';
 import type {
   Bytes,
+  CountOptions,
   DeleteOptions,
+  DeletePrefixOptions,
   DeleteResult,
   GetOptions,
   GetResult,
   JsonResult,
   JsonUpdater,
+  KeyScanOptions,
   OperationOptions,
   PutOptions,
   PutResult,
   ScanEntry,
+  ScanKey,
   ScanOptions,
   UpdateOptions,
   Updater,
@@ -40,6 +49,12 @@ interface ClientBackend {
   readonly watch: RecipeClient['watch'];
   /** Returns the operations for one update. They all join the trace that is active at this call. */
   updateHost(): UpdateHost;
+  /** The same for the pages of one scan. `timeoutMs` defaults to the client's. */
+  scanSource(range: ScanRange, timeoutMs: number | undefined): ScanSource;
+  /** The same for the deletes of one `deletePrefix`. */
+  deleter(options: OperationOptions): (key: Uint8Array) => Promise<DeleteResult>;
+  /** How many of those may be in flight. */
+  readonly deleteBatchSize: number;
 }
 
 /** The methods that the Node.js and web clients have in common. */
@@ -161,7 +176,48 @@ export abstract class BaseClient {
    * Iterates over keys in byte order. By default each key is read linearizably with its page, but a scan is not a
    * snapshot. Leaving the loop ends the scan. The iterator can be consumed once.
    */
-  abstract scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
+  scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
+  /** With `keysOnly: true`, the entries are `{ key }`, and the nodes read no values. */
+  scan(options: KeyScanOptions, extra?: never): AsyncGenerator<ScanKey, void, undefined>;
+  // Repeated, because an argument of type `any` selects the first overload, and `ReturnType` the last.
+  scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
+  scan(options: KeyScanOptions = NO_OPTIONS, extra?: never): AsyncGenerator<ScanKey, void, undefined> {
+    const range = scanRange(this.#backend.checkCall(options, SCAN, extra), this.#backend.rows.toBytes);
+    const { limit } = options;
+    return iterateScan(this.#scanSource(range, options), range, {
+      total: limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax),
+      page: range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault,
+      signal: checkSignal(options.signal),
+    });
+  }
+
+  /** Counts the keys that a scan with these options would yield, without transferring them or reading their values. */
+  async count(options: CountOptions = NO_OPTIONS, extra?: never): Promise<number> {
+    const range = scanRange(this.#backend.checkCall(options, COUNT, extra), this.#backend.rows.toBytes);
+    return countKeys(this.#scanSource({ ...range, countOnly: true }, options), checkSignal(options.signal));
+  }
+
+  /**
+   * Deletes the keys with a prefix, and resolves to their number. It is not atomic: readers and watchers see each
+   * deletion, and a key that is written meanwhile may remain. An empty prefix needs `{ all: true }`.
+   *
+   * @throws NoriError `PERMISSION_DENIED` unless one write grant covers the prefix. After a failure, `details.deleted`
+   *   is the number of keys that were deleted, and another call deletes the rest
+   */
+  async deletePrefix(prefix: Bytes, options: DeletePrefixOptions = NO_OPTIONS, extra?: never): Promise<number> {
+    const { checkCall, rows, deleteBatchSize } = this.#backend;
+    const { all, timeoutMs, signal } = checkCall(options, DELETE_PREFIX, extra);
+    const bytes = rows.toBytes('prefix', prefix);
+    checkDeletePrefix(bytes, all);
+    const range = { ...scanRange({ prefix: bytes, keysOnly: true }, rows.toBytes), forDelete: true };
+    const limits = { total: Number.POSITIVE_INFINITY, page: LIMITS.scanLimitDefault, signal: checkSignal(signal) };
+    const keys = iterateScan(this.#scanSource(range, options), range, limits);
+    return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deleteBatchSize, signal);
+  }
+
+  #scanSource(range: ScanRange, { timeoutMs }: OperationOptions): ScanSource {
+    return this.#backend.scanSource(range, timeoutMs === undefined ? undefined : checkTimeout(timeoutMs));
+  }
 
   /**
    * A watch that also delivers one change of kind `expire` for each key that expires.

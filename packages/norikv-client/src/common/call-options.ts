@@ -113,7 +113,7 @@ export const DELETE = shape(
   'delete(key, { ifVersion: version })',
   'ifVersion timeoutMs signal',
   [...CONDITIONS, ...RANGE],
-  'It deletes one key, and its only condition is ifVersion',
+  'It deletes one key, and its only condition is ifVersion. For a prefix, use deletePrefix',
 );
 export const UPDATE = shape(
   'update(key, (entry) => value, { ttlMs: 60_000 })',
@@ -123,9 +123,14 @@ export const UPDATE = shape(
 );
 export const SCAN = shape(
   "scan({ prefix: 'user:' })",
-  'prefix gte gt lte lt limit reverse withExpiry consistency maxStalenessMs timeoutMs signal',
+  'prefix gte gt lte lt limit reverse keysOnly withExpiry consistency maxStalenessMs timeoutMs signal',
   [...RANGE, 'limit', 'reverse', 'withExpiry', 'maxStalenessMs'],
 );
+export const COUNT = strict(
+  "count({ prefix: 'user:' })",
+  'prefix gte gt lte lt consistency maxStalenessMs timeoutMs signal',
+);
+export const DELETE_PREFIX = strict("deletePrefix('user:', { timeoutMs })", 'all timeoutMs signal');
 export const BATCH = /* @__PURE__ */ shape(
   'batch(operations, { atomic: false })',
   'atomic timeoutMs signal',

@@ -14,6 +14,12 @@ export const checkInteger = (name: string, value: unknown, min: number, max: num
 
 export const checkTimeout = (timeoutMs: number): number => checkInteger('timeoutMs', timeoutMs, 1, TIMEOUT_MAX_MS);
 
+/** Returns an optional boolean, or false. */
+export const checkFlag = (name: string, flag: boolean | undefined): boolean => {
+  if (flag === undefined || typeof flag === 'boolean') return flag === true;
+  throw invalidArgument(`${name} must be true or false`);
+};
+
 const NO_ELEMENTS: readonly never[] = [];
 
 /** Returns an optional array, or an empty one. */

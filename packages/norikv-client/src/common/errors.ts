@@ -36,6 +36,8 @@ export interface NoriErrorDetails {
   readonly retryAfterMs?: number | undefined;
   /** For `batch` with `atomic: false`: the result or error of each operation. */
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
+  /** For `deletePrefix`: the number of keys that it deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */
+  readonly deleted?: number | undefined;
 }
 
 /** The error type of this package. Match on `code`, which is stable, rather than on `message`. */

@@ -1,29 +1,16 @@
-// Validates scan options and iterates over pages, prefetching the next page while the caller consumes the current one.
-// Each client supplies its own way to fetch a page.
-import { LIMITS } from 'norikv-protocol';
-import { checkInteger, checkSignal, toConsistency, toMaxStaleness } from './checks.js';
-import { errorText, invalidArgument, NoriError } from './errors.js';
-import type { Bytes, ScanEntry, ScanOptions } from './types.js';
+// Converts scan options to a request, and counts the keys of its pages. Each client supplies its own way to fetch one.
+import { LIMITS, type ScanRequestFields } from 'norikv-protocol';
+import { checkFlag, toConsistency, toMaxStaleness } from './checks.js';
+import { invalidArgument } from './errors.js';
+import type { Bytes, KeyScanOptions, ScanEntry } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);
+/** The token of the first page. */
+export const FIRST_PAGE: Uint8Array = NO_BYTES;
 
 type ToBytes = (name: string, bytes: Bytes) => Uint8Array;
 
-/** The fields of a `ScanRequest` that all pages share. */
-export interface ScanRange {
-  readonly prefix: Uint8Array;
-  /** Absent if unbounded. */
-  readonly start?: Uint8Array;
-  readonly startExclusive: boolean;
-  /** Absent if unbounded. */
-  readonly end?: Uint8Array;
-  readonly endInclusive: boolean;
-  readonly reverse: boolean;
-  readonly withExpiry: boolean;
-  /** The protocol's `Consistency` value. */
-  readonly consistency: number;
-  readonly maxStalenessMs: number;
-}
+export type ScanRange = ScanRequestFields;
 
 /** One decoded page. */
 export interface ScanPage {
@@ -34,6 +21,7 @@ export interface ScanPage {
   readonly entries: readonly ScanEntry[];
   /** Empty on the last page. */
   readonly nextToken: Uint8Array;
+  readonly count?: number;
 }
 
 /** Fetches the pages of one scan. */
@@ -54,73 +42,41 @@ const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
-export const scanRange = (options: ScanOptions, toBytes: ToBytes): ScanRange => {
-  const { prefix, gte, gt, lte, lt, reverse, withExpiry } = options;
+export const scanRange = (options: KeyScanOptions, toBytes: ToBytes): ScanRange => {
+  const { prefix, gte, gt, lte, lt } = options;
   if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt are mutually exclusive');
   if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt are mutually exclusive');
-  if (reverse !== undefined && typeof reverse !== 'boolean') throw invalidArgument('reverse must be true or false');
-  if (withExpiry !== undefined && typeof withExpiry !== 'boolean') {
-    throw invalidArgument('withExpiry must be true or false');
-  }
   const start = gte === undefined ? gt : gte;
   const end = lte === undefined ? lt : lte;
   return {
     prefix: prefix === undefined ? NO_BYTES : toBound(toBytes, 'prefix', prefix),
-    ...(start === undefined ? {} : { start: toBound(toBytes, gt === undefined ? 'gte' : 'gt', start) }),
-    ...(end === undefined ? {} : { end: toBound(toBytes, lt === undefined ? 'lte' : 'lt', end) }),
+    start: start === undefined ? undefined : toBound(toBytes, gt === undefined ? 'gte' : 'gt', start),
+    end: end === undefined ? undefined : toBound(toBytes, lt === undefined ? 'lte' : 'lt', end),
     startExclusive: gt !== undefined,
     endInclusive: lte !== undefined,
-    reverse: reverse ?? false,
-    withExpiry: withExpiry ?? false,
+    reverse: checkFlag('reverse', options.reverse),
     consistency: toConsistency(options.consistency),
     maxStalenessMs: toMaxStaleness(options),
+    withExpiry: checkFlag('withExpiry', options.withExpiry),
+    keysOnly: checkFlag('keysOnly', options.keysOnly),
+    countOnly: false,
+    forDelete: false,
   };
 };
 
-/** Starts a scan. Invalid options throw immediately; the first `next()` fetches the first page. */
-export const runScan = (source: ScanSource, options: ScanOptions): AsyncGenerator<ScanEntry, void, undefined> => {
-  const { limit } = options;
-  const total = limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax);
-  return run(source, total, options.withExpiry === true, checkSignal(options.signal));
-};
-
-/** An older node ignores the request for expiry, and its entries must not pass for keys that never expire. */
-const checkExpiry = (entry: ScanEntry): ScanEntry => {
-  const { key, value, version, expiresAtMs } = entry;
-  if (expiresAtMs !== undefined) return expiresAtMs === 0 ? { key, value, version } : entry;
-  throw new NoriError('UNIMPLEMENTED', 'A node is too old to report when keys expire. Upgrade all nodes');
-};
-
-async function* run(
-  source: ScanSource,
-  total: number,
-  withExpiry: boolean,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<ScanEntry, void, undefined> {
-  const unsubscribe = signal === undefined ? undefined : source.stopWith(signal);
+/** Adds up the pages of a `countOnly` scan. An older node sends entries instead of a count. */
+export const countKeys = async (source: ScanSource, signal: AbortSignal | undefined): Promise<number> => {
+  const unsubscribe = signal && source.stopWith(signal);
   try {
-    let left = total;
-    let next: Promise<ScanPage> | undefined;
-    if (left > 0) next = source.page(NO_BYTES, Math.min(left, LIMITS.scanLimitDefault));
-    while (next !== undefined) {
-      const page: ScanPage = await next;
-      left -= page.entries.length;
-      next = undefined;
-      if (page.nextToken.length > 0 && left > 0) {
-        next = source.page(page.nextToken, Math.min(left, LIMITS.scanLimitDefault));
-        // Avoid an unhandled rejection if the caller stops before it needs this page.
-        next.catch(() => {});
-      }
-      for (const entry of page.entries) {
-        if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
-        yield withExpiry ? checkExpiry(entry) : entry;
-      }
-    }
-  } catch (error) {
-    if (error instanceof NoriError) throw error;
-    throw new NoriError('INTERNAL', `The scan failed: ${errorText(error)}`, {}, { cause: error });
+    let total = 0;
+    let token = FIRST_PAGE;
+    do {
+      const { entries, count = 0, nextToken } = await source.page(token, 0);
+      total += count + entries.length;
+      token = nextToken;
+    } while (token.length > 0);
+    return total;
   } finally {
     unsubscribe?.();
-    source.stop(undefined);
   }
-}
+};

@@ -105,22 +105,43 @@ export type BatchOperation =
     }
   | { readonly type: 'delete'; readonly key: Bytes; readonly ifVersion?: Version | undefined };
 
-/** Options of `scan`. Bounds compare bytewise. A key must match both `prefix` and the bounds. */
-export interface ScanOptions extends FreshnessOptions {
+/** Options of `count`. Bounds compare bytewise. A key must match both `prefix` and the bounds. */
+export interface CountOptions extends FreshnessOptions {
   readonly prefix?: Bytes | undefined;
   readonly gte?: Bytes | undefined;
   readonly gt?: Bytes | undefined;
   readonly lte?: Bytes | undefined;
   readonly lt?: Bytes | undefined;
+  /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
+  readonly timeoutMs?: number | undefined;
+  /** Aborts the scan or count. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of a `scan` that may omit the values. */
+export interface KeyScanOptions extends CountOptions {
   /** The maximum number of entries. Default: no limit. */
   readonly limit?: number | undefined;
   /** Descending order. */
   readonly reverse?: boolean | undefined;
   /** Adds `expiresAtMs` to the entries that expire. Fails with `UNIMPLEMENTED` if a node is too old to report it. */
   readonly withExpiry?: boolean | undefined;
-  /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
+  /** Yields entries without `value` and `version`, which the nodes then do not read. */
+  readonly keysOnly?: boolean | undefined;
+}
+
+/** Options of a `scan` with values. */
+export interface ScanOptions extends KeyScanOptions {
+  readonly keysOnly?: false | undefined;
+}
+
+/** Options of `deletePrefix`. */
+export interface DeletePrefixOptions {
+  /** Allows the empty prefix, which deletes all keys. */
+  readonly all?: boolean | undefined;
+  /** The deadline for each page of keys and each delete in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
-  /** Aborts the scan. */
+  /** Stops the call with `CANCELLED`. Deletes that were already sent may still be applied. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -151,13 +172,17 @@ export interface BatchResult {
   readonly deleted?: boolean;
 }
 
-/** One entry of a scan. */
-export interface ScanEntry {
+/** One entry of a scan with `keysOnly`. */
+export interface ScanKey {
   readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly version: Version;
   /** With `withExpiry`: when the key expires, in Unix milliseconds. Absent if it does not expire. */
   readonly expiresAtMs?: number;
+}
+
+/** One entry of a scan. */
+export interface ScanEntry extends ScanKey {
+  readonly value: Uint8Array;
+  readonly version: Version;
 }
 
 /** A node of the cluster. */

@@ -3,15 +3,16 @@ import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
 import { BaseClient, NO_OPTIONS } from '../common/base-client.js';
-import { DELETE, GET, optionChecker, PUT, SCAN } from '../common/call-options.js';
+import { DELETE, GET, optionChecker, PUT } from '../common/call-options.js';
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
+import { deleteBatchSize } from '../common/delete-prefix.js';
 import { invalidArgument, NoriError } from '../common/errors.js';
 import { putKeepingTtl } from '../common/keep-ttl.js';
 import { LockSession } from '../common/lock-session.js';
 import { unpooledRows } from '../common/rows.js';
-import { runScan, type ScanPage, type ScanRange, type ScanSource, scanRange } from '../common/scan-pages.js';
+import type { ScanPage, ScanRange, ScanSource } from '../common/scan-pages.js';
 import { withOwnValues } from '../common/transactions.js';
 import type {
   Bytes,
@@ -22,8 +23,6 @@ import type {
   OperationOptions,
   PutOptions,
   PutResult,
-  ScanEntry,
-  ScanOptions,
 } from '../common/types.js';
 import type { UpdateHost } from '../common/update.js';
 import { Call, type Rpc } from './call.js';
@@ -41,7 +40,10 @@ import {
 import { type NoriClientOptions, resolveOptions } from './options.js';
 import { FetchWatchStream } from './watch-stream.js';
 
-const { toBytes, getRow, putRow, deleteRow } = unpooledRows;
+/** Each delete is a request, and its deadline runs while it waits for one of a browser's few connections. */
+const DELETE_BATCH_MAX = 64;
+
+const { getRow, putRow, deleteRow } = unpooledRows;
 const warn = (message: string): void => console.warn(message);
 const checkCall = optionChecker(warn);
 
@@ -87,6 +89,12 @@ export class NoriClient extends BaseClient {
       sendTxn: (...args) => this.#sendTxn(...args),
       watch: (...args) => new ChangeFeed(scope, open, ...args),
       updateHost: () => this.#updateHost(),
+      scanSource: (...args) => this.#pages(...args),
+      deleter: (options) => {
+        const traceparent = activeTraceparent();
+        return (key) => this.#delete(key, options, traceparent);
+      },
+      deleteBatchSize: deleteBatchSize(DELETE_BATCH_MAX, context.options),
     });
     this.#context = context;
     this.#locks = locks;
@@ -125,17 +133,7 @@ export class NoriClient extends BaseClient {
   }
 
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
-    const row = deleteRow(key, checkCall(options, DELETE, extra).ifVersion);
-    const request = (identity: Identity) => deleteRequest(row, identity);
-    const decode = (response: Uint8Array) => responses.delete(response);
-    return this.#call({ method: 'Delete', key: row.key, request, decode }, options, activeTraceparent());
-  }
-
-  scan(options: ScanOptions = NO_OPTIONS, extra?: never): AsyncGenerator<ScanEntry, void, undefined> {
-    const range = scanRange(checkCall(options, SCAN, extra), toBytes);
-    const { timeoutMs } = options;
-    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
-    return runScan(this.#pages(range, timeoutMs), options);
+    return this.#delete(key, checkCall(options, DELETE, extra), activeTraceparent());
   }
 
   /**
@@ -161,6 +159,13 @@ export class NoriClient extends BaseClient {
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
     return this.#call({ method: 'Put', key: row.key, value: row.value, request, decode }, options, traceparent);
+  }
+
+  #delete(key: Bytes, options: DeleteOptions, traceparent: string): Promise<DeleteResult> {
+    const row = deleteRow(key, options.ifVersion);
+    const request = (identity: Identity) => deleteRequest(row, identity);
+    const decode = (response: Uint8Array) => responses.delete(response);
+    return this.#call({ method: 'Delete', key: row.key, request, decode }, options, traceparent);
   }
 
   #updateHost(): UpdateHost {

@@ -1,6 +1,6 @@
 // Hand-written codecs for the messages of norikv/v1/kv.proto and norikv/v1/types.proto. With protobuf-es the bundle
 // would be several times larger. A property test compares the two.
-import { FieldReader, LIMITS, ScanResponseDecoder } from 'norikv-protocol';
+import { encodeScanRequest, FieldReader, LIMITS, ScanResponseDecoder } from 'norikv-protocol';
 import type { ScanPage, ScanRange } from '../common/scan-pages.js';
 import type { DeleteResult, GetResult, Version } from '../common/types.js';
 import { toEntry } from '../common/values.js';
@@ -78,19 +78,7 @@ export const txnRequest = (txn: Uint8Array, writer: Identity | undefined) =>
 
 /** A `ScanRequest`. */
 export const scanRequest = (range: ScanRange, token: Uint8Array, limit: number) =>
-  join([
-    ...bytes(1, range.prefix),
-    ...bytes(2, range.start),
-    ...scalar(3, range.startExclusive),
-    ...bytes(4, range.end),
-    ...scalar(5, range.endInclusive),
-    ...scalar(6, range.reverse),
-    ...scalar(7, limit),
-    ...scalar(8, range.consistency),
-    ...bytes(9, token),
-    ...scalar(10, range.maxStalenessMs),
-    ...scalar(11, range.withExpiry),
-  ]);
+  encodeScanRequest(range, token, limit) as Uint8Array<ArrayBuffer>;
 
 /** A `WatchRequest`. */
 export const watchRequest = (request: WatchRequest) =>

@@ -1,0 +1,97 @@
+// Iterates over the entries of a scan, prefetching the next page while the caller consumes the current one.
+import { errorText, NoriError } from './errors.js';
+import { FIRST_PAGE, type ScanPage, type ScanRange, type ScanSource } from './scan-pages.js';
+import type { ScanEntry, ScanKey } from './types.js';
+
+/** An older node ignores the request for expiry, and its entries must not pass for keys that never expire. */
+const checkExpiry = ({ entries }: ScanPage): void => {
+  if (entries.every(({ expiresAtMs }) => expiresAtMs !== undefined)) return;
+  throw new NoriError('UNIMPLEMENTED', 'A node is too old to report when keys expire. Upgrade all nodes');
+};
+
+/** Drops an expiry of 0, and the values that an older node sends to a keys-only scan. */
+const toResult = (entry: ScanEntry, keysOnly: boolean): ScanEntry | ScanKey => {
+  const { key, value, version, expiresAtMs } = entry;
+  if (keysOnly) return expiresAtMs ? { key, expiresAtMs } : { key };
+  return expiresAtMs === 0 ? { key, value, version } : entry;
+};
+
+/** What the generator shares with its fast path. */
+interface Position {
+  entries: readonly ScanEntry[];
+  at: number;
+  /** The calls that are queued in the generator. The fast path must not overtake them. */
+  queued: number;
+}
+
+interface ScanLimits {
+  /** The most entries of the scan, and of each page. */
+  readonly total: number;
+  readonly page: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+async function* run(
+  source: ScanSource,
+  { keysOnly, withExpiry }: ScanRange,
+  limits: ScanLimits,
+  position: Position,
+): AsyncGenerator<ScanKey, void, undefined> {
+  const { signal } = limits;
+  const unsubscribe = signal && source.stopWith(signal);
+  try {
+    let left = limits.total;
+    let next = left > 0 ? source.page(FIRST_PAGE, Math.min(left, limits.page)) : undefined;
+    while (next !== undefined) {
+      const page: ScanPage = await next;
+      left -= page.entries.length;
+      next = undefined;
+      if (page.nextToken.length > 0 && left > 0) {
+        next = source.page(page.nextToken, Math.min(left, limits.page));
+        // Avoid an unhandled rejection if the caller stops before it needs this page.
+        next.catch(() => {});
+      }
+      if (withExpiry) checkExpiry(page);
+      position.entries = page.entries;
+      position.at = 0;
+      while (position.at < page.entries.length) {
+        if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
+        position.queued--;
+        yield toResult(page.entries[position.at++]!, keysOnly);
+      }
+    }
+  } catch (error) {
+    if (error instanceof NoriError) throw error;
+    throw new NoriError('INTERNAL', `The scan failed: ${errorText(error)}`, {}, { cause: error });
+  } finally {
+    position.entries = [];
+    unsubscribe?.();
+    source.stop(undefined);
+  }
+}
+
+/**
+ * Returns a generator whose first `next()` fetches the first page. Within a page, `next()` takes an entry without
+ * resuming the generator, which costs more than decoding a key.
+ */
+export const iterateScan = (
+  source: ScanSource,
+  range: ScanRange,
+  limits: ScanLimits,
+): AsyncGenerator<ScanKey, void, undefined> => {
+  const position: Position = { entries: [], at: 0, queued: 0 };
+  const generator = run(source, range, limits, position);
+  const { next, return: end } = generator;
+  generator.next = () => {
+    if (position.queued === 0 && position.at < position.entries.length && !limits.signal?.aborted) {
+      return Promise.resolve({ value: toResult(position.entries[position.at++]!, range.keysOnly), done: false });
+    }
+    position.queued++;
+    return next.call(generator);
+  };
+  generator.return = (value) => {
+    position.queued++;
+    return end.call(generator, value);
+  };
+  return generator;
+};

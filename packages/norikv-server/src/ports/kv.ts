@@ -50,10 +50,19 @@ export interface TxnRequest extends Pick<WriteRequest, 'identity' | 'deadlineMs'
   onCancel?: (() => void) | undefined;
 }
 
+/** The part of an `AbortSignal` that a scan uses, so that a transport can pass a cheaper substitute. */
+export interface ScanSignal {
+  readonly aborted: boolean;
+  addEventListener(type: 'abort', listener: () => void, options?: { readonly once: boolean }): void;
+  removeEventListener(type: 'abort', listener: () => void): void;
+}
+
 /** A request for one page of a scan. */
 export interface ScanQuery extends ScanSelection {
   readonly deadlineMs: number;
-  readonly signal: AbortSignal | undefined;
+  readonly signal: ScanSignal | undefined;
+  /** Whether the caller needs a write grant for the range. Only the receiving node checks it. Default: false. */
+  readonly forDelete?: boolean | undefined;
 }
 
 /** The routing table for clients. Its fields match the protocol's `ClusterView`. */

@@ -20,6 +20,7 @@ import { rpcOrigin } from '../telemetry/call-origin.js';
 import { OperationRunner, type RunnerContext, type RunnerOutput } from './operation-runner.js';
 import { fromVersion } from './request-fields.js';
 import type { ResultColumns } from './result-columns.js';
+import { fromScanPage } from './scan-messages.js';
 import { type CallContext, isDeadline, UnaryCalls } from './unary-calls.js';
 
 /** The state of a `Watch` call, which rpc-handler.ts creates and closes. */
@@ -108,7 +109,9 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
       return { deleted: existed, version: fromVersion(version) };
     },
 
-    scan: (request, context) => callsOf(context).scan(request, callOf(context)),
+    async scan(request, context) {
+      return fromScanPage(await callsOf(context).scan(request, deadlineOf(context), context.signal));
+    },
 
     async txn(request, context) {
       // Converting through bytes gives all protocols the same validation.

@@ -5,6 +5,7 @@ import {
   OPERATION_KIND,
   type OperationColumns,
   OperationReader,
+  scanResponseSize,
   validateOperationFrame,
 } from 'norikv-protocol';
 import { toHex } from '../../domain/codec/hex.js';
@@ -30,8 +31,9 @@ import {
 } from '../telemetry/request-metrics.js';
 import { errorDetail, toNodeError } from './error-details.js';
 import { type Cancellable, OperationSlots } from './operation-slots.js';
-import { RESULT, ResultColumns } from './result-columns.js';
-import { decodeScanRequest, encodeScanPage, toScanQuery } from './scan-messages.js';
+import { RESULT, ResultColumns, type ResultValue } from './result-columns.js';
+import { ScanCancellation } from './scan-cancellation.js';
+import { decodeScanRequest, toScanQuery } from './scan-messages.js';
 import { RunningTxn, txnOfRow, undeliverableResult } from './txn-row.js';
 
 /** Where results go. */
@@ -216,7 +218,7 @@ export class OperationRunner implements ResultSink {
     this.#slots.cancelAll();
   }
 
-  value(tag: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
+  value(tag: number, value: ResultValue, term: number, index: number, expiresAtMs: number): void {
     if (this.#isOver(tag)) return;
     if (!this.#fits(value)) {
       const message = 'The values of this batch exceed the response size limit; request fewer keys';
@@ -250,7 +252,7 @@ export class OperationRunner implements ResultSink {
   }
 
   /** Whether the response has room for a value. */
-  #fits(value: Uint8Array): boolean {
+  #fits(value: ResultValue): boolean {
     return !this.#whole || this.#results.bytes + value.length <= LIMITS.responseBytesMax - RESPONSE_SLACK_BYTES;
   }
 
@@ -309,11 +311,12 @@ export class OperationRunner implements ResultSink {
     const reader = this.#reader;
     let gets = 0;
     while (this.#frames.length > 0 && !this.#hasTooManyInFlight && !this.#output.congested) {
-      if (gets >= GETS_PER_SLICE) {
+      const { columns, clientId, arrivedMs } = this.#frames[0]!;
+      // A finished frame needs no further turn, which would hold back its results.
+      if (gets >= GETS_PER_SLICE && !(this.#reading && reader.row === columns.keys.length - 1)) {
         this.#scheduleTurn();
         break;
       }
-      const { columns, clientId, arrivedMs } = this.#frames[0]!;
       if (!this.#reading) reader.reset(columns);
       this.#reading = reader.next();
       if (!this.#reading) this.#frames.shift();
@@ -323,7 +326,7 @@ export class OperationRunner implements ResultSink {
       } else if (reader.kind === OPERATION_KIND.scan) {
         // A scan does much of its work synchronously, so yield after it.
         gets = GETS_PER_SLICE;
-        this.#startScan(arrivedMs);
+        void this.#startScan(arrivedMs);
       } else if (reader.kind >= OPERATION_KIND.txn) gets += this.#startTxn(columns, clientId, arrivedMs);
       else this.#startWrite(columns, clientId, arrivedMs);
     }
@@ -353,21 +356,20 @@ export class OperationRunner implements ResultSink {
     }
   }
 
-  #startScan(arrivedMs: number): void {
+  async #startScan(arrivedMs: number): Promise<void> {
     const reader = this.#reader;
     const tag = this.#slots.open(reader, arrivedMs);
     if (this.#cancelledIds.size > 0 && this.#wasCancelled(tag)) return;
     const trace = this.#tracing && this.#beginTrace(tag, arrivedMs);
-    const aborted = new AbortController();
-    this.#slots.setCancellable(tag, { cancel: () => aborted.abort() });
-    const { scan, timeoutMs } = reader;
-    const deadlineMs = this.#deadline(arrivedMs, timeoutMs);
-    const read = async (): Promise<Uint8Array> =>
-      encodeScanPage(await this.#node.scan(toScanQuery(decodeScanRequest(scan), deadlineMs, aborted.signal)));
-    read().then(
-      (page) => this.value(tag, page, 0, 0, 0),
-      (error: unknown) => this.#rejected(tag, error, trace),
-    );
+    const cancellation = new ScanCancellation();
+    this.#slots.setCancellable(tag, cancellation);
+    try {
+      const deadlineMs = this.#deadline(arrivedMs, reader.timeoutMs);
+      const page = await this.#node.scan(toScanQuery(decodeScanRequest(reader.scan), deadlineMs, cancellation));
+      this.value(tag, { page, length: scanResponseSize(page) }, 0, 0, 0);
+    } catch (error) {
+      this.#rejected(tag, error, trace);
+    }
   }
 
   /** @returns the number of keys that the transaction reads */

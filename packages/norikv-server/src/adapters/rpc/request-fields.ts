@@ -21,7 +21,8 @@ export const toInteger = (field: string, value: bigint, min = 0): number => {
   return Number(value);
 };
 
-const toConsistency = (value: Consistency): ReadConsistency => {
+/** @throws NodeError `INVALID_ARGUMENT` */
+export const toConsistency = (value: Consistency): ReadConsistency => {
   switch (value) {
     case Consistency.UNSPECIFIED:
     case Consistency.LEASE:

@@ -5,10 +5,13 @@ import { varintSize, writeVarint } from 'nori-io';
 import {
   type ErrorDetail,
   ErrorDetailSchema,
+  encodeScanResponse,
   MESSAGE_PREFIX_BYTES,
   type ResultFrame,
   ResultFrameSchema,
+  type ScanResponsePage,
   writeMessagePrefix,
+  writeScanResponse,
 } from 'norikv-protocol';
 import type { MessageBuffers } from './message-buffers.js';
 
@@ -33,6 +36,14 @@ const TAG = {
   expiries: 0x4a,
 } as const;
 
+/** A page of a scan and its encoded size. It is encoded with the frame, so that its values are copied only once. */
+interface PendingPage {
+  readonly page: ScanResponsePage;
+  readonly length: number;
+}
+
+export type ResultValue = Uint8Array | PendingPage;
+
 /** Results of one frame. Rows are added with {@link add}; {@link clear} starts the next frame. */
 export class ResultColumns {
   #capacity = ROWS_AT_FIRST;
@@ -40,7 +51,7 @@ export class ResultColumns {
   #statuses = new Uint8Array(ROWS_AT_FIRST);
   #terms = new Float64Array(ROWS_AT_FIRST);
   #indexes = new Float64Array(ROWS_AT_FIRST);
-  readonly #values: Uint8Array[] = [];
+  readonly #values: ResultValue[] = [];
   readonly #errors: ErrorDetail[] = [];
   /** The rows that have an expiry. The expiries are the first elements of `#expiriesMs`. */
   readonly #expiryRows: number[] = [];
@@ -85,7 +96,7 @@ export class ResultColumns {
   }
 
   /** Adds the row of a get that found `value`. An expiry of 0 is none. */
-  addValue(id: number, value: Uint8Array, term: number, index: number, expiresAtMs: number): void {
+  addValue(id: number, value: ResultValue, term: number, index: number, expiresAtMs: number): void {
     this.add(id, RESULT.done, term, index);
     if (expiresAtMs > 0) {
       this.#expiriesMs[this.#expiryRows.length] = expiresAtMs;
@@ -122,7 +133,7 @@ export class ResultColumns {
     return create(ResultFrameSchema, {
       ids: Array.from(this.#ids.subarray(0, count)),
       statuses: this.#statuses.slice(0, count),
-      values: this.#values.slice(),
+      values: this.#values.map((value) => (ArrayBuffer.isView(value) ? value : encodeScanResponse(value.page))),
       term: Math.max(0, this.#term),
       terms: this.#term === -1 ? Array.from(this.#terms.subarray(0, count)) : [],
       indexes: Array.from(this.#indexes.subarray(0, count)),
@@ -152,7 +163,7 @@ export class ResultColumns {
     writeMessagePrefix(target, 0, length);
     let at = this.#writeIds(target, MESSAGE_PREFIX_BYTES);
     at = writeBytes(target, at, TAG.statuses, this.#statuses.subarray(0, count));
-    for (const value of this.#values) at = writeBytes(target, at, TAG.values, value);
+    for (const value of this.#values) at = writeValue(target, at, value);
     if (this.#term > 0) {
       target[at++] = TAG.term;
       at = writeVarint(target, at, this.#term);
@@ -185,6 +196,12 @@ const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint
   const at = writeVarint(target, offset + 1, bytes.length);
   target.set(bytes, at);
   return at + bytes.length;
+};
+
+const writeValue = (target: Uint8Array, offset: number, value: ResultValue): number => {
+  if (ArrayBuffer.isView(value)) return writeBytes(target, offset, TAG.values, value);
+  target[offset] = TAG.values;
+  return writeScanResponse(value.page, target, writeVarint(target, offset + 1, value.length));
 };
 
 /** Doubles are little-endian on the wire, as on every machine that Node runs on. */

@@ -1,18 +1,13 @@
 // Converts scan requests and pages, for both the `Scan` call and the scan rows of an operation frame.
-import { create, fromBinary } from '@bufbuild/protobuf';
-import {
-  encodeScanResponse,
-  type ScanRequest,
-  ScanRequestSchema,
-  type ScanResponse,
-  ScanResponseSchema,
-} from 'norikv-protocol';
+import { create } from '@bufbuild/protobuf';
+import { type ScanResponse, ScanResponseSchema } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
-import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import { fromVersion, toFreshness } from './request-fields.js';
+import type { ScanPage, ScanQuery, ScanSignal } from '../../ports/kv.js';
+import { fromVersion, toConsistency } from './request-fields.js';
+import { requests, type ScanFields } from './unary-codecs.js';
 
 /** @throws NodeError `INVALID_ARGUMENT` */
-export const toScanQuery = (request: ScanRequest, deadlineMs: number, signal: AbortSignal): ScanQuery => ({
+export const toScanQuery = (request: ScanFields, deadlineMs: number, signal: ScanSignal): ScanQuery => ({
   prefix: request.prefix,
   start: request.start,
   startExclusive: request.startExclusive,
@@ -20,30 +15,34 @@ export const toScanQuery = (request: ScanRequest, deadlineMs: number, signal: Ab
   endInclusive: request.endInclusive,
   reverse: request.reverse,
   limit: request.limit,
-  ...toFreshness(request),
+  consistency: toConsistency(request.consistency),
+  maxStalenessMs: request.maxStalenessMs,
   token: request.token,
   withExpiry: request.withExpiry,
+  keysOnly: request.keysOnly,
+  countOnly: request.countOnly,
+  forDelete: request.forDelete,
   deadlineMs,
   signal,
 });
 
 /** @throws NodeError `INVALID_ARGUMENT` if the bytes are not a `ScanRequest` */
-export const decodeScanRequest = (bytes: Uint8Array): ScanRequest => {
+export const decodeScanRequest = (bytes: Uint8Array): ScanFields => {
   try {
-    return fromBinary(ScanRequestSchema, bytes);
+    return requests.scan(bytes);
   } catch (cause) {
     throw new NodeError('INVALID_ARGUMENT', 'The scan row is not a valid ScanRequest', { cause });
   }
 };
 
-export const fromScanPage = ({ entries, nextToken }: ScanPage): ScanResponse =>
+export const fromScanPage = ({ entries, nextToken, count = 0 }: ScanPage): ScanResponse =>
   create(ScanResponseSchema, {
-    entries: entries.map(({ key, value, version, expiresAtMs }) =>
-      expiresAtMs === undefined
-        ? { key, value, version: fromVersion(version) }
-        : { key, value, version: fromVersion(version), expiresAtMs: BigInt(expiresAtMs) },
-    ),
+    entries: entries.map(({ key, value, version, expiresAtMs }) => ({
+      key,
+      value,
+      version: version.index === 0 ? undefined : fromVersion(version),
+      expiresAtMs: expiresAtMs === undefined ? undefined : BigInt(expiresAtMs),
+    })),
     nextToken,
+    count: BigInt(count),
   });
-
-export const encodeScanPage = (page: ScanPage): Uint8Array => encodeScanResponse(page, Buffer.allocUnsafe);

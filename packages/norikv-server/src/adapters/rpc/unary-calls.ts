@@ -5,16 +5,16 @@ import {
   type GetRequest,
   OPERATION_KIND,
   type PutRequest,
-  type ScanRequest,
-  type ScanResponse,
   type WriteIdentity,
 } from 'norikv-protocol';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { ScanPage, ScanSignal } from '../../ports/kv.js';
 import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
 import type { RunnerContext } from './operation-runner.js';
 import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
-import { fromScanPage, toScanQuery } from './scan-messages.js';
+import { toScanQuery } from './scan-messages.js';
+import type { ScanFields } from './unary-codecs.js';
 
 /** The context of one call. */
 export interface CallContext {
@@ -31,8 +31,8 @@ export const isDeadline = (signal: AbortSignal): boolean =>
   signal.reason instanceof ConnectError && signal.reason.code === Code.DeadlineExceeded;
 
 /** Reports a scan that the deadline aborted as DEADLINE_EXCEEDED instead of CANCELLED. */
-const asLate = (error: unknown, signal: AbortSignal): unknown =>
-  error instanceof NodeError && error.code === 'CANCELLED' && isDeadline(signal)
+const asLate = (error: unknown, signal: ScanSignal): unknown =>
+  error instanceof NodeError && error.code === 'CANCELLED' && signal instanceof AbortSignal && isDeadline(signal)
     ? new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the page was complete.', { cause: error })
     : error;
 
@@ -82,13 +82,12 @@ export class UnaryCalls {
     return this.#operations.txn(txn, toIdentity(identity), call.deadlineMs, call.disconnect);
   }
 
-  async scan(request: ScanRequest, { deadlineMs, signal }: CallContext): Promise<ScanResponse> {
+  async scan(request: ScanFields, deadlineMs: number, signal: ScanSignal): Promise<ScanPage> {
     const query = toScanQuery(request, deadlineMs, signal);
-    const page = await this.#operations.measure(
+    return this.#operations.measure(
       OPERATION_KIND.scan,
       () => this.#parts.node.scan(query).catch((error: unknown) => Promise.reject(asLate(error, signal))),
       () => true,
     );
-    return fromScanPage(page);
   }
 }

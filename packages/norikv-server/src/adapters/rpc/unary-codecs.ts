@@ -8,6 +8,7 @@ import {
   LIMITS,
   MESSAGE_PREFIX_BYTES,
   PutRequestSchema,
+  type ScanRequest,
   type WriteIdentity,
   WriteIdentitySchema,
   writeMessagePrefix,
@@ -20,6 +21,27 @@ import type { Found } from '../requests/single-operation.js';
 import type { GetFields, PutFields } from './unary-calls.js';
 
 const NO_BYTES = new Uint8Array(0);
+
+export type ScanFields = Omit<ScanRequest, '$typeName' | '$unknown'>;
+
+/** The fields of `ScanRequest`, by number. */
+const SCAN_FIELDS = [
+  undefined,
+  { bytes: 'prefix' },
+  { bytes: 'start' },
+  { flag: 'startExclusive' },
+  { bytes: 'end' },
+  { flag: 'endInclusive' },
+  { flag: 'reverse' },
+  { number: 'limit' },
+  { number: 'consistency' },
+  { bytes: 'token' },
+  { number: 'maxStalenessMs' },
+  { flag: 'withExpiry' },
+  { flag: 'keysOnly' },
+  { flag: 'countOnly' },
+  { flag: 'forDelete' },
+] as const;
 
 /** Decodes requests; keeps nothing between them. */
 class RequestDecoder extends FieldReader {
@@ -51,6 +73,36 @@ class RequestDecoder extends FieldReader {
       else return fromBinary(PutRequestSchema, message);
     }
     return { key, value, ttlMs: 0n, ifAbsent: false };
+  }
+
+  /** @throws ProtocolError `PROTOCOL_MALFORMED` */
+  scan(message: Uint8Array): ScanFields {
+    this.begin(message);
+    const scan: ScanFields = {
+      prefix: NO_BYTES,
+      start: undefined,
+      startExclusive: false,
+      end: undefined,
+      endInclusive: false,
+      reverse: false,
+      limit: 0,
+      consistency: Consistency.UNSPECIFIED,
+      token: NO_BYTES,
+      maxStalenessMs: 0,
+      withExpiry: false,
+      keysOnly: false,
+      countOnly: false,
+      forDelete: false,
+    };
+    while (this.hasMore) {
+      const tag = this.tag();
+      const field = SCAN_FIELDS[tag >>> 3];
+      if (field === undefined) this.skip(tag & 7);
+      else if ('bytes' in field) scan[field.bytes] = this.bytes(tag & 7);
+      else if ('flag' in field) scan[field.flag] = this.uint32(tag & 7) !== 0;
+      else scan[field.number] = this.uint32(tag & 7);
+    }
+    return scan;
   }
 
   /** The identity in a `TxnRequest`. @throws Error if it is malformed */

@@ -4,16 +4,16 @@ import {
   DeleteRequestSchema,
   DeleteResponseSchema,
   decodeTxnRequest,
+  encodeScanResponse,
   encodeTxnResponse,
   frameMessage,
-  ScanRequestSchema,
-  ScanResponseSchema,
 } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import { OperationFrameDecoder } from './operation-frame-decoder.js';
 import { OperationRunner, type RunnerContext } from './operation-runner.js';
 import { fromVersion } from './request-fields.js';
 import type { ResultColumns } from './result-columns.js';
+import { ScanCancellation } from './scan-cancellation.js';
 import { type CallContext, UnaryCalls } from './unary-calls.js';
 import { encodeFound, encodeWritten, readable, requests, withPrefix } from './unary-codecs.js';
 
@@ -81,8 +81,10 @@ export const UNARY_METHODS: ReadonlyMap<string, UnaryMethod> = new Map<string, U
   [
     '/norikv.v1.Kv/Scan',
     async (message, call, parts) => {
-      const page = await new UnaryCalls(parts).scan(decode(ScanRequestSchema, message), call);
-      return frameMessage(toBinary(ScanResponseSchema, page));
+      const request = readable('norikv.v1.ScanRequest', () => requests.scan(message));
+      const cancellation = new ScanCancellation();
+      call.disconnect.addEventListener('abort', () => cancellation.cancel());
+      return withPrefix(encodeScanResponse, await new UnaryCalls(parts).scan(request, call.deadlineMs, cancellation));
     },
   ],
   [

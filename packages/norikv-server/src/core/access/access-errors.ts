@@ -49,7 +49,7 @@ export const TOKEN_JUST_LEARNED = new NodeError(
 export const UNCLASSIFIED = new NodeError('PERMISSION_DENIED', 'The method has no access rule, so nobody may call it.');
 
 /** What a user can lack. */
-export type Permission = 'read' | 'write' | 'scan' | 'watch' | 'admin';
+export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'admin';
 
 const lacking = (name: string, permission: Permission): string => {
   const grant = `An admin can allow it with: norikv user grant ${name}`;
@@ -60,6 +60,8 @@ const lacking = (name: string, permission: Permission): string => {
       return `may not write a key of this request. This attempt wrote nothing. ${grant} --write PREFIX`;
     case 'scan':
       return `may not scan this range: it must lie within one granted prefix. ${grant} --read PREFIX`;
+    case 'delete':
+      return `may not delete this prefix: it must lie within one write grant. ${grant} --write PREFIX`;
     case 'watch':
       return `may not watch a key or prefix of this request: each must lie within a grant. ${grant} --read PREFIX`;
     case 'admin':

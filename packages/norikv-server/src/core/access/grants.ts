@@ -66,7 +66,8 @@ export class Grants {
   }
 
   /**
-   * Whether one grant covers every key that the page could hold. An empty range needs none.
+   * Whether one grant covers every key that the page could hold: a write grant with `forDelete`. An empty range needs
+   * none.
    * @throws NodeError `INVALID_ARGUMENT`
    */
   canScan(query: ScanQuery): boolean {
@@ -74,7 +75,7 @@ export class Grants {
     const first = lower !== undefined && lowerExclusive ? successor(lower) : (lower ?? NO_BYTES);
     const end = upper === undefined || upperExclusive ? upper : successor(upper);
     if (end !== undefined && compareKeys(first, end) >= 0) return true;
-    const prefix = this.#readable.find(first);
+    const prefix = (query.forDelete ? this.#writable : this.#readable).find(first);
     if (prefix === undefined) return false;
     const granted = rangeOf({ ...query, prefix, start: undefined, end: undefined, token: NO_TOKEN }).upper;
     return granted === undefined || (end !== undefined && compareKeys(end, granted) <= 0);

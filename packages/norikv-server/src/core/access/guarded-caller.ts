@@ -95,7 +95,9 @@ class GuardedNode implements KvNode {
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
-    const error = this.#guard.account?.grants.canScan(query) ? undefined : this.#guard.deny('scan', 'scan');
+    const isAllowed = this.#guard.account?.grants.canScan(query);
+    const need = query.forDelete ? 'delete' : 'scan';
+    const error = isAllowed ? undefined : this.#guard.deny(need, need);
     if (error !== undefined) throw error;
     return this.#operations.scan(query);
   }

@@ -1,8 +1,10 @@
 // Scans as rows of operation frames, beside gets and puts.
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { create, fromBinary, ScalarType, toBinary } from '@bufbuild/protobuf';
+import fc from 'fast-check';
 import { until } from 'nori-testkit';
 import { OPERATION_KIND, type ScanRequest, ScanRequestSchema, ScanResponseSchema } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { decodeScanRequest } from '../../../src/adapters/rpc/scan-messages.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../../src/ports/kv.js';
 import { PipelineClient, utf8 } from '../support/pipeline-client.js';
@@ -51,6 +53,22 @@ test('return their page, alongside other rows', async () => {
   expect(page).toMatchObject({ entries: [{ key: utf8('a'), value: utf8('1'), version: { term: 1n, index: 1n } }] });
   expect(page.nextToken).toEqual(utf8('\x01a'));
   expect(server.node.scans[0]!.deadlineMs).toBeLessThanOrEqual(server.clock.monotonic() + 10_000);
+});
+
+test('decode every field of the schema as protobuf-es does', () => {
+  const fields = ScanRequestSchema.fields.map(({ localName, scalar }) => {
+    return [
+      localName,
+      scalar === ScalarType.BYTES ? fc.uint8Array() : scalar === ScalarType.BOOL ? fc.boolean() : fc.nat(),
+    ];
+  });
+  const unknownField = [0xa0, 0x06, 1];
+  fc.assert(
+    fc.property(fc.record(Object.fromEntries(fields), { requiredKeys: [] }), (init) => {
+      const { $typeName: _, ...expected } = fromBinary(ScanRequestSchema, request(init));
+      expect(decodeScanRequest(Uint8Array.of(...unknownField, ...request(init)))).toEqual(expected);
+    }),
+  );
 });
 
 test('fail individually if their request is malformed', async () => {

@@ -6,13 +6,15 @@ const ATTEMPTS_MAX = 100;
 const PAUSE_MS = 100;
 const TRANSIENT: ReadonlySet<unknown> = new Set(['RESOURCE_EXHAUSTED', 'QUORUM_UNAVAILABLE', 'NOT_LEADER']);
 
+export const isTransient = (error: unknown): boolean => TRANSIENT.has((error as { code?: unknown }).code);
+
 /** Retries transient errors, as from a busy node or a cluster that has just started. @throws the last error */
-export const withRetries = async <T>(work: () => Promise<T>, clock: Clock): Promise<T> => {
+export const withRetries = async <T>(work: () => Promise<T>, clock: Clock, mayRetry = isTransient): Promise<T> => {
   for (let attempt = 1; ; attempt++) {
     try {
       return await work();
     } catch (error) {
-      if (attempt >= ATTEMPTS_MAX || !TRANSIENT.has((error as { code?: unknown }).code)) throw error;
+      if (attempt >= ATTEMPTS_MAX || !mayRetry(error)) throw error;
       await sleep(clock, PAUSE_MS);
     }
   }

@@ -1,11 +1,11 @@
 // norikv delete KEY, and norikv delete --prefix TEXT
 
 import { Command } from 'commander';
-import type { NoriClient } from 'norikv-client';
+import type { NoriClient, NoriError } from 'norikv-client';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { asSentence } from '../domain/punctuation.js';
 import { parseVersion, takeText } from './arguments.js';
-import { forEachConcurrently, withRetries } from './bulk.js';
+import { isTransient, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions, withClient } from './session.js';
@@ -15,8 +15,6 @@ interface DeleteFlags {
   readonly prefix?: string;
   readonly all?: true;
 }
-
-const CONCURRENCY = 256;
 
 export const deleteCommand = (): Command =>
   new Command('delete')
@@ -62,10 +60,8 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
   } catch (error) {
     if (error instanceof CommandFailure) throw error;
     const { code, message } = error as { readonly code?: string; readonly message: string };
-    throw new CommandFailure(
-      code ?? 'INTERNAL',
-      `${asSentence(message)} ${progress.deleted} keys were deleted. Run the command again to continue.`,
-    );
+    const count = `${code === 'OUTCOME_UNKNOWN' ? 'At least ' : ''}${progress.deleted} keys were deleted`;
+    throw new CommandFailure(code ?? 'INTERNAL', `${asSentence(message)} ${count}. Run the command again to continue.`);
   }
   const { deleted } = progress;
   await writeResult(session.output, {
@@ -77,8 +73,22 @@ const deleteKeys = async (session: SessionOptions, prefix: string): Promise<void
 
 const deleteAll = async (client: NoriClient, prefix: string, progress: { deleted: number }): Promise<void> => {
   const { systemClock } = await import('nori-io');
-  await forEachConcurrently(client.scan({ prefix }), CONCURRENCY, async ({ key }) => {
-    const { deleted } = await withRetries(() => client.delete(key), systemClock);
-    if (deleted) progress.deleted++;
-  });
+  /** Resolves to whether it has finished. After progress it does not throw, which renews the retries. */
+  const attempt = async (): Promise<boolean> => {
+    try {
+      progress.deleted += await client.deletePrefix(prefix, { all: prefix === '' });
+      return true;
+    } catch (error) {
+      const { details, cause } = error as NoriError;
+      if (details.deleted === undefined) throw error;
+      progress.deleted += details.deleted;
+      if (details.deleted > 0 && isTransient(error)) return false;
+      // The error's own message counts only this attempt.
+      throw cause;
+    }
+  };
+  // A cluster that has no quorum from the start is reported at once.
+  const mayRetry = (error: unknown): boolean =>
+    progress.deleted > 0 ? isTransient(error) : (error as NoriError).code === 'RESOURCE_EXHAUSTED';
+  for (let isDone = false; !isDone; ) isDone = await withRetries(attempt, systemClock, mayRetry);
 };

@@ -1,6 +1,7 @@
 // norikv scan: keys and values in byte order, written as they arrive.
 
 import { Command } from 'commander';
+import type { NoriClient, ScanOptions } from 'norikv-client';
 import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
@@ -40,29 +41,42 @@ export const scanCommand = (): Command =>
         ...(flags.reverse ? { reverse: true } : {}),
       };
       if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only are mutually exclusive');
-      const write = flags.count
-        ? (entries: AsyncIterable<ScanEntry>) => writeCount(entries, session.output)
-        : { plain: process.stdout.isTTY ? writeQuoted : writePlain, json: writeArray, table: writeTable }[
-            session.output
-          ];
-      await withClient(session, (client) => write(client.scan(query), flags.keysOnly === true));
+      const { output } = session;
+      const keysOnly = flags.keysOnly === true;
+      await withClient(session, async (client) => {
+        if (flags.count) return writeCount(await countKeys(client, query), output);
+        if (output === 'plain')
+          return (process.stdout.isTTY ? writeQuoted : writePlain)(client.scan({ ...query, keysOnly }));
+        // These formats have the versions, which are stored with the values.
+        return (output === 'json' ? writeArray : writeTable)(client.scan(query), keysOnly);
+      });
     });
 
-const writeCount = async (entries: AsyncIterable<ScanEntry>, output: OutputFormat): Promise<void> => {
+const countKeys = async (client: NoriClient, { limit, reverse, ...range }: ScanOptions): Promise<number> => {
+  if (limit === undefined) return client.count(range);
   let count = 0;
-  for await (const _ of entries) count++;
-  await writeResult(output, { json: { count }, table: { KEYS: String(count) }, plain: String(count) });
+  for await (const _ of client.scan({ ...range, limit, reverse, keysOnly: true })) count++;
+  return count;
 };
 
-const writePlain = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
+const writeCount = (count: number, output: OutputFormat): Promise<void> =>
+  writeResult(output, { json: { count }, table: { KEYS: String(count) }, plain: String(count) });
+
+/** A line of plain output. It has no value in a keys-only scan. */
+interface Line {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+}
+
+const writePlain = async (entries: AsyncIterable<Line>): Promise<void> => {
   let parts: Uint8Array[] = [];
   let bytes = 0;
   const tab = Buffer.from('\t');
   const newline = Buffer.from('\n');
   for await (const { key, value } of entries) {
-    if (keysOnly) parts.push(key, newline);
+    if (value === undefined) parts.push(key, newline);
     else parts.push(key, tab, value, newline);
-    bytes += key.length + value.length + 2;
+    bytes += key.length + (value?.length ?? 0) + 2;
     if (bytes < PLAIN_CHUNK_BYTES) continue;
     await writeOut(Buffer.concat(parts));
     parts = [];
@@ -72,9 +86,9 @@ const writePlain = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean):
 };
 
 /** For a terminal: one line per entry, whatever its bytes. */
-const writeQuoted = async (entries: AsyncIterable<ScanEntry>, keysOnly: boolean): Promise<void> => {
+const writeQuoted = async (entries: AsyncIterable<Line>): Promise<void> => {
   for await (const { key, value } of entries) {
-    await writeOut(`${displayKey(key)}${keysOnly ? '' : `\t${displayLine(value)}`}\n`);
+    await writeOut(`${displayKey(key)}${value === undefined ? '' : `\t${displayLine(value)}`}\n`);
   }
 };
 

@@ -1,5 +1,6 @@
 // What clients see of transactions, watches and expiries during a rolling upgrade, and after it.
 import type { Change, NoriClient, WatchBatch } from 'norikv-client';
+import { NoriClient as WebClient } from 'norikv-client/web';
 import { expect } from 'vitest';
 import type { ReleasedClient } from './released-build.js';
 import type { ServerCluster } from './server-cluster.js';
@@ -49,6 +50,26 @@ export class UpgradeFeatures {
     for (const number of oldLevel === 1 ? [] : this.#cluster.numbers) {
       const get = async (key: string) => (await fetch(`${this.#cluster.http(number)}/kv/${key}`)).text();
       await expect.poll(() => Promise.all(EXPIRING.map(get)), { timeout: 60_000 }).toEqual(EXPIRING);
+    }
+  }
+
+  /** Keys-only scans, counts and prefix deletes work through every node, although old ones ignore their fields. */
+  async expectKeyRanges(): Promise<void> {
+    const prefix = 'range/';
+    const keys = range(10, 12).map((i) => new TextEncoder().encode(`${prefix}${i}`));
+    for (const number of this.#cluster.numbers) {
+      const web = await WebClient.connect({ endpoints: `http://${this.#cluster.rpc(number)}`, timeoutMs: 60_000 });
+      await Promise.all(keys.map((key) => this.#client.put(key, key)));
+      const found: unknown[] = [];
+      for await (const entry of web.scan({ prefix, keysOnly: true })) found.push(entry);
+      expect(found).toStrictEqual(keys.map((key) => ({ key })));
+      const counts = [
+        await web.count({ prefix }),
+        await this.#client.count({ prefix }),
+        await web.deletePrefix(prefix),
+      ];
+      expect(counts).toEqual(counts.map(() => keys.length));
+      await web.close();
     }
   }
 

@@ -128,6 +128,7 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
     if (hasTransactions) {
       await features.count(round++);
       await features.expectExpiring();
+      await features.expectKeyRanges();
       await untilLevel(one, TRANSACTIONS_LEVEL);
       return;
     }

@@ -303,8 +303,8 @@ export class HttpPort implements Transport {
       });
     } else if (endpoint === KV_ENDPOINT) {
       const keyPath = path.slice(KV_PREFIX.length);
-      // A PUT or DELETE without a key gets the error for an empty key, not 405.
-      const isAboutKeys = keyPath === '' && !(request.method === 'PUT' || request.method === 'DELETE');
+      // A PUT without a key gets the error for an empty key, not 405.
+      const isAboutKeys = keyPath === '' && request.method !== 'PUT';
       if (!allows(isAboutKeys ? KEYS_ROUTE : KEY_ROUTE, request, response)) return;
       const context = this.#contextOf(caller!, request, keyPath === '' ? '/kv/' : '/kv/{key}');
       void new KvRoutes(context).serve(request, response, keyPath, search);

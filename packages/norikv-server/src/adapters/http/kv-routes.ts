@@ -1,4 +1,4 @@
-// The REST routes for keys: `PUT`, `GET`, `HEAD` and `DELETE` on `/kv/{key}`, and scans and batches on `/kv/`.
+// The REST routes for keys: `PUT`, `GET`, `HEAD` and `DELETE` on `/kv/{key}`, and those for many keys on `/kv/`.
 //
 // Conditions are parameters or conditional headers. The store can check only one version, or absence. For any other
 // condition (`If-Match: *`, lists), the route reads the version, evaluates the headers, and writes on condition that
@@ -11,6 +11,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { SingleWrite, Written } from '../requests/single-operation.js';
 import { parseBatch } from './batch-body.js';
 import { runAtomicBatch, runBatch, writtenBody, writtenStatus } from './batch-route.js';
+import { deletePrefix } from './delete-prefix-route.js';
 import { decodeKey } from './key-path.js';
 import { expiryOf, freshnessOf, type NodeCondition, nodeConditionOf } from './operation-parameters.js';
 import { failedHeader, onlyVersion, type Preconditions, parseTags, type Tags } from './preconditions.js';
@@ -67,6 +68,9 @@ const CHANGED: ReadonlySet<string> = new Set(['VERSION_MISMATCH', 'ALREADY_EXIST
 
 const isRead = ({ method }: IncomingMessage): boolean => method === 'GET' || method === 'HEAD';
 
+/** Whether a `DELETE /kv/` was meant for one key, as with an unset variable in the path. */
+const lacksKey = (search: string): boolean => search === '' || search.startsWith('if_version=');
+
 const sendNotFound = (response: ServerResponse, more: object = {}): void =>
   sendJson(response, 404, { ...NOT_FOUND, ...more });
 
@@ -87,6 +91,10 @@ export class KvRoutes {
       }
       if (keyPath === '' && isRead(request)) {
         await sendScan(request, response, search, this.#context, TIMEOUT_MS);
+        return;
+      }
+      if (keyPath === '' && request.method === 'DELETE' && !lacksKey(search)) {
+        await deletePrefix(response, search, this.#context);
         return;
       }
       if (keyPath === '') throw invalid(`key has 0 bytes: allowed are 1 to ${LIMITS.keyBytesMax}. ${NO_DOTS}`);

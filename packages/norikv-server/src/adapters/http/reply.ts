@@ -65,8 +65,10 @@ export const sendError = (
   reason: unknown,
   httpAddress?: (nodeId: string) => string | undefined,
   status?: number,
-): void => {
-  const body = errorBody(reason, httpAddress);
+): void => sendErrorBody(response, errorBody(reason, httpAddress), status);
+
+/** Sends the result of {@link errorBody}, to which the caller may have added fields. */
+export const sendErrorBody = (response: ServerResponse, body: ReturnType<typeof errorBody>, status?: number): void => {
   if (body.retryAfterMs !== undefined) {
     response.setHeader('retry-after', Math.max(1, Math.ceil(body.retryAfterMs / 1000)));
   }

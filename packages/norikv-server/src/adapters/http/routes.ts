@@ -6,10 +6,11 @@ export type Methods = Readonly<Record<string, readonly string[]>>;
 
 const FRESHNESS = ['consistency', 'max_staleness_ms'] as const;
 
-/** `/kv/`: scans and batches. */
+/** `/kv/`: scans, counts, batches and prefix deletes. */
 export const KEYS_ROUTE = {
-  GET: ['prefix', 'start', 'end', 'after', 'limit', 'reverse', 'keys_only', 'format', ...FRESHNESS],
+  GET: ['prefix', 'start', 'end', 'after', 'limit', 'reverse', 'keys_only', 'count', 'format', ...FRESHNESS],
   POST: ['atomic'],
+  DELETE: ['prefix', 'all'],
 } as const satisfies Methods;
 
 /** `/kv/{key}`. */

@@ -1,4 +1,5 @@
-// `GET /kv/`: one page of a scan, as JSON or, with `format=text`, as lines.
+// `GET /kv/`: one page of a scan, as JSON or, with `format=text`, as lines. With `count=true`, the number of keys in
+// the whole range.
 //
 //   {"entries":[{"key":"a","value":"1","version":{"term":1,"index":2}}],"after":"a","next":"/kv/?limit=1&after=a"}
 //   a<TAB>1
@@ -9,14 +10,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
 import { keyProblem } from '../../core/service/validation.js';
+import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import type { BufferBudget } from '../net/buffer-budget.js';
 import type { SingleOperations } from '../requests/single-operation.js';
 import { bytesField } from './bytes-field.js';
 import { encodeKey, encodeLine } from './key-path.js';
 import { freshnessOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, countParameter, parseQuery } from './query.js';
-import { disconnectSignal, JSON_TYPE, sendBytes } from './reply.js';
+import { disconnectSignal, JSON_TYPE, sendBytes, sendJson, sendText } from './reply.js';
+import type { RouteContext } from './route-context.js';
 import { KEYS_ROUTE } from './routes.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -75,14 +77,41 @@ const firstNonEmptyPage = async (
   return page;
 };
 
-/** Serves one page. @throws NodeError */
+/** Yields the pages of a whole range. Each has its own deadline. @throws NodeError */
+export async function* allPages(
+  { req: { socket } }: ServerResponse,
+  query: Omit<ScanQuery, 'deadlineMs'>,
+  { operations, clock }: RouteContext,
+  timeoutMs: number,
+): AsyncGenerator<ScanPage> {
+  for (let { token } = query; !query.signal?.aborted; ) {
+    const page = await operations.scan({ ...query, token, deadlineMs: operations.deadline(timeoutMs) });
+    yield page;
+    token = page.nextToken;
+    if (token.length === 0) return;
+    // Restart the idle timeout, since nothing is sent before the last page.
+    socket.setTimeout(socket.timeout ?? 0);
+    // A short page completes without yielding to the event loop.
+    await new Promise<void>((resolve) => clock.nextTurn(resolve));
+  }
+  throw new NodeError('CANCELLED', 'The client disconnected');
+}
+
+const countKeys = async (pages: AsyncIterable<ScanPage>): Promise<number> => {
+  let total = 0;
+  for await (const { entries, count = 0 } of pages) total += count + entries.length;
+  return total;
+};
+
+/** Serves one page, or a count. @throws NodeError */
 export const sendScan = async (
   request: IncomingMessage,
   response: ServerResponse,
   search: string,
-  { operations, held }: { readonly operations: SingleOperations; readonly held: BufferBudget },
+  context: RouteContext,
   timeoutMs: number,
 ): Promise<void> => {
+  const { operations, held } = context;
   const query = parseQuery(search, KEYS_ROUTE.GET);
   const isOn = (name: string) => choiceParameter(name, query.get(name), SWITCH, 'false') === 'true';
   const keysOnly = isOn('keys_only');
@@ -101,9 +130,21 @@ export const sendScan = async (
     reverse: isOn('reverse'),
     limit: countParameter('limit', query.get('limit'), LIMITS.scanLimitMax, standard),
     token: after === undefined ? NO_TOKEN : encodeToken(after),
+    // JSON has the versions, which are stored with the values.
+    keysOnly: keysOnly && format === 'text',
     deadlineMs: operations.deadline(timeoutMs),
     signal: disconnectSignal(response),
   };
+  if (isOn('count')) {
+    if (keysOnly || scan.limit > 0) {
+      throw new NodeError('INVALID_ARGUMENT', 'count=true counts the whole range: omit limit and keys_only');
+    }
+    const count = await countKeys(allPages(response, { ...scan, countOnly: true }, context, timeoutMs));
+    // With `entries`, the route has one response type in generated clients.
+    if (format === 'json') sendJson(response, 200, { count, entries: [] });
+    else sendText(response, 200, `${count}\n`);
+    return;
+  }
   const page = await firstNonEmptyPage(operations, scan, timeoutMs);
   const last = page.nextToken.length === 0 ? undefined : decodeToken(page.nextToken);
   const next = last && nextPage(search, last);

@@ -162,3 +162,20 @@ test('empty pages are followed until one has an entry, except within a hash tag'
   expect((await get('/kv/?format=text')).text).toBe('d\tv\n');
   expect(await page('/kv/?prefix=%7Bt%7D')).toEqual({ entries: [], after: 'a', next: '/kv/?prefix=%7Bt%7D&after=a' });
 });
+
+test('keys_only reads no values unless the format has versions', async () => {
+  await get('/kv/?keys_only=true&format=text');
+  await get('/kv/?keys_only=true');
+  expect(server.node.scans.map(({ keysOnly }) => keysOnly)).toEqual([true, false]);
+});
+
+test('count=true counts the whole range', async () => {
+  await put('a', 'b1', 'b2', 'b3');
+  const scan = server.node.scan.bind(server.node);
+  server.node.scan = (query) => scan({ ...query, limit: 1 });
+  expect(await page('/kv/?prefix=b&count=true')).toEqual({ count: 3, entries: [] });
+  expect((await get('/kv/?end=b2&count=true&format=text')).text).toBe('2\n');
+  for (const search of ['count=10', 'count=true&limit=1', 'count=true&keys_only=true']) {
+    expect((await get(`/kv/?${search}`)).status).toBe(400);
+  }
+});

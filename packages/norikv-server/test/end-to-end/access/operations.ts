@@ -44,9 +44,9 @@ const frame = (kind: keyof typeof OPERATION_KIND, ...keys: string[]) => ({
   keys: keys.map(utf8),
   values: kind === 'put' ? keys.map(() => value) : [],
 });
-const scanFrame = (prefix: string) => ({
+const scanFrame = (prefix: string, forDelete = false) => ({
   ...frame('scan', ''),
-  scans: [toBinary(ScanRequestSchema, create(ScanRequestSchema, { prefix: utf8(prefix), limit: 1 }))],
+  scans: [toBinary(ScanRequestSchema, create(ScanRequestSchema, { prefix: utf8(prefix), limit: 1, forDelete }))],
 });
 const atomicFrame = (key: string) => ({ ...frame('put', key, foreign(key)), atomicStarts: [0], atomicCounts: [2] });
 const putTxn = (key: string) => ({ writes: [{ kind: 1, key: utf8(key), value }] });
@@ -62,6 +62,7 @@ const FRAMES: readonly Sample<object>[] = [
   { name: 'atomic', allowed: 'admin', writes: true, request: atomicFrame },
   { name: 'scan', allowed: 'read', request: () => scanFrame('shop:') },
   { name: 'wide scan', allowed: 'admin', request: () => scanFrame('shop') },
+  { name: 'scan for delete', allowed: 'write', request: (key) => scanFrame(key, true) },
   { name: 'txn', allowed: 'write', writes: true, request: (key) => txnFrame('txn', key, putTxn(key)) },
   // The row's own key grants nothing.
   { name: 'read txn', allowed: 'read', request: (key) => txnFrame('readTxn', foreign(key), { reads: [utf8(key)] }) },
@@ -83,6 +84,8 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Kv/Delete': [{ allowed: 'write', writes: true, request: (key) => ({ key: utf8(key) }) }],
   'norikv.v1.Kv/Scan': [
     { name: 'one shard', allowed: 'read', request: (key) => ({ prefix: utf8(key) }) },
+    { name: 'for delete', allowed: 'write', request: (key) => ({ prefix: utf8(key), forDelete: true }) },
+    { name: 'wide count', allowed: 'admin', request: () => ({ prefix: utf8('shop'), countOnly: true, limit: 1 }) },
     { name: 'wide', allowed: 'admin', request: () => ({ start: utf8('shop:'), limit: 1 }) },
   ],
   'norikv.v1.Kv/Txn': [
@@ -153,6 +156,11 @@ export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[
     { allowed: 'read', request: () => ({ search: '?prefix=shop:&limit=1&reverse=true' }) },
     { name: 'foreign after', allowed: 'read', request: () => ({ search: '?prefix=shop:&limit=1&after=other:' }) },
     { name: 'wide', allowed: 'admin', request: () => ({ search: '?limit=1&after=shop:' }) },
+    { name: 'count', allowed: 'read', request: (key) => ({ search: `?count=true&prefix=${encodeURIComponent(key)}` }) },
+  ],
+  'DELETE /kv/': [
+    { allowed: 'write', writes: true, request: (key) => ({ search: `?prefix=${encodeURIComponent(key)}` }) },
+    { name: 'no keys', allowed: 'admin', request: () => ({ search: '?prefix=unused:' }) },
   ],
   'POST /kv/': [
     { name: 'get', allowed: 'read', request: (key) => batch('get', key) },

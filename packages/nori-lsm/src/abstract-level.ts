@@ -458,7 +458,7 @@ export class NoriLevel<KDefault = string, VDefault = string> extends AbstractLev
       stepsMax: STEPS_MAX,
       asyncReads: true,
     };
-    const cursor = asLevelSync(() => this.lsm.openCursor(how));
+    const cursor = asLevelSync(() => (options.values ? this.lsm.openCursor(how) : this.lsm.openKeyCursor(how)));
     return new LevelIterator(this, { cursor, range: rangeOf(range), clock: this.#clock }, options);
   }
 

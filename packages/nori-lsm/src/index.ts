@@ -47,6 +47,8 @@ export type {
   LevelStats,
   LsmOptions,
   LsmStats,
+  MergedCursor,
+  MergedCursorOptions,
   RangeOptions,
   ReadOptions,
   ScanOptions,

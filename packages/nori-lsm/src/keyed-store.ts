@@ -14,6 +14,8 @@ import type {
   IngestOptions,
   IngestReport,
   KeyBounds,
+  MergedCursor,
+  MergedCursorOptions,
   NOT_CACHED,
   ReadOptions,
   ScanOptions,
@@ -25,12 +27,24 @@ import { damageIn } from './db/integrity.js';
 import type { KeyspaceState } from './manifest/keyspace-registry.js';
 import type { DbCursor } from './read/db-cursor.js';
 import { getMany } from './read/get-many.js';
+import type { DbMergedCursor } from './read/merged/merged-cursor.js';
+import { prefixRanges } from './read/merged/prefix-range.js';
 import type { Reader, VisibleEntry } from './read/reader.js';
-import { scanEntries, scanEntriesSync } from './read/scan.js';
+import { entryOf, keyOf, scanCursor, scanCursorSync } from './read/scan.js';
 import { checkedKey, checkedValue, NO_VALUE } from './write/operations.js';
 
 const foundEntry = (found: VisibleEntry | undefined): FoundEntry | undefined =>
   found && { value: found.value, expiresAtMs: found.expiresAtMs, version: found.seq };
+
+const NO_PREFIX: readonly Uint8Array[] = [new Uint8Array(0)];
+
+const checkCursorOptions = (options: CursorOptions): void => {
+  assertObject(options, 'options');
+  const { stepsMax = 1 } = options;
+  // With zero steps a move would never finish.
+  if (!(Number.isInteger(stepsMax) && stepsMax > 0))
+    throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
+};
 
 /**
  * The read and write methods that a database (`Lsm`) and its keyspaces share. Keys are in bytewise order. All methods
@@ -111,13 +125,32 @@ export abstract class KeyedStore {
    */
   openCursor(options: CursorOptions): DbCursor {
     this.#assertOpen();
-    assertObject(options, 'options');
-    const { stepsMax = 1 } = options;
-    // With zero steps a move would never finish.
-    if (!(Number.isInteger(stepsMax) && stepsMax > 0))
-      throw invalid(`stepsMax must be a whole number above 0, not ${stepsMax}`);
+    checkCursorOptions(options);
     const { keys } = this.#scope;
     return this.#reader.cursor(options, keys.toStoredRange(rangeOf(options)), keys);
+  }
+
+  /**
+   * Opens a cursor over the keys under all `prefixes`, in the order of the keys without them. The caller must close it.
+   * @throws LsmError `LSM_INVALID_ARGUMENT` unless the prefixes are distinct and of one length
+   */
+  mergedCursor(prefixes: readonly Uint8Array[], options: MergedCursorOptions = {}): MergedCursor {
+    return this.#openMerged(prefixes, options);
+  }
+
+  /**
+   * Opens an unpositioned cursor that reads no values.
+   * @internal
+   */
+  openKeyCursor(options: MergedCursorOptions): DbMergedCursor {
+    return this.#openMerged(NO_PREFIX, options);
+  }
+
+  #openMerged(prefixes: readonly Uint8Array[], options: MergedCursorOptions): DbMergedCursor {
+    this.#assertOpen();
+    checkCursorOptions(options);
+    const { keys } = this.#scope;
+    return this.#reader.mergedCursor(options, prefixRanges(prefixes, rangeOf(options), keys), keys);
   }
 
   /**
@@ -126,13 +159,25 @@ export abstract class KeyedStore {
    */
   scan(options: ScanOptions = {}): AsyncIterableIterator<[key: Uint8Array, value: Uint8Array]> {
     this.#assertOpen();
-    return scanEntries((how) => this.openCursor(how), this.#database.clock, withOwnBounds(options));
+    return scanCursor((how) => this.openCursor(how), entryOf, this.#database.clock, withOwnBounds(options));
   }
 
   /** As {@link scan}, but synchronous. */
   scanSync(options: ScanOptions = {}): IterableIterator<[key: Uint8Array, value: Uint8Array]> {
     this.#assertOpen();
-    return scanEntriesSync((how) => this.openCursor(how), withOwnBounds(options));
+    return scanCursorSync((how) => this.openCursor(how), entryOf, withOwnBounds(options));
+  }
+
+  /** As {@link scan}, but yields only the keys. It reads no values from tables that have a key file. */
+  keys(options: ScanOptions = {}): AsyncIterableIterator<Uint8Array> {
+    this.#assertOpen();
+    return scanCursor((how) => this.openKeyCursor(how), keyOf, this.#database.clock, withOwnBounds(options));
+  }
+
+  /** As {@link keys}, but synchronous. */
+  keysSync(options: ScanOptions = {}): IterableIterator<Uint8Array> {
+    this.#assertOpen();
+    return scanCursorSync((how) => this.openKeyCursor(how), keyOf, withOwnBounds(options));
   }
 
   /** Opens a snapshot of all keyspaces, which the caller must close. */

@@ -71,7 +71,8 @@ export const prefixEnd = (prefix: Uint8Array): Uint8Array | undefined => {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   if (length === 0) return undefined;
-  const end = copyOf(prefix.subarray(0, length));
+  const end = new Uint8Array(length);
+  copyBytes(prefix, 0, length, end, 0);
   end[length - 1]!++;
   return end;
 };

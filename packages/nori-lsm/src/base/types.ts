@@ -319,6 +319,38 @@ export interface Cursor {
   close(): void;
 }
 
+/** Options of {@link Lsm.mergedCursor}. Bounds are without the prefixes, and `fillCache` applies only to values. */
+export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'unpositioned'>;
+
+/**
+ * An iterator over the keys under several prefixes, ordered by key without its prefix, then by `prefixIndex`. It sees
+ * the database as of the time it was opened, and is unpositioned until `first`. In tables that have a key file, it
+ * reads only the values that are kept. Each seek of `first` counts towards `stepsMax`. Close it when done.
+ */
+export interface MergedCursor
+  extends Pick<
+    Cursor,
+    'valid' | 'expiresAtMs' | 'first' | 'next' | 'isUnderWay' | 'pendingRead' | 'resume' | 'passedKey' | 'close'
+  > {
+  /** False once the cursor or its database is closed. */
+  readonly isOpen: boolean;
+  /** A copy of the current key, without its prefix. */
+  readonly key: Uint8Array;
+  /** The position of the current key's prefix in the list of prefixes. */
+  readonly prefixIndex: number;
+  readonly valueLength: number;
+  /** Remembers the current value without reading it. Returns its number: 0, 1, 2 and so on. */
+  keep(): number;
+  /**
+   * Reads a bounded share of the kept values, and returns true once all are read. Otherwise await `pendingRead`, if
+   * any, and call it again. It also works after the last entry, and during a suspended move.
+   * @throws LsmError `LSM_CORRUPT_TABLE`, `LSM_IO_FAILED`, `LSM_CLOSED`
+   */
+  readKept(): boolean;
+  /** A value that has been read. It stays valid after `close`. Do not modify it, and copy it before transferring it. */
+  keptValue(n: number): Uint8Array;
+}
+
 /** Returned by {@link Lsm.getCachedEntry} if the lookup needs a disk read. */
 export const NOT_CACHED: unique symbol = Symbol('NOT_CACHED');
 

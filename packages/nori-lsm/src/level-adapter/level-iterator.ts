@@ -5,6 +5,7 @@ import type { KeyRange } from '../base/key-range.js';
 import { TimeSlice } from '../base/time-slice.js';
 import type { RangeOptions } from '../base/types.js';
 import type { DbCursor } from '../read/db-cursor.js';
+import type { DbMergedCursor } from '../read/merged/merged-cursor.js';
 import { decode, decodeOwn, type Format, keyOf, type Stored } from './encoding.js';
 import { abortError, asLevelSync, levelError, levelErrorOf } from './level-error.js';
 
@@ -24,7 +25,8 @@ export interface LevelIteratorOptions extends LevelRange {
 
 /** The iterator takes ownership of the cursor, which is unpositioned. */
 export interface LevelIteratorSource {
-  readonly cursor: DbCursor;
+  /** A `DbCursor` if the iterator returns values. */
+  readonly cursor: DbCursor | DbMergedCursor;
   readonly range: KeyRange;
   readonly clock: Clock;
 }
@@ -51,7 +53,7 @@ type Entry = [key: Stored | undefined, value: Stored | undefined];
  */
 export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, K, V> {
   readonly #clock: Clock;
-  readonly #cursor: DbCursor;
+  readonly #cursor: DbCursor | DbMergedCursor;
   readonly #range: KeyRange;
   readonly #keyFormat: Format | undefined;
   readonly #valueFormat: Format | undefined;
@@ -219,7 +221,7 @@ export class LevelIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
       const valueFormat = this.#valueFormat;
       const entry: Entry = [
         keyFormat === undefined ? undefined : decodeOwn(cursor.key, keyFormat),
-        valueFormat === undefined ? undefined : decode(cursor.value, valueFormat),
+        valueFormat === undefined ? undefined : decode((cursor as DbCursor).value, valueFormat),
       ];
       cursor.next();
       return entry;

@@ -29,6 +29,15 @@ export class MemtableIterator implements InternalIterator {
   /** Unbounded, because the memtable may receive writes. */
   readonly newestSeq = Number.POSITIVE_INFINITY;
 
+  get entries(): BTree {
+    return this.#entries;
+  }
+
+  /** Identifies the current entry in {@link entries}. */
+  get entry(): number {
+    return this.#position.entry;
+  }
+
   get expiresAtMs(): number {
     return this.#entries.expiresAtOf(this.#position.entry);
   }

@@ -13,7 +13,7 @@ import { Pin, type PinList } from './pins.js';
 const NO_BYTES = new Uint8Array(0);
 const NEWEST = Number.MAX_SAFE_INTEGER;
 /** After this many consecutive entries covered by a range tombstone, seek past the range. */
-const SKIP_AFTER = 16;
+export const SKIP_AFTER = 16;
 
 /** What a cursor needs from the reader. */
 export interface CursorContext {

@@ -14,7 +14,13 @@ import { type KeyCodec, keyCodecOf, keyspaceOf } from '../base/key-codec.js';
 import type { KeyRange } from '../base/key-range.js';
 import { KIND_PUT } from '../base/limits.js';
 import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
-import { type CursorOptions, type ExpirySource, NOT_CACHED, type Snapshot } from '../base/types.js';
+import {
+  type CursorOptions,
+  type ExpirySource,
+  type MergedCursorOptions,
+  NOT_CACHED,
+  type Snapshot,
+} from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { Memtable } from '../memtable/memtable.js';
@@ -26,6 +32,9 @@ import { BlockLoader, CACHE_ONLY } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
 import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
+import { KeptValues } from './merged/kept-values.js';
+import { DbMergedCursor } from './merged/merged-cursor.js';
+import type { PrefixRange } from './merged/prefix-range.js';
 import { MergingIterator } from './merging-iterator.js';
 import type { PinList } from './pins.js';
 import type { SnapshotList } from './snapshots.js';
@@ -43,6 +52,15 @@ export interface ReadState {
   sealed: readonly Memtable[];
   /** Last visible sequence number. The active memtable may hold newer entries: see `Engine.insertAhead`. */
   lastSeq: number;
+}
+
+/** What a cursor reads, and how. Its pin must release the version and the memtables. */
+interface CapturedState {
+  readonly version: Version;
+  readonly memtables: readonly Memtable[];
+  readonly seq: number;
+  readonly loader: BlockLoader | undefined;
+  readonly how: TableCursorOptions & { readonly source: BlockSource; readonly fillCache: boolean };
 }
 
 export interface ReaderDependencies {
@@ -69,7 +87,8 @@ export interface ReaderDependencies {
  *
  * The key is absent if that entry is a tombstone, is covered by a newer range tombstone, or has expired.
  *
- * A cursor merges the same sources (`MergingIterator`) and applies the same rules (`DbCursor`).
+ * A cursor merges the same sources (`MergingIterator`) and applies the same rules (`DbCursor`). `DbMergedCursor` does
+ * so for several prefixes at once, and reads key files instead of tables where it can.
  *
  * Invariants:
  * - For any key, a source that is searched earlier holds newer entries than one that is searched later.
@@ -174,24 +193,12 @@ export class Reader {
 
   /** Opens a cursor over a range of stored keys. It returns them decoded by `keys`. */
   cursor(options: CursorOptions, range: KeyRange, keys: KeyCodec): DbCursor {
-    const version = this.#versions.current;
-    const memtables = [this.#state.active, ...this.#state.sealed].filter((memtable) => !memtable.isEmpty);
-    const seq = this.seqOf(options.snapshot) ?? this.#state.lastSeq;
-    version.retain();
-    for (const memtable of memtables) memtable.retain();
+    const { version, memtables, seq, loader, how } = this.#capture(options);
     const ranges = this.#ranges.set;
     const isDeleted = ranges.isEmpty ? undefined : (table: Table): boolean => ranges.hidesAllOf(table.meta, seq);
     const isHidden = options.expiringTablesOnly
       ? (table: Table): boolean => table.meta.expiring === 0 || isDeleted?.(table) === true
       : isDeleted;
-    const disk = this.#disk;
-    const loader = options.asyncReads ? new BlockLoader(disk) : undefined;
-    const how = {
-      source: loader ?? disk,
-      fillCache: options.fillCache ?? true,
-      readAheadBytes: 0,
-      adaptiveReadAheadBytesMax: READ_AHEAD_BYTES_MAX,
-    };
     // The pin refers to the sources. They must not refer to the cursor, or a leaked one would never be collected.
     const bounds = { ...range };
     const isDispensable = dispensableFor(ranges, seq, bounds);
@@ -219,6 +226,49 @@ export class Reader {
       throw error;
     }
     return cursor;
+  }
+
+  /** Opens an unpositioned cursor that merges `ranges`. */
+  mergedCursor(options: MergedCursorOptions, ranges: readonly PrefixRange[], keys: KeyCodec): DbMergedCursor {
+    const { version, memtables, seq, loader, how } = this.#capture(options);
+    const l0Seeks = { count: 0 };
+    const counted = { release: () => void (l0Seeks.count > 0 && this.#onL0Seeks(l0Seeks.count)) };
+    const pin = new CursorPin(this.#pins, seq, [version, ...memtables, counted]);
+    const cursor = new DbMergedCursor({
+      direction: options.reverse ? -1 : 1,
+      seq,
+      tombstones: this.#ranges.set,
+      how,
+      ranges,
+      memtables,
+      version,
+      l0Seeks,
+      keys,
+      values: new KeptValues(this.#disk, loader !== undefined, how.fillCache),
+      readNowMs: options.showExpired ? undefined : this.#readNowMs,
+      failed: (error) => this.#failure(error, version),
+      pin,
+      stepsMax: options.stepsMax,
+      loader,
+    });
+    this.#pins.add(pin, cursor);
+    return cursor;
+  }
+
+  #capture(options: MergedCursorOptions): CapturedState {
+    const version = this.#versions.current;
+    const memtables = [this.#state.active, ...this.#state.sealed].filter((memtable) => !memtable.isEmpty);
+    const seq = this.seqOf(options.snapshot) ?? this.#state.lastSeq;
+    version.retain();
+    for (const memtable of memtables) memtable.retain();
+    const loader = options.asyncReads ? new BlockLoader(this.#disk) : undefined;
+    const how = {
+      source: loader ?? this.#disk,
+      fillCache: options.fillCache ?? true,
+      readAheadBytes: 0,
+      adaptiveReadAheadBytesMax: READ_AHEAD_BYTES_MAX,
+    };
+    return { version, memtables, seq, loader, how };
   }
 
   /**

@@ -3,24 +3,31 @@
 import type { Clock } from 'nori-io';
 import { assertObject, closedError, LsmError } from '../base/errors.js';
 import { TimeSlice } from '../base/time-slice.js';
-import type { CursorOptions, ScanOptions } from '../base/types.js';
+import type { CursorOptions, MergedCursor, ScanOptions } from '../base/types.js';
 import type { DbCursor } from './db-cursor.js';
 
 /** Entries examined between two checks of the time slice, which bounds the time spent skipping deleted entries. */
 export const STEPS_MAX = 64;
 
-type OpenCursor = (options: CursorOptions) => DbCursor;
+type ScanCursor = DbCursor | MergedCursor;
 
-type Entry = [key: Uint8Array, value: Uint8Array];
+export const entryOf = (cursor: DbCursor): [key: Uint8Array, value: Uint8Array] => [cursor.key, cursor.value];
+
+export const keyOf = (cursor: ScanCursor): Uint8Array => cursor.key;
 
 /** See `Lsm.scanSync`. */
-export function* scanEntriesSync(open: OpenCursor, options: ScanOptions): Generator<Entry, void, undefined> {
+export function* scanCursorSync<C extends ScanCursor, T>(
+  open: (options: CursorOptions) => C,
+  itemOf: (cursor: C) => T,
+  options: ScanOptions,
+): Generator<T, void, undefined> {
   let left = limitOf(options);
   if (left === 0) return;
-  const cursor = open(options);
+  const cursor = open({ ...options, unpositioned: true });
   try {
+    cursor.first();
     while (cursor.valid) {
-      yield [cursor.key, cursor.value];
+      yield itemOf(cursor);
       if (--left === 0) return;
       assertOpen(cursor);
       cursor.next();
@@ -31,11 +38,12 @@ export function* scanEntriesSync(open: OpenCursor, options: ScanOptions): Genera
 }
 
 /** See `Lsm.scan`. */
-export async function* scanEntries(
-  open: OpenCursor,
+export async function* scanCursor<C extends ScanCursor, T>(
+  open: (options: CursorOptions) => C,
+  itemOf: (cursor: C) => T,
   clock: Clock,
   options: ScanOptions,
-): AsyncGenerator<Entry, void, undefined> {
+): AsyncGenerator<T, void, undefined> {
   let left = limitOf(options);
   if (left === 0) return;
   const cursor = open({ ...options, unpositioned: true, stepsMax: STEPS_MAX, asyncReads: true });
@@ -45,7 +53,7 @@ export async function* scanEntries(
     for (;;) {
       const isThere = cursor.valid;
       if (isThere) {
-        yield [cursor.key, cursor.value];
+        yield itemOf(cursor);
         if (--left === 0) return;
       } else if (!cursor.isUnderWay) {
         assertOpen(cursor);
@@ -63,7 +71,7 @@ export async function* scanEntries(
 }
 
 /** Closing the database closes its cursors. That must not look like the end of the range. */
-const assertOpen = (cursor: DbCursor): void => {
+const assertOpen = (cursor: ScanCursor): void => {
   if (!cursor.isOpen) throw closedError();
 };
 

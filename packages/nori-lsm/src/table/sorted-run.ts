@@ -28,12 +28,17 @@ export class SortedRun {
 
   /** The only table that may hold `key`: the first whose largest key is not before it; undefined if there is none. */
   tableFor(key: Uint8Array): Table | undefined {
+    return this.tables[this.indexFor(key)];
+  }
+
+  /** The index of {@link tableFor}, or the number of tables. */
+  indexFor(key: Uint8Array): number {
     const { tables } = this;
     const common = this.#common.length;
     if (common > 0) {
       const head = key.length < common ? key.length : common;
       const order = compareRange(key, 0, head, this.#common, 0, common, 0);
-      if (order !== 0) return order < 0 ? tables[0] : undefined;
+      if (order !== 0) return order < 0 ? 0 : tables.length;
     }
     const words = this.#words;
     const word = prefixHigh(key, common, key.length - common);
@@ -45,6 +50,6 @@ export class SortedRun {
       if (other < word || (other === word && compareKeys(tables[middle]!.largestKey, key) < 0)) low = middle + 1;
       else high = middle;
     }
-    return tables[low];
+    return low;
   }
 }

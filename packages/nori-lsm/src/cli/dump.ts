@@ -41,11 +41,16 @@ export const dump: Command = {
     const limit = limitOf(args.text('limit'));
     const encoding = encodingOf(args.text('encoding'));
     const range = rangeOf(args, encoding);
-    const lineOf = args.has('json') ? jsonLine(args.has('keys')) : textLine(args.has('keys'), encoding);
+    const isJson = args.has('json');
     const db = await openToRead(args.positionals[0]!);
     try {
       const keyspace = args.text('keyspace');
-      await print(keyspace === undefined ? db : db.keyspace(keyspace), range, limit, lineOf);
+      const store = keyspace === undefined ? db : db.keyspace(keyspace);
+      if (args.has('keys')) {
+        // In a read-only view, this only opens the key files that exist.
+        await db.buildKeyFiles();
+        await print(store.keysSync(range), limit, isJson ? jsonKeyLine : (key) => `${show(key, encoding)}\n`);
+      } else await print(entriesOf(store, range), limit, isJson ? jsonLine : textLine(encoding));
     } finally {
       await db.close();
     }
@@ -53,25 +58,26 @@ export const dump: Command = {
   },
 };
 
-const print = async (
-  store: KeyedStore,
-  range: CursorOptions,
-  limit: number,
-  lineOf: (cursor: Cursor) => string,
-): Promise<void> => {
+function* entriesOf(store: KeyedStore, range: CursorOptions): Generator<Cursor> {
   const cursor = store.cursor(range);
   try {
-    let text = '';
-    for (let left = limit; left > 0 && cursor.valid; left--, cursor.next()) {
-      text += lineOf(cursor);
-      if (text.length < CHUNK_LENGTH) continue;
-      await writeOut(text);
-      text = '';
-    }
-    await writeOut(text);
+    for (; cursor.valid; cursor.next()) yield cursor;
   } finally {
     cursor.close();
   }
+}
+
+const print = async <T>(items: Iterable<T>, limit: number, lineOf: (item: T) => string): Promise<void> => {
+  let text = '';
+  let left = limit;
+  for (const item of items) {
+    if (left-- === 0) break;
+    text += lineOf(item);
+    if (text.length < CHUNK_LENGTH) continue;
+    await writeOut(text);
+    text = '';
+  }
+  await writeOut(text);
 };
 
 const rangeOf = (args: Arguments, encoding: TextEncoding): CursorOptions => {
@@ -89,15 +95,13 @@ const limitOf = (text: string | undefined): number => {
 };
 
 const textLine =
-  (keysOnly: boolean, encoding: TextEncoding) =>
+  (encoding: TextEncoding) =>
   ({ key, value }: Cursor): string =>
-    keysOnly ? `${show(key, encoding)}\n` : `${show(key, encoding)}\t${show(value, encoding)}\n`;
+    `${show(key, encoding)}\t${show(value, encoding)}\n`;
 
-const jsonLine =
-  (keysOnly: boolean) =>
-  (cursor: Cursor): string => {
-    const key = show(cursor.key, 'base64');
-    if (keysOnly) return `${JSON.stringify({ key })}\n`;
-    const expiry = cursor.expiresAtMs === 0 ? {} : { expiresAtMs: cursor.expiresAtMs };
-    return `${JSON.stringify({ key, value: show(cursor.value, 'base64'), ...expiry })}\n`;
-  };
+const jsonKeyLine = (key: Uint8Array): string => `${JSON.stringify({ key: show(key, 'base64') })}\n`;
+
+const jsonLine = ({ key, value, expiresAtMs }: Cursor): string => {
+  const expiry = expiresAtMs === 0 ? {} : { expiresAtMs };
+  return `${JSON.stringify({ key: show(key, 'base64'), value: show(value, 'base64'), ...expiry })}\n`;
+};

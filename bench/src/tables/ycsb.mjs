@@ -61,6 +61,7 @@ const linesOf = (plan, results) => [
     goal: 1,
   },
   { ...PAIRED, what: '… server CPU per put', figure: ({ serverCpuMicros }) => serverCpuMicros, format: microseconds },
+  { ...FAILED, row: 'load-paired', what: '… failed puts, which invalidate the ratio' },
   beside('get', 'uniform gets right after the load', 2, 4),
   beside('scan-small', `50-key scans, ${number(smallCount(plan))} records`, 0.7, 1.2),
   beside('scan', `50-key scans, ${number(plan.records)} records`, 0.8, 1.5),

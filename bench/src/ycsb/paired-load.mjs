@@ -59,6 +59,8 @@ export const pairedLoad = (store, plan, report) => {
   const options = { ...CLUSTER, flags: { ...CLUSTER.flags, ...plan.nodeFlags } };
   return withSession(store, plan, options, (ours) =>
     withSession('previous', plan, options, async (previous) => {
+      // A new cluster is slow and erratic until its code is compiled, and might lose its leaders if suspended too.
+      for (const session of [ours, previous]) await session.load(Math.ceil(pairedCount(plan) / 10));
       const [own, other] = await loadInSlices([ours, previous], pairedCount(plan));
       report('load-paired', own);
       report('load-paired', other, 'previous');

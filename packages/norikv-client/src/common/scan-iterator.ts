@@ -81,17 +81,19 @@ export const iterateScan = (
 ): AsyncGenerator<ScanKey, void, undefined> => {
   const position: Position = { entries: [], at: 0, queued: 0 };
   const generator = run(source, range, limits, position);
-  const { next, return: end } = generator;
-  generator.next = () => {
+  const { next: resume, return: finish } = generator;
+  const next: typeof resume = () => {
     if (position.queued === 0 && position.at < position.entries.length && !limits.signal?.aborted) {
       return Promise.resolve({ value: toResult(position.entries[position.at++]!, range.keysOnly), done: false });
     }
     position.queued++;
-    return next.call(generator);
+    return resume.call(generator);
   };
-  generator.return = (value) => {
+  const end: typeof finish = (value) => {
     position.queued++;
-    return end.call(generator, value);
+    return finish.call(generator, value);
   };
-  return generator;
+  // V8 allocates a function literal in the old generation if it is assigned to a property directly. It would then
+  // retain the last page until a major GC, and short scans would cause one for every 64 MB.
+  return Object.assign(generator, { next, return: end });
 };

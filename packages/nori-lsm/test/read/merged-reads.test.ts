@@ -31,7 +31,9 @@ const open = async (
   const entries = Array.from({ length: keys }, (_, i) => ({ i, run: rng.pick(runs), prefix: rng.pick(prefixes) }));
   for (const run of new Set(runs)) {
     const own = entries.filter((entry) => entry.run === run);
-    await db.batch(own.map(({ i, prefix }) => ({ type: 'put', key: joined(prefix, keyAt(i)), value: keyAt(i).padEnd(valueBytes) })));
+    await db.batch(
+      own.map(({ i, prefix }) => ({ type: 'put', key: joined(prefix, keyAt(i)), value: keyAt(i).padEnd(valueBytes) })),
+    );
     await db.flush();
   }
   return { db, fs, prefixes };
@@ -61,15 +63,18 @@ test('a 50-key page of 24 prefixes and nine runs takes at most 45 reads, and non
   }
 });
 
-test.each([false, true])('a long scan reads adjacent blocks together, in bounded steps (reverse: %s)', async (reverse) => {
-  const { db, fs, prefixes } = await open({ valueBytes: 1024 });
-  const cursor = db.mergedCursor(prefixes, { reverse });
-  keepFirst(cursor, 1000);
-  const before = readsOf(fs);
-  expect(cursor.readKept()).toBe(false);
-  while (!cursor.readKept());
-  expect(readsOf(fs) - before).toBeLessThan(25);
-});
+test.each([false, true])(
+  'a long scan reads adjacent blocks together, in bounded steps (reverse: %s)',
+  async (reverse) => {
+    const { db, fs, prefixes } = await open({ valueBytes: 1024 });
+    const cursor = db.mergedCursor(prefixes, { reverse });
+    keepFirst(cursor, 1000);
+    const before = readsOf(fs);
+    expect(cursor.readKept()).toBe(false);
+    while (!cursor.readKept());
+    expect(readsOf(fs) - before).toBeLessThan(25);
+  },
+);
 
 test('values enter the block cache when they are read again', async () => {
   const { db, fs, prefixes } = await open({ groups: 1 });
@@ -112,10 +117,12 @@ test.each([false, true])('continues in the table when a key block is corrupt (re
 test('a damaged data block fails only the cursors that need it, and is recorded', async () => {
   const { db, fs, prefixes } = await open();
   const others = (): Promise<unknown> =>
-    Promise.all([false, true].flatMap((reverse) => [
-      drain(db.mergedCursor(prefixes.slice(1), { reverse })),
-      drain(db.mergedCursor(prefixes, { gte: keyAt(500), reverse })),
-    ]));
+    Promise.all(
+      [false, true].flatMap((reverse) => [
+        drain(db.mergedCursor(prefixes.slice(1), { reverse })),
+        drain(db.mergedCursor(prefixes, { gte: keyAt(500), reverse })),
+      ]),
+    );
   const expected = await others();
   flipBit(fs, (await tablesIn(fs))[0]!, 5000);
   // The first attempt uses the key file. The second knows of the damage, and uses the table.
@@ -139,7 +146,13 @@ test.each(['always', 'never'] as const)('seeks past a deleted range (key files: 
 test('gives the entries of an ingested table its sequence number', async () => {
   const { db, fs, prefixes } = await open({ keys: 10, groups: 1 });
   const snapshot = db.snapshot();
-  await db.ingest([writeTable(fs, '/new.sst', [5, 20].map((i) => [joined(prefixes[0]!, keyAt(i)), utf8('new')]))]);
+  await db.ingest([
+    writeTable(
+      fs,
+      '/new.sst',
+      [5, 20].map((i) => [joined(prefixes[0]!, keyAt(i)), utf8('new')]),
+    ),
+  ]);
   await db.buildKeyFiles();
   expect(db.stats().keyFiles.tables).toBe(2);
   for (const options of [{}, { snapshot }]) {

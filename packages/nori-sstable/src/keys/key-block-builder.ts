@@ -20,6 +20,8 @@ const ENTRIES_MAX = 192;
 const KEY_BYTES_TARGET = 8192;
 /** Keeps the pinned index small if keys are very long. */
 const ENTRIES_MIN = 16;
+/** A block ends early only after this many similar keys. */
+const CLUSTER_ENTRIES = 32;
 
 /** What a key file records about an entry, besides its key. */
 export interface KeyEntry {
@@ -38,10 +40,38 @@ export class KeyBlockBuilder {
   #keys = new Uint8Array(KEY_BYTES_TARGET);
   readonly #keyStarts = new Int32Array(ENTRIES_MAX + 1);
   readonly #columns = new Float64Array(COLUMNS * ENTRIES_MAX);
+  /** A ring with the `sharedWithLast` of the latest keys, across blocks. */
+  readonly #recentShared = new Int32Array(CLUSTER_ENTRIES);
+  #recentAt = 0;
 
-  get isFull(): boolean {
+  /** Length of the common prefix of `key` and the last key. */
+  sharedWithLast(key: Uint8Array, keyLength: number): number {
+    if (this.count === 0) return 0;
+    const keys = this.#keys;
+    const start = this.#keyStarts[this.count - 1]!;
+    const most = Math.min(keyLength, this.#keyStarts[this.count]! - start);
+    let shared = 0;
+    while (shared < most && key[shared] === keys[start + shared]) shared++;
+    return shared;
+  }
+
+  /** Whether the block must end before the next key. Call it once per key, with its `sharedWithLast`. */
+  endsBefore(shared: number): boolean {
     const { count } = this;
+    if (this.#leavesCluster(shared)) return true;
     return count === ENTRIES_MAX || (count >= ENTRIES_MIN && this.#keyStarts[count]! >= KEY_BYTES_TARGET);
+  }
+
+  // In one block with such a key, as with the first key of another tenant, the recent keys would all have the same
+  // word. A search would then have to compare their suffixes.
+  #leavesCluster(shared: number): boolean {
+    const recent = this.#recentShared;
+    let i = 0;
+    while (i < CLUSTER_ENTRIES && recent[i]! >= shared + 4) i++;
+    const leaves = i === CLUSTER_ENTRIES;
+    recent[this.#recentAt] = leaves ? 0 : shared;
+    this.#recentAt = (this.#recentAt + 1) % CLUSTER_ENTRIES;
+    return leaves;
   }
 
   get encodedBytesMax(): number {
@@ -77,7 +107,7 @@ export class KeyBlockBuilder {
     const { count } = this;
     const keys = this.#keys;
     const starts = this.#keyStarts;
-    const common = commonLength(keys, starts[1]!, this.lastKey);
+    const common = this.sharedWithLast(keys, starts[1]!);
     const view = new DataView(out.buffer, out.byteOffset, out.length);
     view.setUint16(0, count, true);
     view.setUint16(2, common, true);
@@ -121,14 +151,6 @@ export class KeyBlockBuilder {
     }
     return start + width * this.count;
   }
-}
-
-/** Length of the common prefix of `a[0, aLength)` and `b`. */
-export function commonLength(a: Uint8Array, aLength: number, b: Uint8Array): number {
-  const most = Math.min(aLength, b.length);
-  let common = 0;
-  while (common < most && a[common] === b[common]) common++;
-  return common;
 }
 
 function setU64(view: DataView, at: number, value: number): void {

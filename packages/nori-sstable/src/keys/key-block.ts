@@ -2,7 +2,7 @@
 //
 //   count: u16 | common length: u16 | 7 column descriptors | common prefix | words | columns | suffixes
 import { compareRanges } from '../compare.js';
-import { KEY_BYTES_MAX } from '../format/constants.js';
+import { KEY_BYTES_MAX, KIND_PUT } from '../format/constants.js';
 import { prefixAt } from '../prefix-search.js';
 
 export const SUFFIX_END = 0;
@@ -29,42 +29,58 @@ export class KeyBlock {
   /** The cache's CLOCK bit. @internal */
   referenced = false;
   readonly bytes: Uint8Array;
-  readonly count: number;
+  readonly count: number = 0;
   readonly commonStart = HEADER_BYTES;
-  readonly commonLength: number;
-  readonly #view: DataView;
+  readonly commonLength: number = 0;
   #suffixesAt = 0;
+  // What a merge needs for every entry is decoded once, which saves it CPU cache misses in the header and the columns.
+  /** The length of all suffixes, or -1 if they differ. */
+  #suffixLength = -1;
+  #seqPlace = 0;
+  /** -1 if the block's sequence numbers need the general path. */
+  #seqBase = -1;
+  /** True if all entries are puts without an expiry. */
+  #isPlain = false;
   /** Its place in the cache. @internal */
   ringIndex = 0;
 
   private constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.count = this.#view.getUint16(0, true);
-    this.commonLength = this.#view.getUint16(2, true);
+    this.count = int32At(bytes, 0) & 0xffff;
+    this.commonLength = int32At(bytes, 0) >>> 16;
   }
 
   /** Decodes the first `size` bytes, at least a header, in place. Undefined if they are invalid. @internal */
   static decode(bytes: Uint8Array, size: number): KeyBlock | undefined {
     const block = new KeyBlock(bytes);
-    return block.#locateSuffixes(size) ? block : undefined;
+    if (!block.#locateSuffixes(size)) return undefined;
+    const isConstant = (column: number): boolean => bytes[DESCRIPTORS_AT + column * DESCRIPTOR_BYTES] === 0;
+    block.#isPlain = isConstant(KIND) && isConstant(EXPIRY) && block.kind(0) === KIND_PUT && block.expiresAtMs(0) === 0;
+    const descriptor = DESCRIPTORS_AT + SEQUENCE * DESCRIPTOR_BYTES;
+    block.#seqPlace = int32At(bytes, descriptor);
+    const isSmall = bytes[descriptor] !== 8 && int32At(bytes, descriptor + 8) === 0;
+    if (isSmall) block.#seqBase = Math.max(-1, int32At(bytes, descriptor + 4));
+    return block;
   }
 
   #locateSuffixes(size: number): boolean {
     const { count, commonLength } = this;
     let at = HEADER_BYTES + commonLength + 4 * count;
     for (let column = 0; column < COLUMNS; column++) {
-      const place = this.#view.getUint32(DESCRIPTORS_AT + column * DESCRIPTOR_BYTES, true);
+      const place = int32At(this.bytes, DESCRIPTORS_AT + column * DESCRIPTOR_BYTES);
       if (place >>> 8 !== at || !WIDTHS.includes(place & 0xff)) return false;
       at += count * (place & 0xff);
     }
     if (count === 0 || at > size) return false;
     this.#suffixesAt = at;
+    let suffixLength = this.suffixStart(1) - at;
     for (let i = 1; i <= count; i++) {
       const end = this.suffixStart(i);
       if (end < at || commonLength + end - at > KEY_BYTES_MAX) return false;
+      if (end - at !== suffixLength) suffixLength = -1;
       at = end;
     }
+    this.#suffixLength = suffixLength;
     return at === size;
   }
 
@@ -75,13 +91,12 @@ export class KeyBlock {
     const wordsAt = HEADER_BYTES + commonLength;
     const order = compareRanges(key, 0, length < commonLength ? length : commonLength, bytes, HEADER_BYTES, wordsAt);
     if (order !== 0) return order < 0 ? 0 : this.count;
-    const view = this.#view;
     const word = prefixAt(key, commonLength, length);
     let low = 0;
     let high = this.count;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const other = view.getUint32(wordsAt + 4 * middle, true);
+      const other = int32At(bytes, wordsAt + 4 * middle) >>> 0;
       if (other < word || (other === word && this.#isSuffixBefore(middle, key))) low = middle + 1;
       else high = middle;
     }
@@ -95,6 +110,7 @@ export class KeyBlock {
 
   /** Where the suffix of entry `i` begins in `bytes`, for `i` from 0 to `count`. */
   suffixStart(i: number): number {
+    if (this.#suffixLength >= 0) return this.#suffixesAt + i * this.#suffixLength;
     return i === 0 ? this.#suffixesAt : this.#suffixesAt + this.#int31(SUFFIX_END, i - 1);
   }
 
@@ -110,16 +126,16 @@ export class KeyBlock {
   }
 
   seq(i: number): number {
-    return this.#int53(SEQUENCE, i);
+    return this.#seqBase < 0 ? this.#int53(SEQUENCE, i) : this.#seqBase + (cellAt(this.bytes, this.#seqPlace, i) >>> 0);
   }
 
   /** An `EntryKind`. */
   kind(i: number): number {
-    return this.#int31(KIND, i);
+    return this.#isPlain ? KIND_PUT : this.#int31(KIND, i);
   }
 
   expiresAtMs(i: number): number {
-    return this.#int53(EXPIRY, i);
+    return this.#isPlain ? 0 : this.#int53(EXPIRY, i);
   }
 
   valueLength(i: number): number {
@@ -138,30 +154,32 @@ export class KeyBlock {
 
   // Separate from #int53, so that offsets and lengths stay in integer registers.
   #int31(column: number, i: number): number {
-    const view = this.#view;
+    const { bytes } = this;
     const descriptor = DESCRIPTORS_AT + column * DESCRIPTOR_BYTES;
-    const place = view.getInt32(descriptor, true);
-    const base = view.getInt32(descriptor + 4, true);
-    const width = place & 0xff;
-    if (width === 0) return base;
-    const at = (place >>> 8) + width * i;
-    return base + (width === 2 ? view.getUint16(at, true) : width === 1 ? view.getUint8(at) : view.getInt32(at, true));
+    return int32At(bytes, descriptor + 4) + cellAt(bytes, int32At(bytes, descriptor), i);
   }
 
   #int53(column: number, i: number): number {
-    const view = this.#view;
+    const { bytes } = this;
     const descriptor = DESCRIPTORS_AT + column * DESCRIPTOR_BYTES;
-    const place = view.getInt32(descriptor, true);
-    const base = getU64(view, descriptor + 4);
-    const width = place & 0xff;
-    if (width === 0) return base;
-    const at = (place >>> 8) + width * i;
-    if (width === 4) return base + view.getUint32(at, true);
-    return base + (width === 2 ? view.getUint16(at, true) : width === 1 ? view.getUint8(at) : getU64(view, at));
+    const place = int32At(bytes, descriptor);
+    const low = (int32At(bytes, descriptor + 4) >>> 0) + (cellAt(bytes, place, i) >>> 0);
+    const high =
+      int32At(bytes, descriptor + 8) + ((place & 0xff) === 8 ? int32At(bytes, (place >>> 8) + 8 * i + 4) : 0);
+    return high === 0 ? low : high * TWO_32 + low;
   }
 }
 
-function getU64(view: DataView, at: number): number {
-  const high = view.getUint32(at + 4, true);
-  return high === 0 ? view.getUint32(at, true) : high * TWO_32 + view.getUint32(at, true);
+/** The low 32 bits of cell `i`. @param place the first word of the column's descriptor */
+function cellAt(bytes: Uint8Array, place: number, i: number): number {
+  const width = place & 0xff;
+  if (width === 0) return 0;
+  // The trailer follows the block, so four bytes can always be read.
+  const word = int32At(bytes, (place >>> 8) + width * i);
+  return width >= 4 ? word : word & ((1 << (8 * width)) - 1);
+}
+
+// A DataView would be one more object per block, and one more CPU cache miss per seek.
+function int32At(bytes: Uint8Array, at: number): number {
+  return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
 }

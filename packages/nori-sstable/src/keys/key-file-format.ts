@@ -9,7 +9,7 @@ import { IndexBlock, IndexBuilder } from '../format/index-block.js';
 import type { TableFile } from '../read/table-file.js';
 import { FINGERPRINT_BYTES, fingerprintOf } from './fingerprint.js';
 import { HEADER_BYTES } from './key-block.js';
-import { commonLength, KeyBlockBuilder, type KeyEntry } from './key-block-builder.js';
+import { KeyBlockBuilder, type KeyEntry } from './key-block-builder.js';
 import type { KeyFileHandle } from './key-file-handle.js';
 import type { ReadSteps } from './read-steps.js';
 
@@ -36,7 +36,8 @@ export class KeyFileEncoder {
 
   add(key: Uint8Array, keyLength: number): void {
     const block = this.#block;
-    if (block.isFull) this.#endBlock(key, Math.min(keyLength, commonLength(key, keyLength, block.lastKey) + 1));
+    const shared = block.sharedWithLast(key, keyLength);
+    if (block.endsBefore(shared)) this.#endBlock(key, Math.min(keyLength, shared + 1));
     block.add(key, keyLength, this.entry);
   }
 

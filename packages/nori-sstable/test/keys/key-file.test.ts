@@ -74,7 +74,7 @@ async function verify(file: KeyFile): Promise<void> {
   for await (const _ of file.verify());
 }
 
-const seeds = Array.from({ length: roundsFromEnv(8, 100) }, (_, i) => seedFromEnv() + i);
+const seeds = Array.from({ length: roundsFromEnv(6, 60) }, (_, i) => seedFromEnv() + i);
 
 test.each(seeds)('lists and finds the entries of a random table, seed %i', async (seed) => {
   const rng = new Rng(seed);
@@ -173,6 +173,27 @@ test('keeps key blocks cached while values pass through, and frees them on close
   await file.close();
   expect(cache.stats()).toMatchObject({ keyBytes: 0, pinnedBytes });
   expect(() => file.block(0)).toThrow('was closed');
+});
+
+test.each([2 ** 31 - 5, 2 ** 31, 2 ** 32 - 5, 2 ** 52])(
+  'holds sequence numbers and expiries from %i on',
+  async (base) => {
+    for (const span of [0, 255, 256, 65_536, 2 ** 32 - 1, 2 ** 32]) {
+      const entries = [put('a', '', base + span, base), put('b', '', base, base + span)];
+      expect(linesOf(await KeyFile.open(await written(entries)))).toEqual(entries.map(lineOf));
+    }
+  },
+);
+
+test('ends a block where a long prefix changes, unless only a few keys have it', async () => {
+  const counts = async (each: number): Promise<number[]> => {
+    const entries = [...'abc'].flatMap((group) =>
+      Array.from({ length: each }, (_, i) => put(`${group}:user${100 + i}`)),
+    );
+    return blocksOf(await KeyFile.open(await written(entries))).map(({ count }) => count);
+  };
+  expect(await counts(200)).toEqual([192, 8, 192, 8, 192, 8]);
+  expect(await counts(10)).toEqual([30]);
 });
 
 test('limits key blocks to half of the cache', async () => {

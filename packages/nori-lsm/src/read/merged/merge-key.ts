@@ -121,6 +121,14 @@ export class MergeKey {
   /** Four bytes, zero-padded, as a signed word that sorts like them. */
   #wordAt(from: number): number {
     const bytes = this.#bytes;
+    if (from >= this.length) return SIGN;
+    if (from + 4 > this.#partEnd(from)) return this.#partialWordAt(from);
+    const at = this.#place(from);
+    return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) ^ SIGN;
+  }
+
+  #partialWordAt(from: number): number {
+    const bytes = this.#bytes;
     const end = Math.min(from + 4, this.length);
     let word = SIGN;
     for (let i = from, shift = 24; i < end; i++, shift -= 8) word ^= bytes[this.#place(i)]! << shift;

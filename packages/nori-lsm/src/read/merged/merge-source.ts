@@ -56,6 +56,8 @@ export class MergeSource {
   readonly #settings: MergeSettings;
   readonly #tables: readonly Table[] | undefined;
   #tableIndex = 0;
+  /** See `TableMeta.sequence`. */
+  #sequence = 0;
   #blockNumber = 0;
   /** The first entry, in the source's direction, that is outside the block or the range. */
   #limit = 0;
@@ -86,7 +88,7 @@ export class MergeSource {
   }
 
   get seq(): number {
-    return this.block === undefined ? this.iterator!.seq : this.table!.sequence || this.block.seq(this.entry);
+    return this.block === undefined ? this.iterator!.seq : this.#sequence || this.block.seq(this.entry);
   }
 
   get kind(): number {
@@ -122,6 +124,7 @@ export class MergeSource {
         if (this.#isBeyondRange(table)) return false;
         if (tombstones.hidesAllOf(table.meta, seq)) continue;
         this.table = table;
+        this.#sequence = table.sequence;
         this.block = this.iterator = undefined;
         this.keyFile = table.isDamaged ? undefined : table.keyFile;
       }

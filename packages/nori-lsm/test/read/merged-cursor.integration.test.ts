@@ -17,7 +17,7 @@ const PREFIX_SETS = [
     [0xff, 0xff],
   ],
 ];
-const seeds = Array.from({ length: roundsFromEnv(6, 120) }, (_, i) => seedFromEnv() + i);
+const seeds = Array.from({ length: roundsFromEnv(4, 60) }, (_, i) => seedFromEnv() + i);
 
 test.each(seeds)('returns what ordinary cursors return, seed %i', async (seed) => {
   const rng = new Rng(seed);

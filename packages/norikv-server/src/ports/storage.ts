@@ -3,8 +3,10 @@
 // The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { ScanRange } from '../domain/kv/read.js';
 import type { EffectStorage } from './effect-storage.js';
 import type { ExpiryIndex } from './expiry-index.js';
+import type { ScanCursor } from './scan-cursor.js';
 import type { StorageCursor } from './storage-cursor.js';
 import type { StorageIntegrity } from './storage-integrity.js';
 import type { StoredValue } from './stored-value.js';
@@ -126,6 +128,8 @@ export interface Storage {
   readonly hasSlowReads: boolean;
   /** Whether the tables are too large to stay cached. May be a second out of date. */
   readonly exceedsCache: boolean;
+  /** Whether the keys without their values fit in the block cache. May be a second out of date. */
+  readonly cachesKeys: boolean;
   /** Stages a put. Arguments are copied. */
   stagePut(group: GroupId, key: Uint8Array, value: Uint8Array, term: number, index: number, expiresAtMs: number): void;
   /** Stages a delete. */
@@ -144,6 +148,7 @@ export interface Storage {
   readonly isFull: boolean;
   /** @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true */
   cursor(reverse: boolean, options?: { readonly fillCache: boolean }): StorageCursor;
+  scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
   readonly snapshots: StorageSnapshots;
   readonly integrity: StorageIntegrity;
   readonly effects: EffectStorage;

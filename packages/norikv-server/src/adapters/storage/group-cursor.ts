@@ -6,7 +6,7 @@ import type { StoredValue } from '../../ports/stored-value.js';
 import { decodeStored, GROUP_BYTES, KEY_BYTES_MAX, readFailure } from './stored-entry.js';
 
 /** Entries that a cursor examines before it suspends a move. That takes far less than a scan's time slice. */
-const CURSOR_STEPS_MAX = 64;
+export const CURSOR_STEPS_MAX = 64;
 /** Where a reverse scan starts. From the next group's prefix, it would fail if that group were damaged. */
 const GREATEST_KEY = new Uint8Array(KEY_BYTES_MAX).fill(0xff);
 

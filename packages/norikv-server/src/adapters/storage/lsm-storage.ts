@@ -3,6 +3,8 @@ import { type FoundEntry, Lsm, type LsmOptions, type TaskExecutor, WriteBatch } 
 import type { Meter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import type { ScanRange } from '../../domain/kv/read.js';
+import type { ScanCursor } from '../../ports/scan-cursor.js';
 import {
   type CacheStats,
   type ExpiringTable,
@@ -19,6 +21,7 @@ import { openGroupCursor } from './group-cursor.js';
 import { EFFECTS_START, LsmEffects } from './lsm-effects.js';
 import { LsmExpiryIndex } from './lsm-expiry-index.js';
 import { LsmIntegrity } from './lsm-integrity.js';
+import { LsmScanCursor } from './lsm-scan-cursor.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 import {
   decodeStored,
@@ -296,6 +299,10 @@ export class LsmStorage implements Storage {
 
   cursor(reverse: boolean, options?: { readonly fillCache: boolean }): StorageCursor {
     return openGroupCursor(this.#lsm, reverse, options?.fillCache ?? true);
+  }
+
+  scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {
+    return new LsmScanCursor(this.#lsm, groups, range);
   }
 
   flush(): Promise<void> {

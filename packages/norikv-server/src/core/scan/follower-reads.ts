@@ -28,7 +28,6 @@ export const hasApplied = (store: Store, { group, index }: ReadIndex): boolean =
 
 /**
  * Lets a node with a replica of every group serve a scan from its own storage, so that no values cross the network.
- * A node whose tables exceed its cache does not: it would cache all groups instead of only those that it leads.
  *
  * A *round* has two steps:
  *
@@ -64,10 +63,9 @@ export class FollowerReads {
 
   /**
    * Returns read indexes that leaders reported after this call. Undefined: this node lacks a replica of some group,
-   * leads all groups that it has, or cannot cache its tables.
+   * or leads all groups that it has.
    */
   request(consistency: LeaderConsistency): Promise<readonly ReadIndex[]> | undefined {
-    if (this.#context.store.storage.exceedsCache) return undefined;
     const rounds = this.#rounds[consistency];
     if (rounds.next !== undefined) return rounds.next;
     const followed = this.#followedGroups();

@@ -1,7 +1,7 @@
 import { LIMITS } from 'norikv-protocol';
 
 /** Up to this limit, a page is not cut short because one node has more than its share of it. */
-const SMALL_PAGE_MAX = 128;
+export const SMALL_PAGE_MAX = 128;
 /** The smallest byte limit for a node that is asked for a share of the page. */
 const SHARE_BYTES_MIN = 256 * 1024;
 /** How many more groups than the average a node is expected to lead at most. */

@@ -6,8 +6,7 @@ import {
   encodeReadIndexes,
   type LeaderConsistency,
 } from '../../domain/peer-calls/read-indexes.js';
-import { readableGroups } from './local-scan-reader.js';
-import { BARRIER_MS_MAX, type PartContext } from './scan-part.js';
+import { BARRIER_MS_MAX, type PartContext, readableGroups } from './scan-part.js';
 
 /**
  * Responds with the read indexes of the groups that this node leads and may read now.

@@ -9,9 +9,8 @@ import {
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import type { StoredValue } from '../../ports/stored-value.js';
 import type { ScanCoverage } from './scan-coverage.js';
-import type { RunItem, ScanRun } from './scan-merge.js';
+import { joinParts, type Part } from './scan-merge.js';
 import type { PartContext } from './scan-part.js';
 import { readPart } from './scan-part.js';
 
@@ -37,7 +36,7 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
  * after a leader's failure, are requested again from every node without a request in flight, including this one.
  */
 export class ScanGathering {
-  readonly #parts: { readonly items: readonly RunItem[]; readonly resume: Uint8Array | undefined }[] = [];
+  readonly #parts: Part[] = [];
   /** The resume keys of the parts that reached the entry limit. */
   readonly #fullAt = new Set<Uint8Array>();
   readonly #context: PartContext;
@@ -156,14 +155,10 @@ export class ScanGathering {
     if (count === 0) return;
     if (this.#template.withExpiry && !haveExpiry(entries)) this.#olderNodeId = nodeId;
     const { router } = this.#context;
-    const items: RunItem[] = [];
-    for (const { key, value, version, expiresAtMs = 0 } of entries) {
-      // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
-      if (!isWhole && !taken.has(router.groupOf(key))) continue;
-      items.push({ key, stored: { value, term: version.term, index: version.index, expiresAtMs } });
-    }
+    // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
+    const accepted = isWhole ? entries : entries.filter(({ key }) => taken.has(router.groupOf(key)));
     if (resume !== undefined && entries.length === this.#template.limit) this.#fullAt.add(resume);
-    this.#parts.push({ items, resume });
+    this.#parts.push({ entries: accepted, resume });
   }
 
   /** Whether a part ended at `key` because it had as many entries as were requested. */
@@ -184,7 +179,7 @@ export class ScanGathering {
    * Resolves with the remote parts once every group is covered.
    * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `UNIMPLEMENTED`, `CORRUPTION`
    */
-  async finish(): Promise<readonly ScanRun[]> {
+  async finish(): Promise<Part> {
     for (let waitMs = ROUND_MIN_MS; this.#coverage.openCount > 0; waitMs = Math.min(2 * waitMs, ROUND_MAX_MS)) {
       await this.#wait(waitMs);
       if (this.#coverage.openCount === 0) break;
@@ -195,7 +190,7 @@ export class ScanGathering {
       this.#readLocally();
     }
     if (this.#olderNodeId !== undefined) throw expiryUnsupported(`Node ${this.#olderNodeId}`);
-    return this.#parts.map(({ items, resume }) => new PartRun(items, resume));
+    return joinParts(this.#parts, this.#template.reverse);
   }
 
   #wait(ms: number): Promise<void> {
@@ -229,24 +224,4 @@ export class ScanGathering {
           retryAfterMs: RETRY_AFTER_MS,
         });
   }
-}
-
-/** The part that another node has read. It cannot be refilled, so the page ends where an incomplete part does. */
-class PartRun implements ScanRun {
-  readonly items: readonly RunItem[];
-  readonly exhausted = true;
-  /** A bound, not an item: the key may be of a group that another node has served, and equal a key of that run. */
-  readonly completeTo: Uint8Array | undefined;
-  at = 0;
-
-  constructor(items: readonly RunItem[], completeTo: Uint8Array | undefined) {
-    this.items = items;
-    this.completeTo = completeTo;
-  }
-
-  current(): StoredValue | undefined {
-    return undefined;
-  }
-
-  refill(): void {}
 }

@@ -1,154 +1,93 @@
-// Merges sorted runs from any number of sources, up to a limit of entries and bytes.
+// Chooses the keys of a page from the local groups and the parts of other nodes.
+import { LIMITS } from 'norikv-protocol';
 import type { ScanEntry } from '../../domain/kv/read.js';
-import type { StoredValue } from '../../ports/stored-value.js';
+import type { ScanCursor } from '../../ports/scan-cursor.js';
+import type { PageBuilder } from './page-builder.js';
 import { compareKeys } from './scan-range.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
-/** A key that waits to be merged. */
-export interface RunItem {
-  readonly key: Uint8Array;
-  /** Undefined: {@link ScanRun.current} reads the value when the merge reaches the key. */
-  readonly stored: StoredValue | undefined;
-  /** It has expired by the clock but not by its group's applied time. */
-  readonly isExpired?: true;
-  /** A placeholder: the last of many deleted or expired keys. It is not returned, but a page may end at it. */
-  readonly isSkipped?: true;
+/** A count reads the clock after so many keys. */
+const COUNT_STRIDE = 1024;
+
+/**
+ * Where a step has left the cursor.
+ *
+ *  - `live`, `due`: on a key with that verdict (scan-expiry.ts).
+ *  - `moving`: on an expired key, or suspended.
+ *  - `skipping`: the same, after so many deleted or expired keys that the page may end here.
+ */
+export type Step = 'live' | 'due' | 'moving' | 'skipping' | 'end';
+
+/** The keys of the local groups, in scan order. */
+export interface LocalKeys {
+  readonly cursor: ScanCursor;
+  step(): Step;
+  /** Records that the page depends on the due key under the cursor. Returns whether to look for more of them. */
+  noteDue(): boolean;
 }
 
-/** The next keys of one source, in scan order. */
-export interface ScanRun {
-  readonly items: readonly RunItem[];
-  at: number;
-  /** No items follow the last one. */
-  readonly exhausted: boolean;
-  /** The source may have keys after this one that the run omits. Undefined: it omits none. */
-  readonly completeTo?: Uint8Array | undefined;
-  /** Reads the value of an item that has none. Undefined: the key is absent. */
-  current(item: RunItem): StoredValue | undefined | Promise<StoredValue | undefined>;
-  /** Replaces the items with those that follow the last one. */
-  refill(): void | Promise<void>;
-}
-
-export interface Merged {
+/** The entries of some groups, in scan order. */
+export interface Part {
   readonly entries: readonly ScanEntry[];
-  /** The last key that was processed, if more may follow. Undefined: the range is exhausted. */
+  /** The part is complete up to this key, which may be deleted or expired. Undefined: the range is exhausted. */
   readonly resume: Uint8Array | undefined;
 }
 
-/** The first entry is returned whatever its size. */
-export interface MergeLimits {
-  readonly entries: number;
-  readonly bytes: number;
-}
+export const EMPTY_PART: Part = { entries: [], resume: undefined };
 
-/**
- * @param localCompleteTo like {@link ScanRun.completeTo}, for all local runs together
- * @param withExpiry whether the entries get `expiresAtMs`
- * @throws NodeError if a value cannot be read, or the scan is cancelled or past its deadline
- */
-export const mergeRuns = async (
-  runs: readonly ScanRun[],
-  reverse: boolean,
-  limits: MergeLimits,
-  slicer: ScanSlicer,
-  localCompleteTo?: Uint8Array,
-  withExpiry = false,
-): Promise<Merged> => {
-  const sign = reverse ? -1 : 1;
-  let completeTo = localCompleteTo;
-  const isPast = (key: Uint8Array): boolean => completeTo !== undefined && compareKeys(key, completeTo) * sign > 0;
-  // The page ends at the nearest key after which any source is incomplete.
-  for (const run of runs) if (run.completeTo !== undefined && !isPast(run.completeTo)) completeTo = run.completeTo;
-  const heap = new RunHeap(reverse);
-  for (const run of runs) if (run.items.length > 0) heap.push(run);
-  const entries: ScanEntry[] = [];
-  let bytes = 0;
-  let last: Uint8Array | undefined;
-  for (let run = heap.top(); run !== undefined; run = heap.top()) {
-    const item = run.items[run.at]!;
-    if (isPast(item.key)) break;
-    let stored = item.stored;
-    if (item.isSkipped) {
-      // A full page does not search on just to learn whether it is the last one.
-      if (entries.length === limits.entries) return { entries, resume: last };
-      if (!slicer.maySkip) return { entries, resume: item.key };
-    } else if (stored === undefined) {
-      const current = run.current(item);
-      stored = current instanceof Promise ? await current : current;
-    }
-    if (stored !== undefined) {
-      const entryBytes = item.key.length + stored.value.length;
-      const isFull = entries.length === limits.entries || (entries.length > 0 && bytes + entryBytes > limits.bytes);
-      if (isFull) return { entries, resume: last };
-      const { key } = item;
-      const { value, expiresAtMs } = stored;
-      const version = { term: stored.term, index: stored.index };
-      entries.push(withExpiry ? { key, value, version, expiresAtMs } : { key, value, version });
-      bytes += entryBytes;
-    }
-    last = item.key;
-    run.at++;
-    const refilling = run.at === run.items.length && !run.exhausted ? run.refill() : undefined;
-    if (refilling !== undefined) await refilling;
-    if (run.at === run.items.length) heap.pop();
-    else heap.sink();
-    const pause = slicer.pause();
-    if (pause !== undefined) await pause;
-  }
-  return { entries, resume: completeTo };
+/** Merges the parts of different groups, up to the nearest key after which any of them is incomplete. */
+export const joinParts = (parts: readonly Part[], reverse: boolean): Part => {
+  if (parts.length <= 1) return parts[0] ?? EMPTY_PART;
+  const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? compareKeys(b, a) : compareKeys(a, b));
+  const [resume] = parts.flatMap((part) => (part.resume === undefined ? [] : [part.resume])).sort(order);
+  const isWithin = ({ key }: ScanEntry): boolean => resume === undefined || order(key, resume) <= 0;
+  const entries = EMPTY_PART.entries.concat(...parts.map((part) => part.entries.filter(isWithin)));
+  // V8's sort finds the sorted runs and merges them.
+  return { entries: entries.sort((a, b) => order(a.key, b.key)), resume };
 };
 
-/** A binary heap of runs, ordered by their current keys. */
-class RunHeap {
-  readonly #runs: ScanRun[] = [];
-  readonly #sign: number;
-
-  constructor(reverse: boolean) {
-    this.#sign = reverse ? -1 : 1;
-  }
-
-  top(): ScanRun | undefined {
-    return this.#runs[0];
-  }
-
-  push(run: ScanRun): void {
-    const runs = this.#runs;
-    let at = runs.length;
-    runs.push(run);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (!this.#before(run, runs[parent]!)) break;
-      runs[at] = runs[parent]!;
-      at = parent;
+/**
+ * Fills a page, without reading a local value.
+ * @returns the key after which the next page starts. Undefined: the range is exhausted
+ * @throws NodeError if keys cannot be read, or the scan is cancelled or past its deadline
+ */
+export const mergeInto = async (
+  page: PageBuilder,
+  local: LocalKeys,
+  remote: Part,
+  reverse: boolean,
+  slicer: ScanSlicer,
+): Promise<Uint8Array | undefined> => {
+  const { cursor } = local;
+  const sign = reverse ? -1 : 1;
+  let at = 0;
+  const addRemoteUpTo = (key: Uint8Array | undefined): boolean => {
+    for (; at < remote.entries.length; at++) {
+      const entry = remote.entries[at]!;
+      if (key !== undefined && compareKeys(entry.key, key) * sign > 0) break;
+      if (!page.addRemote(entry)) return false;
     }
-    runs[at] = run;
-  }
-
-  /** Removes the top. */
-  pop(): void {
-    const last = this.#runs.pop()!;
-    if (this.#runs.length === 0) return;
-    this.#runs[0] = last;
-    this.sink();
-  }
-
-  /** Restores the heap order after the top run's key has changed. */
-  sink(): void {
-    const runs = this.#runs;
-    const run = runs[0]!;
-    let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= runs.length) break;
-      if (child + 1 < runs.length && this.#before(runs[child + 1]!, runs[child]!)) child++;
-      if (!this.#before(runs[child]!, run)) break;
-      runs[at] = runs[child]!;
-      at = child;
+    return true;
+  };
+  for (let step = local.step(); step !== 'end'; step = local.step()) {
+    // A full page does not search on just to learn whether it is the last one.
+    if (step === 'skipping' && page.isFull) return page.last;
+    const isAtKey = cursor.valid;
+    const key = step === 'moving' ? undefined : isAtKey ? cursor.key() : cursor.passedKey();
+    if (key !== undefined) {
+      if (remote.resume !== undefined && compareKeys(key, remote.resume) * sign > 0) break;
+      if (!addRemoteUpTo(key)) return page.last;
+      // Only a count gets this far. It ends when its time is up, and before a key that would make it start over.
+      const isLong = page.count > LIMITS.scanLimitMax;
+      if (step === 'live') {
+        if (isLong && page.count % COUNT_STRIDE === 0 && !slicer.maySkip) return page.last;
+        if (!page.addLocal(key, cursor)) return page.last;
+      } else if (step === 'due') {
+        if (isLong || !local.noteDue()) return page.last;
+      } else if (!slicer.maySkip) return key;
     }
-    runs[at] = run;
+    const pause = isAtKey ? slicer.pause() : slicer.pauseAfterRead(cursor.pendingRead);
+    if (pause !== undefined) await pause;
   }
-
-  #before(a: ScanRun, b: ScanRun): boolean {
-    return compareKeys(a.items[a.at]!.key, b.items[b.at]!.key) * this.#sign < 0;
-  }
-}
+  return addRemoteUpTo(undefined) ? remote.resume : page.last;
+};

@@ -2,7 +2,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { NodeError } from '../../domain/node-error.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
   decodePartRequest,
   encodePartResponse,
@@ -11,10 +11,10 @@ import {
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { ReadFreshness } from '../../ports/kv.js';
+import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 import type { Router } from '../service/router.js';
 import type { Store } from '../store/store.js';
-import { readableGroups } from './local-scan-reader.js';
+import { within } from '../time/waiting.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
 import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
@@ -63,6 +63,41 @@ export const selectReadable = (
 };
 
 /**
+ * Returns the groups that this node leads, once their applied state contains every write acknowledged before the call.
+ * A group whose read barrier fails or takes longer than `barrierTimeoutMs` is left out.
+ */
+export const readableGroups = async (
+  store: Store,
+  groups: readonly GroupId[],
+  consistency: ReadConsistency,
+  barrierTimeoutMs: number,
+  clock: Clock,
+): Promise<{ readonly readable: readonly GroupId[]; readonly failure: NodeError | undefined }> => {
+  if (consistency === 'stale_ok' || groups.length === 0) return { readable: groups, failure: undefined };
+  const readable: GroupId[] = [];
+  const waits: Promise<void>[] = [];
+  let failure: NodeError | undefined;
+  const hasLease = store.reads.leases();
+  for (const group of groups) {
+    if (consistency === 'lease' && hasLease(group)) readable.push(group);
+    else {
+      waits.push(
+        store.reads.barrier(group).then(
+          () => void readable.push(group),
+          (error: unknown) => {
+            failure = asNodeError(error);
+          },
+        ),
+      );
+    }
+  }
+  if (waits.length === 0) return { readable, failure };
+  await within(clock, barrierTimeoutMs, Promise.all(waits));
+  // A replica that was removed during the wait has no data to read.
+  return { readable: readable.filter((group) => store.leads(group)), failure };
+};
+
+/**
  * Reads this node's part.
  * @throws NodeError `DEADLINE_EXCEEDED`, and the errors of reading
  */
@@ -71,7 +106,7 @@ export const readPart = (request: PartRequest, context: PartContext): Promise<Pa
 
 const readPartOnce = async (request: PartRequest, context: PartContext): Promise<PartResponse> => {
   const { store, clock } = context;
-  const { groups, consistency, limit, bytesMax, timeoutMs } = request;
+  const { groups, consistency, limit, bytesMax, timeoutMs, keysOnly, withExpiry } = request;
   const deadlineMs = clock.monotonic() + timeoutMs;
   const { groupCount } = context.router;
   const blank = GroupSet.ofSize(groupCount);
@@ -86,8 +121,7 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
     store,
     range: request,
     consistency,
-    withExpiry: request.withExpiry,
-    limits: { entries: limit, bytes: bytesMax },
+    shape: { content: keysOnly ? 'keys' : 'values', withExpiry, keysMax: limit, bytesMax },
     skipBudget: SHARED_SKIP_BUDGET,
     deadlineMs,
     clock,

@@ -13,14 +13,6 @@ export const compareKeys = (a: Uint8Array, b: Uint8Array): number => {
   return a.length - b.length;
 };
 
-/** Whether a key is past the end of the range, in scan order. */
-export const isBeyond = (key: Uint8Array, range: ScanRange): boolean => {
-  const end = range.reverse ? range.lower : range.upper;
-  if (end === undefined) return false;
-  const order = range.reverse ? compareKeys(end, key) : compareKeys(key, end);
-  return order > 0 || (order === 0 && (range.reverse ? range.lowerExclusive : range.upperExclusive));
-};
-
 /** @throws NodeError `INVALID_ARGUMENT` */
 export const pageLimit = (limit: number): number => {
   if (!Number.isInteger(limit) || limit < 0 || limit > LIMITS.scanLimitMax) {

@@ -10,12 +10,12 @@ import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
+import { PageBuilder, type PageShape } from './page-builder.js';
 import { ScanExpiry } from './scan-expiry.js';
-import type { ScanRun } from './scan-merge.js';
-import { type Merged, type MergeLimits, mergeRuns } from './scan-merge.js';
+import { EMPTY_PART, mergeInto, type Part } from './scan-merge.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
-/** How long a merge may skip deleted and expired keys before it ends the page. */
+/** How long a merge may skip deleted and expired keys, or count keys, before it ends the page. */
 export interface SkipBudget {
   /** A share of the time that is left until the deadline. */
   readonly share: number;
@@ -32,8 +32,7 @@ export interface PageRead {
   readonly store: Store;
   readonly range: ScanRange;
   readonly consistency: ReadConsistency;
-  readonly withExpiry: boolean;
-  readonly limits: MergeLimits;
+  readonly shape: PageShape;
   readonly skipBudget: SkipBudget;
   /** On the node's monotonic clock; Infinity: none. */
   readonly deadlineMs: number;
@@ -43,38 +42,43 @@ export interface PageRead {
   readonly followed?: readonly ReadIndex[];
 }
 
+export interface Merged extends Part {
+  /** The number of keys, also if the page has no entries for them. */
+  readonly count: number;
+}
+
 /** The page depends on an expiry that only the leader of a followed group can commit. */
 export class LeaderNeeded extends Error {}
 
 /**
  * @param groups the groups to read; the caller has passed their read barriers
- * @param remoteRuns returns the parts of other nodes, rewound, on each call
+ * @param gather returns what other nodes have read. It is called once the local state is captured
  * @throws NodeError, LeaderNeeded
  */
 export const readMerged = async (
   groups: readonly GroupId[],
   read: PageRead,
-  remoteRuns: () => Promise<readonly ScanRun[]> = async () => [],
+  gather?: () => Promise<Part>,
 ): Promise<Merged> => {
-  const { store, range, limits, skipBudget, deadlineMs, clock, slicer } = read;
+  const { store, range, shape, skipBudget, deadlineMs, clock, slicer } = read;
   const expiry = new ScanExpiry(store, read.consistency, deadlineMs, read.followed ?? []);
   const explain = (error: unknown): never => {
     throw error instanceof NodeError && error.code === 'CORRUPTION' ? store.damage.explainAny(groups, error) : error;
   };
   for (;;) {
-    const reader = new LocalScanReader(groups, { store, range, limit: limits.entries, slicer, expiry });
-    let merged: Merged;
+    const reader = new LocalScanReader(groups, range, store, expiry);
     try {
-      const runs = await reader.runs().catch(explain);
-      runs.push(...(await remoteRuns()));
+      const remote = gather === undefined ? EMPTY_PART : await gather();
+      const page = new PageBuilder(shape);
       slicer.allowSkipping(Math.min(skipBudget.maxMs, skipBudget.share * (deadlineMs - clock.monotonic())));
-      merged = await mergeRuns(runs, range.reverse, limits, slicer, reader.completeTo, read.withExpiry).catch(explain);
+      const resume = await mergeInto(page, reader, remote, range.reverse, slicer).catch(explain);
+      if (!expiry.hasDue) {
+        await page.readValues(reader.cursor, slicer).catch(explain);
+        expiry.finish();
+        return { entries: page.entries, count: page.count, resume };
+      }
     } finally {
-      reader.close();
-    }
-    if (!expiry.hasDue) {
-      expiry.finish();
-      return merged;
+      reader.cursor.close();
     }
     if (expiry.needsLeader) throw new LeaderNeeded();
     await expiry.commitDue();

@@ -11,8 +11,6 @@ export class ScanSlicer {
   readonly #query: Pick<ScanQuery, 'deadlineMs' | 'signal'>;
   readonly #clock: Clock;
   #sliceStartMs: number;
-  /** Concurrent readers of one scan wait for the same yield, and then share one slice. */
-  #yielding: Promise<void> | undefined;
   #steps = 0;
   #bytes = 0;
   #skipUntilMs = Number.POSITIVE_INFINITY;
@@ -23,7 +21,7 @@ export class ScanSlicer {
     this.#sliceStartMs = clock.monotonic();
   }
 
-  /** Lets the scan skip deleted and expired keys for so long from now. */
+  /** Lets the scan skip deleted and expired keys, or count keys, for so long from now. */
   allowSkipping(durationMs: number): void {
     this.#skipUntilMs = this.#clock.monotonic() + durationMs;
   }
@@ -40,19 +38,28 @@ export class ScanSlicer {
 
   /** Call after each step. Returns a promise to await if the slice is used up. */
   pause(): Promise<void> | undefined {
-    if (this.#yielding !== undefined) return this.#yielding;
     if (++this.#steps < STEPS_PER_CLOCK_READ && this.#bytes < BYTES_PER_CLOCK_READ) return undefined;
     this.#steps = 0;
     this.#bytes = 0;
-    if (this.#clock.monotonic() - this.#sliceStartMs >= SLICE_MS) this.#yielding = this.#yield();
-    return this.#yielding;
+    return this.#clock.monotonic() - this.#sliceStartMs >= SLICE_MS ? this.#yield() : undefined;
+  }
+
+  /** Call after a long step, with the disk read that it has started, if any. */
+  pauseAfterRead(pendingRead: Promise<void> | undefined): Promise<void> | undefined {
+    this.#steps = STEPS_PER_CLOCK_READ;
+    return pendingRead === undefined ? this.pause() : this.#await(pendingRead);
+  }
+
+  async #await(pendingRead: Promise<void>): Promise<void> {
+    await pendingRead;
+    this.check();
+    this.#sliceStartMs = this.#clock.monotonic();
   }
 
   async #yield(): Promise<void> {
     this.check();
     await new Promise<void>((resolve) => this.#clock.nextTurn(resolve));
     this.#sliceStartMs = this.#clock.monotonic();
-    this.#yielding = undefined;
   }
 
   /** @throws NodeError `CANCELLED`, `DEADLINE_EXCEEDED` */

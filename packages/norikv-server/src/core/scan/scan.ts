@@ -6,17 +6,17 @@ import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../service/validation.js';
 import { within } from '../time/waiting.js';
 import { FollowerReads, hasApplied } from './follower-reads.js';
-import { readableGroups } from './local-scan-reader.js';
-import { PartLimits } from './part-limits.js';
+import type { PageShape } from './page-builder.js';
+import { PartLimits, SMALL_PAGE_MAX } from './part-limits.js';
 import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
-import type { Merged } from './scan-merge.js';
-import { BARRIER_MS_MAX, isFreshEnough, type PartContext, selectReadable } from './scan-part.js';
+import { BARRIER_MS_MAX, isFreshEnough, type PartContext, readableGroups, selectReadable } from './scan-part.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
   LeaderNeeded,
+  type Merged,
   type PageRead,
   readMerged,
   SHARED_SKIP_BUDGET,
@@ -45,7 +45,7 @@ interface PageContext {
   readonly context: ScanContext;
   readonly query: ScanQuery;
   readonly range: ScanRange;
-  readonly limit: number;
+  readonly shape: PageShape;
   readonly slicer: ScanSlicer;
 }
 
@@ -57,15 +57,17 @@ interface PageContext {
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
  *  2. If this node has a replica of every group and can cache them, get read indexes from the other leaders
- *     (follower-reads.ts). A group is local if this node leads it or has applied its read index.
+ *     (follower-reads.ts). A group is local if this node leads it or has applied its read index. If it can cache only
+ *     their keys, use those to narrow the range instead.
  *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
- *  4. Meanwhile pass the read barriers of the groups led here, and read the local groups (local-scan-reader.ts).
- *  5. Once every group is covered (scan-coverage.ts), merge the runs (scan-merge.ts).
+ *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
+ *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
  *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
+ *  7. Read the local values that the page returns (page-builder.ts).
  *
  * The page starts over from step 3 if only another leader can commit that expiry, or if a node's share of a small page
- * was too small (part-limits.ts). Each happens at most once. It also starts over when it finds a local replica
- * damaged, and then requests that group from the other nodes (scan-damage.ts).
+ * was too small (part-limits.ts). Each happens at most once per range. It also starts over when it finds a local
+ * replica damaged, and then requests that group from the other nodes (scan-damage.ts).
  *
  * Invariants:
  *
@@ -80,33 +82,43 @@ interface PageContext {
 export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<ScanPage> => {
   const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
   if (problem !== undefined) throw problem;
-  const limit = pageLimit(query.limit);
+  const shape = shapeOf(query);
   const range = rangeOf(query);
-  const page = { context, query, range, limit, slicer: new ScanSlicer(query, context.clock) };
+  const page = { context, query, range, shape, slicer: new ScanSlicer(query, context.clock) };
   page.slicer.check();
   const { router, store, admission, followerReads } = context;
   const { consistency } = query;
   const only = router.groupOfPrefix(query.prefix);
   if (only === undefined) {
     const groups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
+    // Otherwise the node would cache all groups instead of only those that it leads.
+    const readsAll = !store.storage.exceedsCache || (shape.content !== 'values' && store.storage.cachesKeys);
     // Before admission, so that queued scans share a round.
-    const round = consistency === 'stale_ok' ? undefined : followerReads.request(consistency);
+    const round = consistency !== 'stale_ok' && readsAll ? followerReads.request(consistency) : undefined;
     return admission.run(query, async () => {
       const indexes = (round && (await indexesOf(round, page))) ?? [];
-      return readAroundDamage(store, () => readGroups(groups, page, indexes));
+      const read = (): Promise<Merged> => (readsAll ? readGroups(groups, page, indexes) : readNarrowed(groups, page));
+      return pageOf(await readAroundDamage(store, read), shape);
     });
   }
-  return readAroundDamage(store, () => readOneGroup(only, page));
+  return pageOf(await readAroundDamage(store, () => readOneGroup(only, page)), shape);
 };
 
-const readOneGroup = async (only: GroupId, page: PageContext): Promise<ScanPage> => {
+const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ScanQuery): PageShape => ({
+  content: countOnly ? 'count' : keysOnly ? 'keys' : 'values',
+  withExpiry: withExpiry === true && !countOnly,
+  keysMax: countOnly && limit === 0 ? Number.POSITIVE_INFINITY : pageLimit(limit),
+  bytesMax: LIMITS.scanPageBytesMax,
+});
+
+const readOneGroup = async (only: GroupId, page: PageContext): Promise<Merged> => {
   const { store, peers } = page.context;
   const { consistency, maxStalenessMs } = page.query;
   if (isAvoided(only, consistency, store)) return readGroups([only], page, []);
   if (consistency === 'stale_ok') {
     if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page, []);
   } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
-  return pageOf(await readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET)));
+  return readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET));
 };
 
 /** Leaves half of the remaining time for requesting the groups from their leaders instead. */
@@ -116,14 +128,38 @@ const indexesOf = (
 ): Promise<readonly ReadIndex[] | undefined> =>
   within(clock, Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), round);
 
+/**
+ * Finds the last key of a small page in the local replicas, so that the leaders read no value beyond it. If those
+ * replicas are behind and the page turns out short, it is read again without that bound.
+ */
+const readNarrowed = async (groups: readonly GroupId[], page: PageContext): Promise<Merged> => {
+  const { query, range, shape, context } = page;
+  const { store } = context;
+  const isWorthwhile =
+    query.consistency !== 'stale_ok' &&
+    shape.keysMax <= SMALL_PAGE_MAX &&
+    store.storage.cachesKeys &&
+    groups.some((group) => !store.log.mayLead(group)) &&
+    groups.every((group) => store.isActive(group) && store.damage.of(group) === undefined);
+  if (!isWorthwhile) return readGroups(groups, page, []);
+  const counting = readOf({ ...page, shape: { ...shape, content: 'count' } }, SHARED_SKIP_BUDGET);
+  const { count, resume: last } = await readMerged(groups, { ...counting, consistency: 'stale_ok' });
+  if (last === undefined || count < shape.keysMax) return readGroups(groups, page, []);
+  const bound = range.reverse ? { lower: last, lowerExclusive: false } : { upper: last, upperExclusive: false };
+  const merged = await readGroups(groups, { ...page, range: { ...range, ...bound } }, [], true);
+  if (merged.resume !== undefined) return merged;
+  return merged.count < count ? readGroups(groups, page, []) : { ...merged, resume: last };
+};
+
 /** @param asksWhole whether each node is asked for a whole page instead of its share */
 const readGroups = async (
   groups: readonly GroupId[],
   page: PageContext,
   indexes: readonly ReadIndex[],
   asksWhole = groups.length === 1,
-): Promise<ScanPage> => {
-  const { query, range, limit, context } = page;
+): Promise<Merged> => {
+  const { query, range, shape, context } = page;
+  const limit = Math.min(shape.keysMax, LIMITS.scanLimitMax);
   const { router, store, peers, clock, partLimits } = context;
   const { consistency, maxStalenessMs } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
@@ -131,8 +167,9 @@ const readGroups = async (
   const isFollowed = (group: GroupId): boolean => !store.log.mayLead(group) && store.damage.of(group) === undefined;
   const usable = indexes.filter((each) => isFollowed(each.group) && hasApplied(store, each));
   const limits = partLimits.of(limit, peers.reachable().length + 1, asksWhole);
-  const withExpiry = query.withExpiry === true;
-  const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, ...range, ...limits };
+  const { withExpiry } = shape;
+  const keysOnly = shape.content !== 'values';
+  const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, keysOnly, ...range, ...limits };
   const gathering = new ScanGathering(context, query, template, coverage);
   let merged: Merged | undefined;
   try {
@@ -152,22 +189,21 @@ const readGroups = async (
     gathering.close();
   }
   if (merged === undefined) return readGroups(groups, page, [], asksWhole);
-  const isShort = merged.entries.length < limit && gathering.wasFullAt(merged.resume);
+  const isShort = merged.count < limit && gathering.wasFullAt(merged.resume);
   if (isShort && limits.limit < limit && partLimits.noteShortPage(limit))
     return readGroups(groups, page, indexes, true);
-  return pageOf(merged);
+  return merged;
 };
 
 const readOf = (
-  { query, range, limit, slicer, context: { store, clock } }: PageContext,
+  { query, range, shape, slicer, context: { store, clock } }: PageContext,
   skipBudget: SkipBudget,
   followed: readonly ReadIndex[] = [],
 ): PageRead => ({
   store,
   range,
   consistency: query.consistency,
-  withExpiry: query.withExpiry === true,
-  limits: { entries: limit, bytes: LIMITS.scanPageBytesMax },
+  shape,
   skipBudget,
   deadlineMs: query.deadlineMs,
   clock,
@@ -175,7 +211,7 @@ const readOf = (
   followed,
 });
 
-const pageOf = ({ entries, resume }: Merged): ScanPage => ({
-  entries,
-  nextToken: resume === undefined ? NO_TOKEN : encodeToken(resume),
-});
+const pageOf = ({ entries, count, resume }: Merged, { content }: PageShape): ScanPage => {
+  const nextToken = resume === undefined ? NO_TOKEN : encodeToken(resume);
+  return content === 'count' ? { entries, nextToken, count } : { entries, nextToken };
+};

@@ -1,6 +1,5 @@
 // A scan page reads about as many bytes as it returns.
 import { afterEach, expect, test } from 'vitest';
-import type { StorageCursor } from '../../../src/ports/storage-cursor.js';
 import { type Fixture, openFixture, put, scanQuery, utf8 } from '../fixture.js';
 
 let fixture: Fixture | undefined;
@@ -9,25 +8,27 @@ afterEach(async () => {
   fixture = undefined;
 });
 
-test('a page of one hash tag does not read all its large values at once', async () => {
+test('a page reads only the values that it returns', async () => {
   fixture = await openFixture({ memtableBytes: 8 * 1024 * 1024, logSegmentBytes: 128 * 1024 * 1024 });
   const { node, store } = fixture;
   const value = 'x'.repeat(256 * 1024);
   for (let i = 0; i < 160; i++) await put(node, `{t}${String(i).padStart(4, '0')}`, value);
   let read = 0;
-  const open = store.storage.cursor.bind(store.storage);
-  store.storage.cursor = (reverse: boolean): StorageCursor => {
-    const cursor = open(reverse);
-    const entry = cursor.entry.bind(cursor);
-    cursor.entry = () => {
-      const stored = entry();
-      read += stored.value.length;
-      return stored;
+  const open = store.storage.scanCursor.bind(store.storage);
+  store.storage.scanCursor = (groups, range) => {
+    const cursor = open(groups, range);
+    const keep = cursor.keep.bind(cursor);
+    cursor.keep = () => {
+      read++;
+      keep();
     };
     return cursor;
   };
   const page = await node.scan(scanQuery({ prefix: utf8('{t}') }));
   const given = page.entries.reduce((sum, entry) => sum + entry.value.length, 0);
   expect(given).toBeLessThanOrEqual(1024 * 1024);
-  expect(read).toBeLessThanOrEqual(4 * 1024 * 1024);
+  expect(read).toBe(page.entries.length);
+  expect((await node.scan(scanQuery({ keysOnly: true }))).entries).toHaveLength(160);
+  expect((await node.scan(scanQuery({ countOnly: true }))).count).toBe(160);
+  expect(read).toBe(page.entries.length);
 }, 60_000);

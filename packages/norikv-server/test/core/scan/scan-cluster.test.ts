@@ -33,7 +33,7 @@ const start = async (nodeCount: number, level?: number) => {
   const calls = { indexes: 0, parts: 0, shippedEntries: 0 };
   /** Runs after a node has read its indexes, and before the caller gets them. */
   const hooks = { onIndexes: async (_nodeId: string): Promise<void> => {} };
-  /** Nodes that ignore the request for expiry, as older versions do. */
+  /** Nodes that ignore the requests for expiry and for keys only, as older versions do. */
   const olderNodes = new Set<string>();
   const peersOf = (self: string): GroupPeers => ({
     nodeId: self,
@@ -50,7 +50,7 @@ const start = async (nodeCount: number, level?: number) => {
     scanPart: async (nodeId, request) => {
       calls.parts++;
       const understood = olderNodes.has(nodeId)
-        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false })
+        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false, keysOnly: false })
         : request;
       const response = await new ScanPartServer(contextOf(nodeId)).handle(understood);
       calls.shippedEntries += decodePartResponse(response).entries.length;
@@ -222,6 +222,66 @@ describe('a node with a replica of every group', () => {
     expect(calls.parts).toBe(2);
     expect(await complete(scanRemote())).toEqual(successor);
     expect(calls.parts).toBe(2);
+  });
+});
+
+describe.each([3, 5])('without values, on %i nodes of which one is older', (nodeCount) => {
+  test('pages of keys and of counts cover the live keys once', async () => {
+    const { cluster, olderNodes, complete, write, page } = await start(nodeCount, TRANSACTIONS_LEVEL);
+    olderNodes.add('n2');
+    await write(KEYS.slice(200), 'brief', { ttlMs: 100 });
+    await cluster.pass(200);
+    const pagesOf = async (query: Partial<ScanQuery>) => {
+      const pages = [await complete(page(query))];
+      while (pages.at(-1)!.nextToken.length > 0) {
+        pages.push(await complete(page({ ...query, token: pages.at(-1)!.nextToken })));
+      }
+      return pages;
+    };
+    for (const limit of [0, 70]) {
+      const counts = await pagesOf({ limit, countOnly: true, reverse: true });
+      expect(counts.map(({ count }) => count)).toEqual(limit === 0 ? [200] : [70, 70, 60]);
+      expect(counts.flatMap(({ entries }) => entries)).toEqual([]);
+      const entries = (await pagesOf({ limit, keysOnly: true })).flatMap((each) => each.entries);
+      expect(entries.map(({ key, value, version }) => [text(key), value.length, version.index])).toEqual(
+        KEYS.slice(0, 200).map((key) => [key, 0, 0]),
+      );
+    }
+  });
+});
+
+describe('a node that can cache only the keys of its replicas', () => {
+  const startLarge = async () => {
+    const started = await start(3);
+    vi.spyOn(started.cluster.node('n1').store.storage, 'exceedsCache', 'get').mockReturnValue(true);
+    return started;
+  };
+
+  test.each([false, true])('requests only the values of the page; reverse: %s', async (reverse) => {
+    const { calls, complete, leaderOf, page, scan } = await startLarge();
+    const keys = reverse ? KEYS.toReversed() : KEYS;
+    const { nextToken: token } = await complete(page({ limit: 50, reverse }));
+    expect(calls.shippedEntries).toBe(keys.slice(0, 50).filter((key) => leaderOf(key) !== 'n1').length);
+    expect(await complete(scan({ limit: 50, reverse, token }))).toEqual(rowsOf(keys.slice(50, 100)));
+  });
+
+  test('returns full and current pages although its replicas are behind', async () => {
+    const { cluster, complete, write, leaderOf, scan } = await startLarge();
+    cluster.bandwidths.set('n1', 100);
+    const gone = KEYS.slice(0, 50).filter((key) => leaderOf(key) === 'n2');
+    const added = KEYS.map((key) => `a${key}`).find((key) => leaderOf(key) === 'n2')!;
+    await write([added], 'old');
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf([added, ...KEYS.slice(0, 49)]));
+    await write(gone, 'brief', { ttlMs: 1 });
+    await cluster.pass(5);
+    const left = KEYS.filter((key) => !gone.includes(key));
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf([added, ...left.slice(0, 49)]));
+  });
+
+  test('counts without parts', async () => {
+    const { calls, complete, page } = await startLarge();
+    expect((await complete(page({ countOnly: true }))).count).toBe(KEYS.length);
+    expect(calls.parts).toBe(0);
   });
 });
 

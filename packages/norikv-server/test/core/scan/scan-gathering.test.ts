@@ -5,9 +5,7 @@ import { loadKeyHasher } from 'norikv-protocol';
 import { beforeAll, expect, test } from 'vitest';
 import { ScanCoverage } from '../../../src/core/scan/scan-coverage.js';
 import { ScanGathering } from '../../../src/core/scan/scan-gathering.js';
-import { mergeRuns } from '../../../src/core/scan/scan-merge.js';
 import type { PartContext } from '../../../src/core/scan/scan-part.js';
-import { ScanSlicer } from '../../../src/core/scan/scan-slicer.js';
 import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
 import { asGroupId, evenRanges, type GroupId, groupIdAt } from '../../../src/domain/cluster/groups.js';
@@ -87,8 +85,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
   const gathering = new ScanGathering(context, query, { ...question, withExpiry: false }, coverage);
   try {
     gathering.request();
-    const runs = await gathering.finish();
-    const merged = await mergeRuns(runs, false, { entries: 100, bytes: 1e6 }, new ScanSlicer(query, systemClock));
+    const merged = await gathering.finish();
     return {
       keys: merged.entries.map(({ key }) => text(key)),
       resume: merged.resume && text(merged.resume),

@@ -70,3 +70,15 @@ test('a scan does not walk through the deleted keys behind its range', async () 
   expect(entries.map(({ key }) => text(key))).toEqual([first]);
   expect(nextToken).toHaveLength(0);
 });
+
+test('a count goes beyond the limit of a page, and ends when its time is up', async () => {
+  clock.stepMs = 0;
+  await Promise.all(['n1:', 'n2:'].flatMap(keysOf).map((key) => put(fixture.node, key, 'v')));
+  const query = { prefix: utf8('n'), countOnly: true };
+  expect((await fixture.node.scan(scanQuery(query))).count).toBe(2 * KEYS);
+  clock.stepMs = 2;
+  const first = await fixture.node.scan(scanQuery(query));
+  const second = await fixture.node.scan(scanQuery({ ...query, token: first.nextToken }));
+  expect(first.count).toBeLessThan(2 * KEYS);
+  expect([first.count! + second.count!, second.nextToken.length]).toEqual([2 * KEYS, 0]);
+});

@@ -4,7 +4,6 @@ import { afterEach, expect, test } from 'vitest';
 import { type Fixture, HeldClock, openFixture, put, remove, scanAll, scanQuery, text, utf8 } from '../fixture.js';
 
 const keyOf = (i: number): string => `k${String(i).padStart(3, '0')}{${i % 12}}`;
-/** Some values are buffered with their run, and some are read when the merge reaches them. */
 const valueFor = (i: number): string => String(i).padEnd(i % 7 === 0 ? 5000 : 1500, '.');
 const ALL = Array.from({ length: 600 }, (_, i) => i);
 
@@ -23,7 +22,7 @@ const coldStore = async (isDeleted: (i: number) => boolean = () => false, valueO
   await Promise.all(ALL.filter(isDeleted).map((i) => remove(node, keyOf(i))));
   const held: (() => void)[] = [];
   const hold = (): void => {
-    fs.onRead = (path) => (path.endsWith('.sst') ? new Promise((resolve) => held.push(resolve)) : undefined);
+    fs.onRead = (path) => (/\.(sst|keys)$/.test(path) ? new Promise((resolve) => held.push(resolve)) : undefined);
   };
   const step = async (): Promise<number> => {
     for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));

@@ -165,9 +165,9 @@ describe.skipIf(lacksChromium())('in a browser', () => {
 
   test('an EventSource that reconnects to a starting node resumes once it is ready', async () => {
     const [http, ...ports] = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
-    const start = (at: number): NodeProcess =>
+    const start = (at: number, dir = `n${at}`): NodeProcess =>
       new NodeProcess([
-        ...['--node-id', `n${at}`, '--data-dir', join(scratch, `n${at}`), '--replication-groups', '2'],
+        ...['--node-id', `n${at}`, '--data-dir', join(scratch, dir), '--replication-groups', '2'],
         ...['--rpc-addr', '127.0.0.1:0', '--http-addr', at === 0 ? http! : ports[4]!, '--peer-addr', ports[2 + at]!],
         ...['--gossip-addr', ports[at]!, '--join', ports.slice(0, 2).join(), '--expect', '2'],
         ...['--allowed-origins', urls[0]!],
@@ -180,8 +180,9 @@ describe.skipIf(lacksChromium())('in a browser', () => {
       if (!Array.isArray(exit)) throw new LaunchError(exit.code, exit.log);
     };
     const put = async (key: string): Promise<void> => {
-      await expect.poll(async () => (await fetch(`http://${http}/readyz`)).ok, WAIT).toBe(true);
-      await fetch(`http://${http}/kv/${key}`, { method: 'PUT', body: 'v' });
+      const url = `http://${http}/kv/${key}`;
+      await expect.poll(async () => (await fetch(url)).status, WAIT).toBe(404);
+      expect((await fetch(url, { method: 'PUT', body: 'v' })).status).toBe(200);
     };
     const reported = (): Promise<unknown> => new Promise((resolve) => resolvers.push(resolve));
     resolvers.length = 0;
@@ -193,10 +194,11 @@ describe.skipIf(lacksChromium())('in a browser', () => {
     await withPage(urls[0]!, join(scratch, 'events'), async () => {
       expect(await first).toEqual(['a']);
       await Promise.all(nodes.map((each) => each.kill()));
-      // Without its peer, the node refuses watches.
-      const restarted = start(0);
-      expect(await Promise.race([refusal, restarted.exited])).toBe('UNAVAILABLE');
-      await ready([restarted, start(1)]);
+      // A restart may be over before the browser reconnects. A blank node refuses watches until it has a peer.
+      const blank = start(0, 'blank');
+      expect(await Promise.race([refusal, blank.exited])).toBe('UNAVAILABLE');
+      await blank.kill();
+      await ready([start(0), start(1)]);
       await put('b');
       expect(await second).toEqual(['b']);
     });

@@ -95,6 +95,7 @@ export class LsmStorage implements Storage {
   readonly #lookup = new Uint8Array(GROUP_BYTES + KEY_BYTES_MAX);
   readonly #options: LsmStorageOptions;
   #exceedsCache = false;
+  #cachesKeys = true;
   #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
 
   private constructor(
@@ -210,15 +211,26 @@ export class LsmStorage implements Storage {
   }
 
   get exceedsCache(): boolean {
+    this.#checkSizes();
+    return this.#exceedsCache;
+  }
+
+  get cachesKeys(): boolean {
+    this.#checkSizes();
+    return this.#cachesKeys;
+  }
+
+  #checkSizes(): void {
     const { clock, blockCacheBytes, pageCacheBytes = PAGE_CACHE_BYTES_DEFAULT } = this.#options;
     const nowMs = clock.monotonic();
-    if (nowMs >= this.#nextSizeCheckMs) {
-      this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
-      // The block cache mostly duplicates the page cache, so their sizes do not add up.
-      const cacheBytes = Math.max(blockCacheBytes, pageCacheBytes);
-      this.#exceedsCache = this.stats().tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
-    }
-    return this.#exceedsCache;
+    if (nowMs < this.#nextSizeCheckMs) return;
+    this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
+    const { tableBytes, keyFiles } = this.stats();
+    // The block cache mostly duplicates the page cache, so their sizes do not add up.
+    const cacheBytes = Math.max(blockCacheBytes, pageCacheBytes);
+    this.#exceedsCache = tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
+    // Key blocks take at most half of the block cache.
+    this.#cachesKeys = (keyFiles?.bytes ?? 0) <= blockCacheBytes / 2;
   }
 
   /** The stored key, valid until the next call. */

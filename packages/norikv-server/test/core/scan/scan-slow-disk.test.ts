@@ -28,16 +28,18 @@ const coldStore = async (isDeleted: (i: number) => boolean = () => false, valueO
     for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));
     return held.splice(0).map((resume) => resume()).length;
   };
-  return { node, clock, hold, step };
+  return { fs, node, clock, hold, step };
 };
 
 test('a page waits for the reads of its groups concurrently, and shows the state at its start', async () => {
   const { node, hold, step } = await coldStore();
   hold();
   const page = node.scan(scanQuery({ start: utf8('k100'), limit: 50 }));
-  expect(await step()).toBeGreaterThanOrEqual(11);
+  const rounds = [await step()];
   await Promise.all(ALL.map((i) => put(node, keyOf(i), 'later')));
-  while ((await step()) > 0);
+  while (rounds.at(-1)! > 0) rounds.push(await step());
+  expect(Math.max(...rounds)).toBeGreaterThanOrEqual(11);
+  expect(rounds.length).toBeLessThan(10);
   const found = (await page).entries.map(({ key, value }) => [text(key), text(value)]);
   expect(found).toEqual(ALL.slice(100, 150).map((i) => [keyOf(i), valueFor(i)]));
 });
@@ -51,11 +53,14 @@ test.each([false, true])('pages lead past deleted keys to every live key; revers
 });
 
 test('a page ends among deleted keys when their reads have used up its time', async () => {
-  const { node, clock, hold, step } = await coldStore(
+  const { fs, node, clock, hold, step } = await coldStore(
     (i) => i < 590,
     () => '.'.repeat(16_000),
   );
   hold();
+  // Without its key file, the scan has to read the deleted values.
+  const { onRead } = fs;
+  fs.onRead = (path) => (path.endsWith('.keys') ? Promise.reject(new Error('unreadable')) : onRead(path));
   const page = node.scan(scanQuery({ limit: 50 }));
   while ((await step()) > 0) clock.advance(50);
   expect((await page).entries.length).toBe(0);

@@ -18,7 +18,7 @@ const (
 	atomicBytesMax = 2<<20 - 256
 )
 
-// Entry is a key with its value and version.
+// Entry is a key with its value and version. A scan with [KeysOnly] sets neither.
 type Entry struct {
 	Key     string
 	Value   []byte
@@ -88,7 +88,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 	}
 	s := c.newSingle(row{kind: kindGet, key: key})
 	defer c.free(s)
-	if err := s.operation.applyReadOptions(options); err != nil {
+	if err := s.operation.applyGetOptions(options); err != nil {
 		return Entry{}, err
 	}
 	c.run(ctx, s.call)
@@ -105,7 +105,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...ReadOption) (En
 // GetMany reads many keys concurrently. Missing keys are absent from the map.
 func (c *Client) GetMany(ctx context.Context, keys []string, options ...ReadOption) (map[string]Entry, error) {
 	var read operation
-	if err := read.applyReadOptions(options); err != nil {
+	if err := read.applyGetOptions(options); err != nil {
 		return nil, err
 	}
 	rows := make([]row, len(keys))

@@ -59,6 +59,7 @@ type operation struct {
 	consistency    norikvpb.Consistency
 	maxStalenessMs uint32
 	withExpiry     bool
+	keysOnly       bool
 	deadline       time.Time
 	call           *call
 	demands

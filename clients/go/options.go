@@ -19,7 +19,7 @@ type IncrementOption interface{ applyToIncrement(*Operation) error }
 // DeleteOption is [IfVersion].
 type DeleteOption interface{ applyToDelete(*row) error }
 
-// ReadOption is [Linearizable], [Stale] or [IncludeExpiry].
+// ReadOption is [Linearizable], [Stale], [IncludeExpiry] or [KeysOnly].
 type ReadOption func(*operation) error
 
 type putOption func(*row) error
@@ -101,6 +101,14 @@ func IncludeExpiry() ReadOption {
 	}
 }
 
+// KeysOnly makes a scan read no values, so its entries have a nil Value and the zero Version. A get rejects it.
+func KeysOnly() ReadOption {
+	return func(o *operation) error {
+		o.keysOnly = true
+		return nil
+	}
+}
+
 func (o *operation) setConsistency(consistency norikvpb.Consistency, maxStalenessMs uint32) error {
 	if o.consistency != 0 && o.consistency != consistency {
 		return invalid("Linearizable and Stale are mutually exclusive")
@@ -119,6 +127,14 @@ func (o *operation) applyReadOptions(options []ReadOption) error {
 		}
 	}
 	return nil
+}
+
+func (o *operation) applyGetOptions(options []ReadOption) error {
+	err := o.applyReadOptions(options)
+	if err == nil && o.keysOnly {
+		return invalid("KeysOnly is an option of Scan; a get always reads the value")
+	}
+	return err
 }
 
 var errNilOption = invalid("An option is nil; omit it instead")

@@ -41,6 +41,9 @@ type request struct {
 	Cancelled   bool      `json:"cancelled"`
 	Traceparent string    `json:"traceparent"`
 	WithExpiry  bool      `json:"withExpiry"`
+	KeysOnly    bool      `json:"keysOnly"`
+	All         bool      `json:"all"`
+	CancelAs    string    `json:"cancelAs"`
 
 	Checks []check      `json:"checks"`
 	Reads  [][]byte     `json:"reads"`
@@ -190,8 +193,13 @@ func (r request) read() []norikv.ReadOption {
 	return nil
 }
 
-// By name: each client, and what its token callback returns.
-var clients, tokens sync.Map
+func (r request) keyRange() norikv.Range {
+	return norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
+		Limit: r.Limit, Reverse: r.Reverse}
+}
+
+// By name: each client, what its token callback returns, and the function that cancels a call.
+var clients, tokens, cancels sync.Map
 
 func (r request) forConnect() []norikv.Option {
 	options := []norikv.Option{norikv.WithServerName(r.ServerName)}
@@ -301,19 +309,37 @@ func perform(ctx context.Context, r request) (response, error) {
 		return lock(ctx, db, r)
 	case "lockWrite", "lockLost", "unlock":
 		return useLock(ctx, r)
+	case "cancel":
+		cancel, _ := cancels.Load(r.Name)
+		cancel.(context.CancelFunc)()
+		return response{}, nil
+	case "count":
+		count, err := db.Count(ctx, r.keyRange(), r.read()...)
+		return response{"count": count}, err
+	case "deletePrefix":
+		var options []norikv.DeletePrefixOption
+		if r.All {
+			options = append(options, norikv.AllowEmptyPrefix())
+		}
+		deleted, err := db.DeletePrefix(ctx, string(r.Prefix), options...)
+		return response{"deleted": deleted}, err
 	case "scan":
 		entries := []response{}
-		keys := norikv.Range{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
-			Limit: r.Limit, Reverse: r.Reverse}
 		options := r.read()
 		if r.WithExpiry {
 			options = append(options, norikv.IncludeExpiry())
 		}
-		for entry, err := range db.Scan(ctx, keys, options...) {
+		if r.KeysOnly {
+			options = append(options, norikv.KeysOnly())
+		}
+		for entry, err := range db.Scan(ctx, r.keyRange(), options...) {
 			if err != nil {
 				return nil, err
 			}
 			found := valueOf(entry)
+			if entry.Value == nil && entry.Version == (norikv.Version{}) {
+				found = withExpiry(response{}, entry.ExpiresAt)
+			}
 			found["key"] = []byte(entry.Key)
 			entries = append(entries, found)
 		}
@@ -376,11 +402,17 @@ func main() {
 		running.Go(func() {
 			ctx, cancel := r.context()
 			defer cancel()
+			if r.CancelAs != "" {
+				cancels.Store(r.CancelAs, cancel)
+			}
 			result, err := perform(ctx, r)
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
 				failure := response{"code": known.Code, "message": known.Message}
 				if known.Current != (norikv.Version{}) {
 					failure["current"] = known.Current
+				}
+				if r.Op == "deletePrefix" {
+					failure["deleted"] = result["deleted"]
 				}
 				result = response{"error": failure}
 			} else if err != nil {

@@ -595,7 +595,15 @@ type ScanRequest struct {
 	// See GetRequest.
 	MaxStalenessMs uint32 `protobuf:"varint,10,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
 	// Requests `expires_at_ms` in each entry. The call fails with UNIMPLEMENTED if it needs keys from an older node.
-	WithExpiry    bool `protobuf:"varint,11,opt,name=with_expiry,json=withExpiry,proto3" json:"with_expiry,omitempty"`
+	WithExpiry bool `protobuf:"varint,11,opt,name=with_expiry,json=withExpiry,proto3" json:"with_expiry,omitempty"`
+	// Requests entries without `value` and `version`, so that the node reads no values. An older node sends them anyway.
+	KeysOnly bool `protobuf:"varint,12,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
+	// Requests the page's `count` instead of its entries. With a `limit` of 0, the page has as many keys as the node
+	// counts in a page's time. An older node sends entries, so add up `count` and the number of entries over all pages.
+	CountOnly bool `protobuf:"varint,13,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`
+	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
+	// that a prefix delete is denied before it deletes anything. An older node ignores this field.
+	ForDelete     bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -707,6 +715,27 @@ func (x *ScanRequest) GetWithExpiry() bool {
 	return false
 }
 
+func (x *ScanRequest) GetKeysOnly() bool {
+	if x != nil {
+		return x.KeysOnly
+	}
+	return false
+}
+
+func (x *ScanRequest) GetCountOnly() bool {
+	if x != nil {
+		return x.CountOnly
+	}
+	return false
+}
+
+func (x *ScanRequest) GetForDelete() bool {
+	if x != nil {
+		return x.ForDelete
+	}
+	return false
+}
+
 type ScanEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -781,7 +810,9 @@ type ScanResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*ScanEntry           `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Empty if the range is exhausted.
-	NextToken     []byte `protobuf:"bytes,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
+	NextToken []byte `protobuf:"bytes,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
+	// With `count_only`: the number of keys in this page.
+	Count         uint64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -828,6 +859,13 @@ func (x *ScanResponse) GetNextToken() []byte {
 		return x.NextToken
 	}
 	return nil
+}
+
+func (x *ScanResponse) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
 }
 
 // Checks and reads see the state before the writes. The writes are applied together, and only if all checks hold.
@@ -1979,7 +2017,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\x82\x03\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xdd\x03\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -1993,7 +2031,12 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\n" +
 	" \x01(\rR\x0emaxStalenessMs\x12\x1f\n" +
 	"\vwith_expiry\x18\v \x01(\bR\n" +
-	"withExpiryB\b\n" +
+	"withExpiry\x12\x1b\n" +
+	"\tkeys_only\x18\f \x01(\bR\bkeysOnly\x12\x1d\n" +
+	"\n" +
+	"count_only\x18\r \x01(\bR\tcountOnly\x12\x1d\n" +
+	"\n" +
+	"for_delete\x18\x0e \x01(\bR\tforDeleteB\b\n" +
 	"\x06_startB\x06\n" +
 	"\x04_end\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
@@ -2001,11 +2044,12 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12'\n" +
 	"\rexpires_at_ms\x18\x04 \x01(\x04H\x00R\vexpiresAtMs\x88\x01\x01B\x10\n" +
-	"\x0e_expires_at_ms\"]\n" +
+	"\x0e_expires_at_ms\"s\n" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
-	"next_token\x18\x02 \x01(\fR\tnextToken\"\xdb\x01\n" +
+	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\"\xdb\x01\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +

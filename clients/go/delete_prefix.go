@@ -1,0 +1,79 @@
+package norikv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+// DeletePrefixOption is [AllowEmptyPrefix].
+type DeletePrefixOption struct{ allowsEmpty bool }
+
+// AllowEmptyPrefix lets [Client.DeletePrefix] accept the empty prefix, which deletes all keys.
+func AllowEmptyPrefix() DeletePrefixOption { return DeletePrefixOption{allowsEmpty: true} }
+
+// DeletePrefix deletes the keys with a prefix, and returns how many it has deleted. It needs a write grant for the
+// whole prefix. The empty prefix is an [ErrInvalidArgument] without [AllowEmptyPrefix].
+//
+// It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
+// Watchers see each deletion. If ctx has no deadline, the client's timeout applies to each page and each batch.
+//
+// The count is also valid with an error. With [ErrOutcomeUnknown] it is a lower bound. Call DeletePrefix again to
+// delete the remaining keys.
+func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...DeletePrefixOption) (int64, error) {
+	if prefix == "" && !slices.Contains(options, AllowEmptyPrefix()) {
+		return 0, invalid("The prefix is empty; to delete all keys, pass norikv.AllowEmptyPrefix()")
+	}
+	request, err := Range{Prefix: prefix}.request(nil)
+	if err != nil {
+		return 0, err
+	}
+	request.KeysOnly, request.ForDelete = true, true
+	var deleted int64
+	for page, err := range c.pages(ctx, request, 0) {
+		if err != nil {
+			return deleted, afterDeleting(deleted, err)
+		}
+		existed, failure := c.deleteEach(ctx, page.Entries)
+		deleted += existed
+		if failure != nil {
+			return deleted, afterDeleting(deleted, failure)
+		}
+	}
+	return deleted, nil
+}
+
+// deleteEach waits for all deletes. An unknown outcome outranks other failures, which imply that the count is exact.
+func (c *Client) deleteEach(ctx context.Context, entries []*norikvpb.ScanEntry) (existed int64, failure *Error) {
+	rows := make([]row, len(entries))
+	for i, entry := range entries {
+		rows[i] = row{kind: kindDelete, key: string(entry.Key)}
+	}
+	for _, o := range c.runEach(ctx, rows, operation{}) {
+		switch {
+		case o.failure == nil && o.rows[0].found:
+			existed++
+		case o.failure != nil && (failure == nil || o.failure.Code == ErrOutcomeUnknown):
+			failure = o.failure
+		}
+	}
+	return existed, failure
+}
+
+// afterDeleting adds the count to the message, for callers that only log the error.
+func afterDeleting(deleted int64, err error) error {
+	failure, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	copied, bound := *failure, ""
+	if failure.Code == ErrOutcomeUnknown {
+		bound = "at least "
+	}
+	copied.Message = fmt.Sprintf("DeletePrefix stopped after deleting %s%d of the keys: %s",
+		bound, deleted, failure.Message)
+	return &copied
+}

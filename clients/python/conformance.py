@@ -121,9 +121,12 @@ def present(**fields: Any) -> Request:
     return {name: value for name, value in fields.items() if value is not None}
 
 
+def expiry_ms(result: Any) -> Optional[int]:
+    return result.expires_at and round(result.expires_at * 1000)
+
+
 def versioned(result: Any) -> Request:
-    expiry_ms = result.expires_at and round(result.expires_at * 1000)
-    return present(version=str(result.version), expiresAtMs=expiry_ms)
+    return present(version=str(result.version), expiresAtMs=expiry_ms(result))
 
 
 def committed(result: norikv.TxnResult) -> Request:
@@ -157,6 +160,11 @@ def found(entry: Optional[Entry]) -> Request:
     return {"value": None} if entry is None else {"value": encode(entry.value), **versioned(entry)}
 
 
+def scanned(entry: Union[Entry, norikv.KeyEntry]) -> Request:
+    fields = found(entry) if isinstance(entry, Entry) else present(expiresAtMs=expiry_ms(entry))
+    return {"key": encode(entry.key), **fields}
+
+
 ENCODERS: dict[str, Callable[[Any], Request]] = {
     "get": found,
     "getMany": lambda entries: {
@@ -167,7 +175,9 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
     "put": written,
     "delete": written,
     "batch": lambda results: {"results": [written(result) for result in results]},
-    "scan": lambda entries: {"entries": [{"key": encode(entry.key), **found(entry)} for entry in entries]},
+    "scan": lambda entries: {"entries": [scanned(entry) for entry in entries]},
+    "count": lambda count: {"count": count},
+    "deletePrefix": lambda deleted: {"deleted": deleted},
     "txn": committed,
     "increment": lambda value: {"value": str(value)},
     "touch": lambda is_found: {"found": is_found},
@@ -191,7 +201,7 @@ def failed(error: BaseException) -> Request:
     if not isinstance(error, NoriError):
         return {"error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error)}}
     current = {} if error.current is None else {"current": str(error.current)}
-    return {"error": {"code": error.code, "message": error.message, **current}}
+    return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **current}}
 
 
 def respond(id_: int, result: Request) -> None:
@@ -256,13 +266,18 @@ def with_threads(endpoints: list[str]) -> None:
 
 async def with_asyncio(endpoints: list[str]) -> None:
     clients: dict[str, norikv.AsyncClient] = {}
+    cancellable: dict[str, Any] = {}
 
     async def do(id_: int, op: str, client: str = "", cancelled: bool = False, **request: Any) -> None:
         try:
             result: Any = None
             if cancelled and (task := asyncio.current_task()) is not None:
                 task.cancel()
-            if op == "connect":
+            if "cancelAs" in request:
+                cancellable[request.pop("cancelAs")] = asyncio.current_task()
+            if op == "cancel":
+                cancellable.pop(request["name"]).cancel()
+            elif op == "connect":
                 clients[client] = await stack.enter_async_context(norikv.connect(**options(client, request)))
             elif op == "setToken":
                 TOKENS[client] = request["token"]

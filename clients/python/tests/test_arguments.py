@@ -11,6 +11,8 @@ from typing import Any
 import norikv
 from norikv import Delete, Put, Version
 from norikv._endpoints import parse_endpoints
+from norikv._operations import Scope
+from norikv._prefix_delete import PrefixDelete
 from norikv._requests import check_batch
 
 
@@ -75,6 +77,16 @@ class ArgumentsTest(unittest.TestCase):
                 asyncio.run(wrong())
         self.assertTrue(asyncio.run(db.txn()))
         self.assertFalse(any(engine.has_started for engine in db._sessions))
+
+    def test_a_prefix_delete_never_selects_all_keys_by_accident(self) -> None:
+        wrong: Any
+        for wrong, pattern in (
+            (("", False), "pass all=True"),
+            (("", "false"), "all must be True or False"),
+            ((None, True), "prefix must be str or bytes"),
+        ):
+            with self.assertRaisesRegex((norikv.InvalidArgumentError, TypeError), pattern):
+                PrefixDelete(*wrong, Scope(1, 1, None))
 
     def test_times_are_seconds_or_a_timedelta(self) -> None:
         self.assertEqual(Put("a", "b", ttl=0.0001).ttl_ms, 1)

@@ -23,7 +23,7 @@ from ._rows import Delete, Put
 from ._sync import Client
 from ._tls import Tls
 from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteResult
-from ._types import Consistency, Deletion, Entry, Version
+from ._types import Consistency, Deletion, Entry, KeyEntry, Version
 from ._watch import AsyncWatch, Watch
 
 __version__ = "0.1.0"
@@ -45,6 +45,7 @@ __all__ = [
     "Entry",
     "Increment",
     "InvalidArgumentError",
+    "KeyEntry",
     "Lock",
     "NoriError",
     "NotANumberError",

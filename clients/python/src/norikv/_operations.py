@@ -2,6 +2,7 @@
 
 import os
 import random
+import time
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Optional
@@ -39,6 +40,10 @@ class Scope(NamedTuple):
     timeout: float
     deadline: float
     traceparent: Optional[str]
+
+    def renewed(self) -> "Scope":
+        """Returns the scope of a further page or batch, which has the full timeout."""
+        return self._replace(deadline=time.monotonic() + self.timeout)
 
 
 class Call:

@@ -20,6 +20,7 @@ _FORMS = {
     "end": ("end=key, which is exclusive", "lt lte to max before stop endkey rangeend"),
     "prefix": ("prefix=text, without wildcards", "match pattern startswith"),
     "limit": ("limit=count", "count"),
+    "keys_only": ("keys_only=True", "onlykeys novalues"),
     "reverse": ("reverse=True", "desc descending rev"),
     "timeout": ("timeout=seconds", "timeoutms deadline sockettimeout"),
     "connect_timeout": ("connect_timeout=seconds", "connecttimeoutms socketconnecttimeout"),

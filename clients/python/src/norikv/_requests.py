@@ -12,6 +12,9 @@ from ._transactions import to_row
 from ._types import INTEGER_MAX, Bytes, Entry, Seconds
 
 SCAN_PAGE = 1000
+KEYS_PAGE = 10_000
+DELETE_PAGE = 256
+"""Also a batch of deletes. A Raft group keeps 1,024 outcomes per client for retries, and other callers need some."""
 BATCH_ROWS_MAX = 4096
 ROW_OVERHEAD = 64
 """An upper bound on the encoded size of a row, excluding key and value."""
@@ -27,21 +30,27 @@ class Pages:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
             raise error("INVALID_ARGUMENT", f"limit is {limit!r}; it must be a non-negative integer")
         self._request = request
-        self._left = limit
+        self._limit = limit
         self._scope = scope
+        self.key_count = 0
+        """Of the pages that were passed to :meth:`after`."""
 
     def after(self, page: Optional[Page]) -> Optional[Call]:
         """Returns the call that reads the page after ``page``, or ``None`` at the end of the scan."""
         if page is not None:
+            self.key_count += page.key_count
             if not page.next_token:
                 return None
             self._request.token = page.next_token
-            if self._left is not None:
-                self._left -= len(page)
-        if self._left == 0:
+        size = DELETE_PAGE if self._request.for_delete else KEYS_PAGE if self._request.keys_only else SCAN_PAGE
+        if self._limit is None:
+            # The node chooses the page size of a count.
+            self._request.limit = 0 if self._request.count_only else size
+        elif self.key_count < self._limit:
+            self._request.limit = min(self._limit - self.key_count, size)
+        else:
             return None
-        self._request.limit = SCAN_PAGE if self._left is None else min(int(self._left), SCAN_PAGE)
-        return Call((Scan(self._request),), self._scope._replace(deadline=time.monotonic() + self._scope.timeout))
+        return Call((Scan(self._request),), self._scope.renewed())
 
 
 class Update:

@@ -16,7 +16,7 @@ from ._arguments import (
 from ._errors import InvalidArgumentError, NoriError, error
 from ._messages import ScanRequest, ScanResponse
 from ._options import explained
-from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike
 
 
 class Columns:
@@ -172,16 +172,18 @@ class Delete:
         return Deletion(found, version)
 
 
-class Page(list[Entry]):
+class Page(list[Union[Entry, KeyEntry]]):
     """The entries of one scan page, and the continuation token."""
 
     next_token: bytes
+    key_count: int
+    """Includes the entries that an older node sends instead of a count."""
 
 
 class Scan:
     """Reads one page of a scan."""
 
-    __slots__ = ("request", "size", "with_expiry")
+    __slots__ = ("keys_only", "request", "size", "with_expiry")
     writes = False
     has_value = True
     revision = 0
@@ -190,6 +192,7 @@ class Scan:
         self.request: bytes = request.SerializeToString()
         self.size = len(self.request)
         self.with_expiry: bool = request.with_expiry
+        self.keys_only: bool = request.keys_only or request.count_only
 
     def add_to(self, columns: Columns) -> None:
         columns.kinds.append(4)
@@ -200,7 +203,11 @@ class Scan:
         response = ScanResponse.FromString(value)
         if self.with_expiry and not all(entry.HasField("expires_at_ms") for entry in response.entries):
             return error("UNIMPLEMENTED", "The node is too old for a scan with with_expiry; upgrade all nodes")
-        page = Page(read_entry(entry.key, entry) for entry in response.entries)
+        if self.keys_only:
+            page = Page(KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
+        else:
+            page = Page(read_entry(entry.key, entry) for entry in response.entries)
+        page.key_count = response.count + len(page)
         page.next_token = response.next_token
         return page
 

@@ -4,9 +4,10 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
-from typing import Any, Optional, Union
+from typing import Any, Literal, Optional, Union, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
+from ._arguments import to_flag
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -14,12 +15,13 @@ from ._engine import join
 from ._lock import Lock
 from ._operations import Call
 from ._options import explained
+from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
 from ._rows import Delete, Get, Page, Put, Row, scan_request
 from ._tls import Tls
 from ._tokens import Token
 from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
-from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, Written
+from ._types import Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike, Written
 from ._waiting import deadline_after, wait
 from ._watch import Watch
 
@@ -150,6 +152,19 @@ class Client(Core):
         return deletion
 
     @explained
+    def delete_prefix(self, prefix: Bytes, *, all: bool = False, timeout: Optional[Seconds] = None) -> int:
+        """Deletes the keys with a prefix, and returns how many it has deleted. The empty prefix needs ``all=True``.
+
+        It is not atomic: it scans the keys and deletes them in batches, so a key that is written meanwhile may remain.
+        ``timeout`` applies to each page and each batch. After an error, its ``deleted`` has the count so far, and
+        another call deletes the remaining keys.
+        """
+        with PrefixDelete(prefix, all, self._scope(timeout)) as deletion:
+            for call in deletion.calls():
+                self._run(call)
+        return deletion.deleted
+
+    @explained
     def batch(
         self, operations: Iterable[Union[Put, Delete]], *, atomic: bool = True, timeout: Optional[Seconds] = None
     ) -> list[Written]:
@@ -167,6 +182,54 @@ class Client(Core):
             return written
         return self._each(rows, timeout)
 
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[Entry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[KeyEntry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[Union[Entry, KeyEntry]]: ...
+
     @explained
     def scan(
         self,
@@ -176,24 +239,50 @@ class Client(Core):
         end: Optional[Bytes] = None,
         limit: Optional[int] = None,
         reverse: bool = False,
+        keys_only: bool = False,
         with_expiry: bool = False,
         consistency: Consistency = "lease",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
-    ) -> Iterator[Entry]:
+    ) -> Iterator[Union[Entry, KeyEntry]]:
         """Iterates in byte order over the keys from ``start`` (inclusive) to ``end`` (exclusive).
 
         ``timeout`` applies to each page of up to 1,000 entries. A scan is not a snapshot. With
-        ``with_expiry``, the entries have ``expires_at``.
+        ``with_expiry``, the entries have ``expires_at``. With ``keys_only``, no values are read: each entry is a
+        :class:`KeyEntry`, and a page has up to 10,000.
         """
         request = scan_request(prefix, start, end, reverse, with_expiry, consistency, max_staleness)
+        request.keys_only = to_flag("keys_only", keys_only)
         return self._scan(Pages(request, limit, self._scope(timeout)))
 
-    def _scan(self, pages: Pages) -> Iterator[Entry]:
+    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
         page: Optional[Page] = None
         while (call := pages.after(page)) is not None:
             page = self._run(call).result()
             yield from page or ()
+
+    @explained
+    def count(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        consistency: Consistency = "lease",
+        max_staleness: Optional[Seconds] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> int:
+        """Counts the keys that :meth:`scan` would return, without reading values.
+
+        ``timeout`` applies to each page. A count is not a snapshot.
+        """
+        request = scan_request(prefix, start, end, False, False, consistency, max_staleness)
+        request.count_only = True
+        pages = Pages(request, None, self._scope(timeout))
+        page: Optional[Page] = None
+        while (call := pages.after(page)) is not None:
+            page = self._run(call).result()
+        return pages.key_count
 
     @explained
     def txn(

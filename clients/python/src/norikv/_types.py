@@ -76,6 +76,14 @@ class Entry(_EntryFields):
         return self.value.decode()
 
 
+class KeyEntry(NamedTuple):
+    """An entry of a scan with ``keys_only``. It has no value and no version."""
+
+    key: bytes
+    expires_at: Optional[float] = None
+    """When the key expires, in Unix seconds of cluster time. Set only with ``with_expiry``."""
+
+
 class Deletion(NamedTuple):
     """The result of a delete. It is truthy if the key existed."""
 
@@ -103,6 +111,8 @@ class NoriError(Exception):
     """The retry delay in seconds that the node requested."""
     results: "Sequence[Union[Written, NoriError]]"
     """For a non-atomic batch: the result or error of each operation."""
+    deleted: int = 0
+    """For ``delete_prefix``: how many keys it had deleted. With ``OUTCOME_UNKNOWN``, this is a lower bound."""
 
     def __init__(
         self, code: str, message: str, *, current: Optional[Version] = None, retry_after: Optional[float] = None

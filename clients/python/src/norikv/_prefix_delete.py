@@ -1,0 +1,62 @@
+"""The steps of ``delete_prefix``, for both clients."""
+
+from collections.abc import Iterator
+from types import TracebackType
+from typing import Optional
+
+from ._arguments import to_bound, to_flag
+from ._errors import NoriError, copy_error, error
+from ._messages import ScanRequest
+from ._operations import Call, Scope
+from ._requests import Pages
+from ._rows import Delete, Page
+from ._types import Bytes, Deletion
+
+
+class PrefixDelete:
+    """Scans the keys of a prefix, and deletes each page as one batch.
+
+    The client runs each of :meth:`calls` to its end inside ``with``, which adds the count to an exception.
+    """
+
+    def __init__(self, prefix: Bytes, allows_all: bool, scope: Scope) -> None:
+        request = ScanRequest(prefix=to_bound("prefix", prefix), keys_only=True, for_delete=True)
+        if not to_flag("all", allows_all) and not request.prefix:
+            raise error("INVALID_ARGUMENT", "The prefix is empty; to delete all keys, pass all=True")
+        self._pages = Pages(request, None, scope)
+        self._scope = scope
+        self._batch: Optional[Call] = None
+        self._deleted_before_batch = 0
+
+    @property
+    def deleted(self) -> int:
+        """The keys that are known to be deleted, including those of a batch that failed or was interrupted."""
+        results = () if self._batch is None else self._batch.results
+        return self._deleted_before_batch + sum(isinstance(each, Deletion) and each.deleted for each in results)
+
+    def calls(self) -> Iterator[Call]:
+        page: Optional[Page] = None
+        while (call := self._pages.after(page)) is not None:
+            yield call
+            if page := call.result():
+                rows = [Delete(entry.key) for entry in page]
+                self._deleted_before_batch, self._batch = self.deleted, Call(rows, self._scope.renewed())
+                yield self._batch
+                if failures := [each for each in self._batch.results if isinstance(each, NoriError)]:
+                    # Any other error implies that the count is exact.
+                    raise next((each for each in failures if each.code == "OUTCOME_UNKNOWN"), failures[0])
+
+    def __enter__(self) -> "PrefixDelete":
+        return self
+
+    def __exit__(
+        self, kind: Optional[type[BaseException]], raised: Optional[BaseException], trace: Optional[TracebackType]
+    ) -> None:
+        is_exact = isinstance(raised, NoriError) and raised.code != "OUTCOME_UNKNOWN"
+        progress = f"delete_prefix stopped after deleting {'' if is_exact else 'at least '}{self.deleted} of the keys"
+        if isinstance(raised, NoriError):
+            failure = copy_error(raised, f"{progress}: ")
+            failure.deleted = self.deleted
+            raise failure from None
+        if raised is not None and hasattr(raised, "add_note"):
+            raised.add_note(progress)

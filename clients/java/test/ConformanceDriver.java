@@ -41,6 +41,8 @@ final class ConformanceDriver {
   private static final Map<String, NoriClient> CLIENTS = new ConcurrentHashMap<>();
   /** What the token supplier of each client returns. */
   private static final Map<String, String> TOKENS = new ConcurrentHashMap<>();
+  /** The threads of the running calls that have {@code cancelAs}. */
+  private static final Map<String, Thread> CANCELLABLE = new ConcurrentHashMap<>();
 
   private static final RuntimeException CALLBACK_FAILURE = new IllegalStateException("The function failed");
 
@@ -102,7 +104,27 @@ final class ConformanceDriver {
     if (request.has("end")) scan = scan.before(bytes(request.get("end")));
     if (request.has("limit")) scan = scan.limit(request.get("limit").getAsLong());
     if (isSet(request, "withExpiry")) scan = scan.withExpiry();
+    if (isSet(request, "keysOnly")) scan = scan.keysOnly();
     return isSet(request, "reverse") ? scan.reverse() : scan;
+  }
+
+  private static JsonObject scanned(Entry entry) {
+    var json = new JsonObject();
+    try {
+      json = json(entry);
+    } catch (NoriException keysOnly) {
+      if (entry.expiresAt().isPresent()) json.addProperty("expiresAtMs", entry.expiresAt().get().toEpochMilli());
+    }
+    json.addProperty("key", base64(entry.keyBytes()));
+    return json;
+  }
+
+  private static Consistency consistency(JsonObject request) {
+    return switch (request.get("consistency").getAsString()) {
+      case "linearizable" -> Consistency.LINEARIZABLE;
+      case "stale" -> Consistency.STALE;
+      default -> Consistency.LEASE;
+    };
   }
 
   private static NoriClient connect(String name, JsonObject request) {
@@ -126,19 +148,14 @@ final class ConformanceDriver {
     } else if (request.has("token")) {
       builder.token(request.get("token").getAsString());
     }
-    return builder.connect();
+    NoriClient client = builder.connect();
+    return request.has("consistency") ? client.withConsistency(consistency(request)) : client;
   }
 
   private static JsonObject execute(NoriClient client, JsonObject request) {
     NoriClient db =
         request.has("timeoutMs") ? client.withTimeout(Duration.ofMillis(request.get("timeoutMs").getAsLong())) : client;
-    if (request.has("consistency")) {
-      db = db.withConsistency(switch (request.get("consistency").getAsString()) {
-        case "linearizable" -> Consistency.LINEARIZABLE;
-        case "stale" -> Consistency.STALE;
-        default -> Consistency.LEASE;
-      });
-    }
+    if (request.has("consistency")) db = db.withConsistency(consistency(request));
     var response = new JsonObject();
     switch (request.get("op").getAsString()) {
       case "get" -> {
@@ -173,12 +190,14 @@ final class ConformanceDriver {
       }
       case "scan" -> {
         var entries = new JsonArray();
-        for (Entry each : scan(db, request)) {
-          JsonObject entry = json(each);
-          entry.addProperty("key", base64(each.keyBytes()));
-          entries.add(entry);
-        }
+        for (Entry each : scan(db, request)) entries.add(scanned(each));
         response.add("entries", entries);
+      }
+      case "count" -> response.addProperty("count", scan(db, request).count());
+      case "deletePrefix" -> {
+        byte[] prefix = bytes(request.get("prefix"));
+        boolean isAll = prefix.length == 0 && isSet(request, "all");
+        response.addProperty("deleted", isAll ? db.deleteAllKeys() : db.deletePrefix(prefix));
       }
       default -> response = CoordinationRequests.execute(db, request);
     }
@@ -204,15 +223,21 @@ final class ConformanceDriver {
     var response = new JsonObject();
     Scope span = activateSpan(request);
     if (isSet(request, "cancelled")) Thread.currentThread().interrupt();
+    if (request.has("cancelAs")) CANCELLABLE.put(request.get("cancelAs").getAsString(), Thread.currentThread());
     try (span) {
       switch (request.get("op").getAsString()) {
         case "connect" -> CLIENTS.put(name, connect(name, request));
         case "close" -> CLIENTS.get(name).close();
+        case "cancel" -> CANCELLABLE.computeIfPresent(request.get("name").getAsString(), (call, thread) -> {
+          thread.interrupt();
+          return null;
+        });
         case "setToken" -> TOKENS.put(name, request.get("token").getAsString());
         default -> response = execute(CLIENTS.get(name), request);
       }
     } catch (NoriException e) {
       var error = error(e.code().name(), e);
+      error.addProperty("deleted", e.deleted());
       e.current().ifPresent(version -> error.addProperty("current", version.toString()));
       response.add("error", error);
     } catch (NumberFormatException e) {
@@ -221,6 +246,7 @@ final class ConformanceDriver {
     } catch (RuntimeException e) {
       response.add("error", error(e == CALLBACK_FAILURE ? "CALLBACK" : e.getClass().getName(), e));
     }
+    if (request.has("cancelAs")) CANCELLABLE.remove(request.get("cancelAs").getAsString());
     Thread.interrupted();
     response.add("id", request.get("id"));
     return response;

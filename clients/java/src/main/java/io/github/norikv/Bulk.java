@@ -3,9 +3,11 @@ package io.github.norikv;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 
-/** Runs the independent operations of {@code getAll} and {@code writeAll}. */
+/** Runs the independent operations of {@code getAll}, {@code writeAll} and {@code deletePrefix}. */
 final class Bulk {
   /** Enough to fill the frames of several nodes, while other callers still find room in the queue. */
   private static final int WINDOW = 4096;
@@ -17,9 +19,17 @@ final class Bulk {
    * started, so an outage costs no more than two timeouts.
    */
   static <R> List<R> run(Session session, List<Request<R>> requests, long timeoutMs) {
+    var results = new ArrayList<R>(requests.size());
+    var failures = runEach(session, requests, timeoutMs, results::add);
+    if (!failures.isEmpty()) throw NoriException.of(failures, requests.size());
+    return results;
+  }
+
+  /** Like {@link #run}, but reports each success in order, and returns the failures by index. */
+  static <R> SortedMap<Integer, NoriException> runEach(Session session, List<Request<R>> requests, long timeoutMs,
+      Consumer<R> onResult) {
     String traceparent = Tracing.traceparent();
     var running = new ArrayDeque<Operation<R>>();
-    var results = new ArrayList<R>(requests.size());
     var failures = new TreeMap<Integer, NoriException>();
     boolean hasTimedOut = false;
     for (int index = 0; index < requests.size(); index++) {
@@ -31,13 +41,12 @@ final class Bulk {
       Operation<R> next = running.poll();
       try {
         if (next == null) throw NoriException.timedOut("Not sent, because an earlier operation of the call timed out");
-        results.add(next.await());
+        onResult.accept(next.await());
       } catch (NoriException e) {
         failures.put(index, e);
         hasTimedOut |= next != null && Time.now() >= next.deadline;
       }
     }
-    if (!failures.isEmpty()) throw NoriException.of(failures, requests.size());
-    return results;
+    return failures;
   }
 }

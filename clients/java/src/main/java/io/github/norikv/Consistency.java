@@ -31,4 +31,9 @@ public final class Consistency {
   public static Consistency staleBy(Duration max) {
     return new Consistency(STALE.message, (int) Math.min(Bytes.millis("staleness", max), Integer.MAX_VALUE));
   }
+
+  /** The level for a read that determines a write. */
+  Consistency notStale() {
+    return this == LINEARIZABLE ? this : LEASE;
+  }
 }

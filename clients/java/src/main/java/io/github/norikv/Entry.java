@@ -6,18 +6,26 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** A key with its value, version and expiry. */
+/**
+ * A key with its value, version and expiry. After {@link Scan#keysOnly}, asking for the value or version throws
+ * {@link NoriException.Code#INVALID_ARGUMENT}.
+ */
 public final class Entry {
   private final ByteString key;
-  private final ByteString value;
-  private final Version version;
+  private final @Nullable ByteString value;
+  private final @Nullable Version version;
   private final long expiresAtMs;
 
-  Entry(ByteString key, ByteString value, Version version, long expiresAtMs) {
+  Entry(ByteString key, @Nullable ByteString value, @Nullable Version version, long expiresAtMs) {
     this.key = key;
     this.value = value;
     this.version = version;
     this.expiresAtMs = expiresAtMs;
+  }
+
+  private static <T> T require(@Nullable T field) {
+    if (field != null) return field;
+    throw NoriException.invalid("The entry has no value and no version, because its scan has keysOnly()");
   }
 
   /** {@return the key, decoded as UTF-8} */
@@ -34,17 +42,17 @@ public final class Entry {
    * {@return the value, decoded as UTF-8} Throws {@link NoriException.Code#INVALID_ARGUMENT} if it is not valid UTF-8.
    */
   public String value() {
-    return Bytes.text(value);
+    return Bytes.text(require(value));
   }
 
   /** {@return a copy of the value's bytes} */
   public byte[] valueBytes() {
-    return value.toByteArray();
+    return require(value).toByteArray();
   }
 
   /** {@return the version, for use in a compare-and-set} */
   public Version version() {
-    return version;
+    return require(version);
   }
 
   /**
@@ -58,8 +66,8 @@ public final class Entry {
   /** {@return whether the other entry has the same key, value and version} */
   @Override
   public boolean equals(@Nullable Object other) {
-    return other instanceof Entry entry && version.equals(entry.version) && key.equals(entry.key)
-        && value.equals(entry.value);
+    return other instanceof Entry entry && Objects.equals(version, entry.version) && key.equals(entry.key)
+        && Objects.equals(value, entry.value);
   }
 
   /** {@return a hash of key and version} */
@@ -71,6 +79,7 @@ public final class Entry {
   /** {@return key, size of the value, and version} */
   @Override
   public String toString() {
+    if (value == null) return "Entry[" + key.toStringUtf8() + "]";
     return "Entry[" + key.toStringUtf8() + ", " + value.size() + " bytes, version " + version + "]";
   }
 }

@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import com.google.protobuf.ByteString;
 import io.github.norikv.v1.ScanRequest;
 import java.time.Duration;
 import java.util.Collection;
@@ -274,6 +275,42 @@ public final class NoriClient implements AutoCloseable {
    */
   public CompletableFuture<WriteResult> deleteAsync(Delete delete) {
     return callAsync(Request.write(delete));
+  }
+
+  /**
+   * Deletes the keys with a prefix. It is not atomic: it scans the keys and deletes them in batches, so a key that is
+   * written meanwhile may remain. The scan is never stale, and the timeout applies to each page and each delete. After
+   * a failure, {@link NoriException#deleted} has the count so far, and another call deletes the remaining keys.
+   *
+   * @param prefix the prefix, which must not be empty; see {@link #deleteAllKeys}
+   * @return the number of keys deleted
+   */
+  public long deletePrefix(String prefix) {
+    return deleteNonEmptyPrefix(Bytes.of(prefix));
+  }
+
+  /**
+   * Deletes the keys with a binary prefix. See {@link #deletePrefix(String)}.
+   *
+   * @param prefix the prefix, which must not be empty
+   * @return the number of keys deleted
+   */
+  public long deletePrefix(byte[] prefix) {
+    return deleteNonEmptyPrefix(Bytes.of(prefix));
+  }
+
+  private long deleteNonEmptyPrefix(ByteString prefix) {
+    if (prefix.isEmpty()) throw NoriException.invalid("The prefix is empty; to delete all keys, call deleteAllKeys()");
+    return new PrefixDelete(session, prefix, consistency, timeoutMs).run();
+  }
+
+  /**
+   * Deletes every key of the cluster, in the manner of {@link #deletePrefix(String)}.
+   *
+   * @return the number of keys deleted
+   */
+  public long deleteAllKeys() {
+    return new PrefixDelete(session, ByteString.EMPTY, consistency, timeoutMs).run();
   }
 
   /**

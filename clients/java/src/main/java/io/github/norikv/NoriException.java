@@ -77,6 +77,9 @@ public final class NoriException extends RuntimeException {
   /** The failures of a bulk call, by index. */
   private final TreeMap<Integer, NoriException> failures = new TreeMap<>();
 
+  /** The keys that a prefix delete had deleted. */
+  private long deleted;
+
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
 
@@ -196,6 +199,22 @@ public final class NoriException extends RuntimeException {
    */
   public Map<Integer, NoriException> failures() {
     return Collections.unmodifiableMap(failures);
+  }
+
+  /**
+   * {@return how many keys a prefix delete had deleted when it failed} With {@link Code#OUTCOME_UNKNOWN}, this is a
+   * lower bound. It is 0 for other calls.
+   */
+  public long deleted() {
+    return deleted;
+  }
+
+  /** Returns the error of a prefix delete that this failure has stopped. */
+  NoriException afterDeleting(long keys) {
+    String count = (code == Code.OUTCOME_UNKNOWN ? "at least " : "") + keys;
+    var stopped = as(code, "The prefix delete stopped after deleting " + count + " of the keys: " + getMessage());
+    stopped.deleted = keys;
+    return stopped;
   }
 
   /** Returns a copy with another code and message. */

@@ -23,6 +23,8 @@ import org.jspecify.annotations.Nullable;
 @CheckReturnValue
 public final class Scan implements Iterable<Entry> {
   private static final int PAGE = 1_000;
+  /** The size of a page without values. */
+  private static final int PAGE_KEYS = 10_000;
 
   private final Session session;
   private final long timeoutMs;
@@ -154,6 +156,38 @@ public final class Scan implements Iterable<Entry> {
     return with(request.toBuilder().setWithExpiry(true));
   }
 
+  /**
+   * Reads no values, which is faster. The entries have no {@link Entry#value} and no {@link Entry#version}.
+   *
+   * @return the modified scan
+   */
+  public Scan keysOnly() {
+    return with(request.toBuilder().setKeysOnly(true));
+  }
+
+  /**
+   * Counts the keys on the nodes, without reading values: {@code db.scan().prefix("user:").count()}. Like an iteration,
+   * it runs in pages and is not a snapshot.
+   *
+   * @return the number of keys, up to the {@link #limit}
+   */
+  public long count() {
+    var message = request.toBuilder().setCountOnly(true).clearKeysOnly().clearWithExpiry();
+    String active = Tracing.traceparent();
+    String span = active != null ? active : traceparent;
+    long count = 0;
+    while (count < limit) {
+      // The node chooses the page size of an unlimited count.
+      if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
+      ScanResponse page = decode(session.start(Request.page(message.build()), Time.after(timeoutMs), span).await());
+      // An older node sends entries instead of a count.
+      count += page.getCount() + page.getEntriesCount();
+      if (page.getNextToken().isEmpty()) break;
+      message.setToken(page.getNextToken());
+    }
+    return count;
+  }
+
   /** {@return the entries as a stream, which need not be closed} */
   public Stream<Entry> stream() {
     return StreamSupport.stream(spliterator(), false);
@@ -171,6 +205,14 @@ public final class Scan implements Iterable<Entry> {
     return new Pages();
   }
 
+  static ScanResponse decode(ByteString page) {
+    try {
+      return ScanResponse.parseFrom(page);
+    } catch (InvalidProtocolBufferException e) {
+      throw new NoriException(NoriException.Code.INTERNAL, "Malformed scan page: " + e.getMessage(), e);
+    }
+  }
+
   private final class Pages implements Iterator<Entry> {
     private ScanResponse page = ScanResponse.getDefaultInstance();
     private int at;
@@ -179,16 +221,9 @@ public final class Scan implements Iterable<Entry> {
     private @Nullable Operation<ByteString> next = limit > 0 ? fetch(ByteString.EMPTY) : null;
 
     private Operation<ByteString> fetch(ByteString token) {
-      var message = request.toBuilder().setToken(token).setLimit((int) Math.min(left, PAGE)).build();
+      int size = request.getKeysOnly() ? PAGE_KEYS : PAGE;
+      var message = request.toBuilder().setToken(token).setLimit((int) Math.min(left, size)).build();
       return session.start(Request.page(message), Time.after(timeoutMs), active != null ? active : traceparent);
-    }
-
-    private static ScanResponse decode(ByteString page) {
-      try {
-        return ScanResponse.parseFrom(page);
-      } catch (InvalidProtocolBufferException e) {
-        throw new NoriException(NoriException.Code.INTERNAL, "Malformed scan page: " + e.getMessage(), e);
-      }
     }
 
     @Override
@@ -211,6 +246,7 @@ public final class Scan implements Iterable<Entry> {
         throw new NoriException(NoriException.Code.UNIMPLEMENTED,
             "A node is too old to return expiries in a scan. Upgrade all nodes, or omit withExpiry()", null);
       }
+      if (request.getKeysOnly()) return new Entry(entry.getKey(), null, null, entry.getExpiresAtMs());
       return new Entry(entry.getKey(), entry.getValue(), Version.of(entry.getVersion()), entry.getExpiresAtMs());
     }
   }

@@ -34,7 +34,7 @@ final class UpdateLoop {
     this.session = session;
     this.update = update;
     // A stale read would fail the condition for as long as the replica lags.
-    get = Request.get(update.key, consistency == Consistency.LINEARIZABLE ? consistency : Consistency.LEASE);
+    get = Request.get(update.key, consistency.notStale());
     deadline = Time.after(timeoutMs);
   }
 

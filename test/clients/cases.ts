@@ -2,7 +2,17 @@
 // values are plain strings here. A returned version can be named with `saveAs` and used later as `$name`.
 
 export interface Step {
-  readonly op: 'get' | 'getMany' | 'put' | 'delete' | 'batch' | 'scan' | 'update' | 'setToken';
+  readonly op:
+    | 'get'
+    | 'getMany'
+    | 'put'
+    | 'delete'
+    | 'batch'
+    | 'scan'
+    | 'count'
+    | 'deletePrefix'
+    | 'update'
+    | 'setToken';
   /** The arguments of the operation. */
   readonly [field: string]: unknown;
 }

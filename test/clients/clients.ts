@@ -28,8 +28,8 @@ export interface TestedClient {
   /**
    * What the SDK does not offer: an operation, `tls` options, the `NORIKV_*` `variables`, the `pipeline`,
    * `load balancing` over healthy nodes, `waiting for room` in a full queue, `connection events` that reveal a
-   * reconnect, or a type that can hold `huge TTLs`. The package norikv-client has its own tests of
-   * `certificate faults`.
+   * reconnect, a type that can hold `huge TTLs`, `limited counts`, or the `cancellation` of a running call.
+   * The package norikv-client has its own tests of `certificate faults`.
    */
   readonly without?: readonly string[];
 }
@@ -68,7 +68,12 @@ const python = (interpreter: string, client: string): string[] => [
 const node = (entry: string): string[] => [process.execPath, 'test/clients/node-driver.mjs', entry];
 
 const ALL: readonly TestedClient[] = [
-  { id: 'node', name: 'norikv-client', driver: node('index'), without: ['certificate faults', 'waiting for room'] },
+  {
+    id: 'node',
+    name: 'norikv-client',
+    driver: node('index'),
+    without: ['certificate faults', 'waiting for room', 'limited counts'],
+  },
   {
     id: 'web',
     name: 'norikv-client/web',
@@ -82,11 +87,24 @@ const ALL: readonly TestedClient[] = [
       'connection events',
       'load balancing',
       'waiting for room',
+      'limited counts',
     ],
   },
   { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs'] },
-  { id: 'python', name: 'Python, asyncio', toolchain: PYTHON, driver: python(VENV, 'asyncio') },
-  { id: 'python', name: 'Python, threads', toolchain: PYTHON, driver: python(OLDEST, 'threads') },
+  {
+    id: 'python',
+    name: 'Python, asyncio',
+    toolchain: PYTHON,
+    driver: python(VENV, 'asyncio'),
+    without: ['limited counts'],
+  },
+  {
+    id: 'python',
+    name: 'Python, threads',
+    toolchain: PYTHON,
+    driver: python(OLDEST, 'threads'),
+    without: ['limited counts', 'cancellation'],
+  },
   { id: 'java', name: 'Java', toolchain: JAVA, driver: ['java', '@clients/java/target/driver.args'] },
 ];
 

@@ -14,6 +14,7 @@ import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js
 import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
 import { EXPIRIES } from './coordination/expiries.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
+import { RANGES } from './coordination/ranges.js';
 import { CaseRunner } from './coordination/runner.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
 import { relayCursor, WATCHES } from './coordination/watches.js';
@@ -23,6 +24,7 @@ import { CALLS } from './scenarios/calls.js';
 import { LOCK_FAULTS } from './scenarios/locks.js';
 import { ONE_CLUSTER } from './scenarios/one-cluster.js';
 import { OUTCOMES } from './scenarios/outcomes.js';
+import { RANGE_PAGES } from './scenarios/ranges.js';
 import { Fixture, SCENARIO_TIMEOUT_MS } from './scenarios/scenario.js';
 import { TRANSACTION_FAULTS } from './scenarios/transactions.js';
 import { UNHEALTHY_NODES } from './scenarios/unhealthy-nodes.js';
@@ -136,7 +138,7 @@ describe.concurrent('one node', () => {
   );
 
   // The locks are first, because they wait longest.
-  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS]) {
+  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS, ...RANGES]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>
       runner.run(each, client, driver),
     );
@@ -177,7 +179,7 @@ describe.concurrent('a node that holds the feature level', () => {
 describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
-    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS],
+    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {
       const fixture = new Fixture(client, driver);

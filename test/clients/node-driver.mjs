@@ -16,7 +16,17 @@ const withBytes = ({ op, id, key, value, ifVersion, ...rest }) => ({
   ...(ifVersion === undefined ? {} : { ifVersion: parseVersion(ifVersion) }),
 });
 
-const toEntry = ({ value, version, expiresAtMs }) => ({ value: base64(value), version: toText(version), expiresAtMs });
+const toEntry = ({ value, version, expiresAtMs }) => ({
+  value: value && base64(value),
+  version: version && toText(version),
+  expiresAtMs,
+});
+const withBounds = ({ prefix, start, end, ...options }) => ({
+  ...options,
+  ...(prefix === undefined ? {} : { prefix: bytes(prefix) }),
+  ...(start === undefined ? {} : { gte: bytes(start) }),
+  ...(end === undefined ? {} : { lt: bytes(end) }),
+});
 const int64 = (text) => (text === undefined ? undefined : BigInt(text));
 /** A bigint as `by` selects the full 64-bit range. */
 const counter = ({ by = '1', min, max, ...rest }) => ({ ...rest, by: int64(by), min: int64(min), max: int64(max) });
@@ -39,9 +49,11 @@ const tokens = new Map();
 const watches = new Map();
 /** By name: a lock and its client. */
 const locks = new Map();
+/** By the `cancelAs` of their calls. */
+const controllers = new Map();
 
 const operations = {
-  async connect({ tls, caFile, caPem: ca, serverName, token, callback, ...options }, _, client) {
+  async connect({ tls, caFile, caPem: ca, serverName, token, callback, consistency, ...options }, _, client) {
     tokens.set(client, token);
     options.token = callback ? async () => tokens.get(client) : token;
     // The web client has no TLS options. Its process trusts the CA.
@@ -89,17 +101,19 @@ const operations = {
     const results = await db.batch(each.map(withBytes), options);
     return { results: results.map(({ version, deleted }) => ({ version: toText(version), deleted })) };
   },
-  async scan({ prefix, start, end, ...options }, db) {
+  async scan(request, db) {
     const entries = [];
-    for await (const entry of db.scan({
-      ...options,
-      ...(prefix === undefined ? {} : { prefix: bytes(prefix) }),
-      ...(start === undefined ? {} : { gte: bytes(start) }),
-      ...(end === undefined ? {} : { lt: bytes(end) }),
-    })) {
-      entries.push({ key: base64(entry.key), ...toEntry(entry) });
-    }
+    for await (const entry of db.scan(withBounds(request))) entries.push({ key: base64(entry.key), ...toEntry(entry) });
     return { entries };
+  },
+  async count(request, db) {
+    return { count: await db.count(withBounds(request)) };
+  },
+  async deletePrefix({ prefix, ...options }, db) {
+    return { deleted: await db.deletePrefix(bytes(prefix), options) };
+  },
+  async cancel({ name }) {
+    controllers.get(name).abort();
   },
   async txn({ checks = [], reads = [], writes = [], ...options }, db) {
     const txn = { checks: checks.map(toCheck), reads: reads.map(bytes), writes: writes.map(toWrite) };
@@ -180,13 +194,17 @@ const inSpan = async (traceparent, call) => {
 
 const running = new Set();
 for await (const line of createInterface({ input: process.stdin })) {
-  const { id, op, client, cancelled, traceparent, ...request } = JSON.parse(line);
+  const { id, op, client, cancelled, cancelAs, traceparent, ...request } = JSON.parse(line);
   if (cancelled) request.signal = AbortSignal.abort();
+  if (cancelAs !== undefined) {
+    controllers.set(cancelAs, new AbortController());
+    request.signal = controllers.get(cancelAs).signal;
+  }
   const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
     (result) => ({ id, ...result }),
     ({ code, message, details }) => {
-      const current = details?.current;
-      return { id, error: { code, message, ...(current === undefined ? {} : { current: toText(current) }) } };
+      const { current, deleted } = details ?? {};
+      return { id, error: { code, message, deleted, ...(current === undefined ? {} : { current: toText(current) }) } };
     },
   );
   const written = response.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));

@@ -101,6 +101,21 @@ export const securedCases = ({ address, caFile, caPem, foreignCaFile, tokens }: 
       ],
     },
     {
+      name: 'a count needs a read grant for its whole range, and a prefix delete a write grant',
+      connect: { ...secure, consistency: 'stale' },
+      steps: [
+        ...['shop:old:1', 'shop:old:2'].map((key) => ({ request: { op: 'put', key, value: key } as const })),
+        denied({ op: 'count', prefix: 'sh' }),
+        denied({ op: 'scan', prefix: 'sh', keysOnly: true }),
+        { request: { op: 'count', prefix: 'shared:' }, returns: { count: 0 } },
+        // It has no keys, so only its scan can be denied.
+        denied({ op: 'deletePrefix', prefix: 'shared:' }),
+        denied({ op: 'deletePrefix', prefix: 'shop' }),
+        denied({ op: 'deletePrefix', prefix: '', all: true }),
+        { request: { op: 'deletePrefix', prefix: 'shop:old:' }, returns: { deleted: 2 } },
+      ],
+    },
+    {
       name: 'one denied key fails a whole atomic batch',
       connect: secure,
       steps: [

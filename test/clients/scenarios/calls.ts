@@ -1,12 +1,9 @@
 // What a healthy node receives for a call: nothing if it is cancelled or invalid, and otherwise the caller's trace.
 import { randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
-import { type DriverClient, readable } from '../driver.js';
+import type { DriverClient } from '../driver.js';
 import type { ScriptedCluster } from '../scripted-cluster.js';
 import { codeOf, expectCode, put, range, type Scenario } from './scenario.js';
-
-/** The keys of each page of a scan. All pages but the last have a continuation token. */
-const SPARSE_PAGES: readonly (readonly string[])[] = [[], [], ['a'], [], ['b', 'c'], [], ['d'], []];
 
 /** A later write must succeed, and be the first to arrive. */
 const expectNothingSent = async (cluster: ScriptedCluster, db: DriverClient): Promise<void> => {
@@ -15,26 +12,6 @@ const expectNothingSent = async (cluster: ScriptedCluster, db: DriverClient): Pr
 };
 
 export const CALLS: readonly Scenario[] = [
-  {
-    name: 'a scan follows empty and short pages, up to its limit',
-    async run(fixture) {
-      const { cluster, db } = await fixture.connected(1);
-      // A token is the number of a page, and how many of its keys were returned already.
-      cluster.store.scan = async ({ token: [page = 0, from = 0], limit }) => {
-        const rest = SPARSE_PAGES[page]!.slice(from);
-        const keys = rest.slice(0, limit).map((key) => Buffer.from(key));
-        const next = keys.length < rest.length ? [page, from + keys.length] : [page + 1, 0];
-        return {
-          entries: keys.map((key) => ({ key, value: key, version: { term: 1, index: 1 } })),
-          nextToken: Uint8Array.from(next[0]! < SPARSE_PAGES.length ? next : []),
-        };
-      };
-      for (const limit of [undefined, 1, 2, 4, 5]) {
-        const entries = SPARSE_PAGES.flat().slice(0, limit);
-        expect(readable(await db.send({ op: 'scan', limit }))).toMatchObject({ entries });
-      }
-    },
-  },
   {
     name: 'a call that is cancelled beforehand sends nothing',
     async run(fixture) {

@@ -48,6 +48,8 @@ export class Fixture {
       { op: 'batch', atomic: true, operations: [{ op: 'put', key: 'batch', value: '1' }] },
       { op: 'batch', atomic: false, operations: [{ op: 'put', key: 'batch', value: '1' }] },
       { op: 'scan', prefix: 'scan' },
+      { op: 'count', prefix: 'count' },
+      { op: 'deletePrefix', prefix: 'deletePrefix' },
       { op: 'update', key: 'update' },
       { op: 'txn', reads: ['txn'] },
       { op: 'txn', writes: [{ type: 'put', key: 'txn', value: '1' }] },

@@ -1,0 +1,44 @@
+// Keys-only scans, counts and prefix deletes. ranges.release.test.ts has those that span pages.
+import { expect } from 'vitest';
+import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
+
+/** With the neighbours of the prefix `b\xff`. */
+const KEYS = ['b', 'b\xfe', 'b\xff', 'b\xff\x00', 'b\xff\xff', 'c'];
+const PREFIX = 'b\xff';
+const MATCHES = KEYS.filter((key) => key.startsWith(PREFIX));
+
+const entriesOf = (keys: readonly string[]): object => ({ entries: keys.map((key) => ({ key })) });
+
+export const RANGES: readonly CoordinationCase[] = [
+  {
+    name: 'keys-only scans and counts select the keys of a scan',
+    async run({ untagged: db }) {
+      await Promise.all(KEYS.map((key) => db.put(key, 'value', key === 'c' ? HOUR_MS : undefined)));
+      for (const [selection, keys] of [
+        [{ prefix: PREFIX }, MATCHES],
+        [{ start: 'b\xfe', end: 'c', consistency: 'linearizable' }, KEYS.slice(1, -1)],
+        [{ prefix: 'none' }, []],
+      ] as const) {
+        expect(await db.call({ op: 'scan', keysOnly: true, ...selection })).toEqual(entriesOf(keys));
+        expect(await db.call({ op: 'count', ...selection })).toEqual({ count: keys.length });
+      }
+      const last = await db.call({ op: 'scan', prefix: '', keysOnly: true, withExpiry: true, reverse: true, limit: 2 });
+      expect(last.entries).toEqual([{ key: 'c', expiresAtMs: inHours(1) }, { key: 'b\xff\xff' }]);
+    },
+  },
+  {
+    name: 'a prefix delete removes only its keys, and a watch sees each deletion',
+    async run({ untagged: db }) {
+      await Promise.all(KEYS.map((key) => db.put(key, 'value')));
+      const watch = await db.started({ prefixes: [''] });
+      expect(await db.call({ op: 'deletePrefix', prefix: PREFIX })).toEqual({ deleted: MATCHES.length });
+      await watch.until(() => watch.changes.length >= MATCHES.length);
+      expect(watch.changes.map(({ kind, key }) => `${kind} ${key}`).sort()).toEqual(
+        MATCHES.map((key) => `delete ${key}`),
+      );
+      await watch.close();
+      expect(await db.call({ op: 'deletePrefix', prefix: PREFIX })).toEqual({ deleted: 0 });
+      expect(await db.call({ op: 'scan', prefix: '' })).toMatchObject(entriesOf(['b', 'b\xfe', 'c']));
+    },
+  },
+];

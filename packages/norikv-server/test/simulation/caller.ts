@@ -121,6 +121,12 @@ export class Caller {
     this.history.push({ process: this.number, input: { f: 'get', key }, output: value, callAt, returnAt });
   }
 
+  /** Adds a key that a scan saw without its value. For the checker, that equals a refused put with `ifAbsent`. */
+  recordPresence(key: string, callAt: number, returnAt: number): void {
+    const input = { f: 'cas', key, expected: undefined, value: '(a scan without values)' } as const;
+    this.history.push({ process: this.number, input, output: false, callAt, returnAt });
+  }
+
   /** Sends the next call for `key` through this node. */
   prefer(key: string, nodeId: string): void {
     if (this.#requester instanceof PlainRequester) this.#requester.prefer(key, nodeId);

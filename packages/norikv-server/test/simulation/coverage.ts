@@ -7,6 +7,18 @@ const MANY_SEEDS = 100;
 
 /** `common` events occur in nearly every seed. */
 const REQUIRED = {
+  keyFiles: {
+    common: [
+      ...(['key file deleted', 'key file stale', 'key file flipped', 'key file zeroed', 'key file truncated'] as const),
+      ...(['key file torn', 'key block used', 'key file discarded', 'key file built'] as const),
+      ...(['exact entries checked', 'exact keys checked', 'exact count checked', 'prefix deleted'] as const),
+    ],
+    rare: ['key file damaged while down', 'entries in the history', 'keys in the history', 'count in the history'],
+  },
+  scanPeers: {
+    common: ['part by an older peer', 'exact entries checked', 'exact count checked', 'prefix deleted'],
+    rare: ['part bounded', 'keys forwarded to an older peer', 'count forwarded to an older peer'],
+  },
   corruption: {
     common: ['replica repaired', 'check passed'],
     rare: [

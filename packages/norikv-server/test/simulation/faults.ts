@@ -4,6 +4,7 @@ import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
+import { keyFilesDamaged, keyFilesTorn } from './key-files.js';
 import { consumerStalled, sweepsLate } from './lagging-watches.js';
 import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
@@ -387,6 +388,8 @@ export const FAULTS = {
   nodeReplaced,
   diskReplaced,
   ...CORRUPTION_FAULTS,
+  keyFilesDamaged,
+  keyFilesTorn,
   ...WIPE_FAULTS,
   zoneLost,
 } satisfies Record<string, Fault>;

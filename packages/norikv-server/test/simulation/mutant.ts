@@ -24,3 +24,8 @@ export const patch = (path: string, find: string, replace: string): Patch => ({
   replace,
 });
 export const raft = (path: string, find: string, replace: string): Patch => ({ file: `src/${path}.ts`, find, replace });
+export const lsm = (path: string, find: string, replace: string): Patch => ({
+  file: `../nori-lsm/src/${path}.ts`,
+  find,
+  replace,
+});

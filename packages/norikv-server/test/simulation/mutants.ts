@@ -1,6 +1,7 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
+import { SCAN_MUTANTS } from './scan-mutants.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
 import { TRANSACTION_MUTANTS } from './transaction-mutants.js';
 
@@ -151,43 +152,6 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'A restarted node takes responses to the calls of its previous process for responses to its own.',
     patch('adapters/peer/peer-transport', 'Math.floor(options.random() * FIRST_CALL_IDS);', '0;'),
     patch('adapters/peer/peer-transport', '= watchCaller(peer, requestLane);', '= () => true;'),
-  ),
-  mutant(
-    'scan-skips-key',
-    'scans',
-    'A page ends behind a key that it has not returned, when two nodes serve the same group.',
-    patch(
-      'core/scan/scan-gathering',
-      'this.#parts.push({ items, resume });',
-      'this.#parts.push({ items: resume ? [...items, { key: resume, stored: undefined }] : items, resume });',
-    ),
-    patch(
-      'core/scan/scan-merge',
-      'run.at++;',
-      'if (++run.at === run.items.length && run.completeTo !== undefined) return { entries, resume: last };',
-    ),
-  ),
-  mutant(
-    'scan-before-read-index',
-    'scans',
-    'A follower serves a scan before it has applied the read index.',
-    patch('core/scan/follower-reads', 'store.position(group)!.index >= index;', 'index >= 0;'),
-  ),
-  mutant(
-    'scan-half-a-batch',
-    'scans',
-    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
-    patch(
-      'core/scan/local-scan-reader',
-      'this.items.push({ key, stored: undefined, isExpired: true });',
-      'this.items.push({ key, stored: undefined, isExpired: true }); cursor.next(); if (key) continue;',
-    ),
-    patch(
-      'core/scan/local-scan-reader',
-      'this.#reader.reading.expiry.noteDue(this.#expiry!, this.#dueMs);',
-      'const { group } = this.#source; const { store } = this.#reader.reading; if (this.#dueMs > 0) ' +
-        'return store.reads.commitExpiry(group, this.#dueMs, Infinity).then(() => store.storage.get(group, key));',
-    ),
   ),
   mutant(
     'stale-prefetch',
@@ -361,6 +325,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
       'last: applied === undefined ? last : { term: applied.term, index: applied.index },',
     ),
   ),
+  ...SCAN_MUTANTS,
   ...SELF_REPAIR_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,

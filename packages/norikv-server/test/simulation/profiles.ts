@@ -11,6 +11,7 @@ export type Job =
   | 'watch'
   | 'scan'
   | 'scanLive'
+  | 'prefix'
   | 'batch'
   | 'chain'
   | 'transact'
@@ -51,6 +52,10 @@ export interface Profile {
   readonly repairsItself?: boolean;
   /** A few kilobytes fill several levels of tables, which have several blocks. The block cache holds almost nothing. */
   readonly hasSmallTables?: boolean;
+  /** Every table gets a key file, and the oracle of key-files.ts applies. Needs `hasSmallTables`. */
+  readonly checksKeyFiles?: boolean;
+  /** The share of seeds in which nodes cannot cache their tables, or ignore their peers' requests for keys only. */
+  readonly variesScanPeers?: number;
   /** The nodes are in three zones, from the bootstrap on or after a restart. */
   readonly hasZones?: boolean;
   /** Allows the jobs of transactions.ts, and applies its oracles. */
@@ -90,6 +95,13 @@ const WRITERS: readonly CallerKind[] = ['sdk', 'plain', 'forwarded', 'plain', 's
 const PLAIN: readonly CallerKind[] = ['plain', 'plain', 'forwarded', 'plain', 'plain', 'plain'];
 const FEW: readonly CallerKind[] = ['sdk', 'forwarded', 'plain'];
 const EVERYTHING: Profile['callers'] = { write: WRITERS, watch: ['plain', 'forwarded', 'plain'], batch: ['forwarded'] };
+const SCANNERS: Profile['callers'] = {
+  write: ['forwarded', 'plain'],
+  scan: ['forwarded', 'forwarded'],
+  scanLive: ['forwarded', 'forwarded', 'forwarded'],
+  prefix: ['sdk', 'sdk'],
+  batch: ['forwarded'],
+};
 
 const BACKUP_FAULTS: readonly FaultName[] = [
   ...(['killed', 'powerLost', 'allRestarted', 'stopped', 'partitioned', 'peerLinkHeld', 'peersReset'] as const),
@@ -173,11 +185,29 @@ export const PROFILES = {
     faults: [['jitter'], ['paused'], ['paused', 'slowLink', 'peersReset', 'stopped', 'killed', 'flushed']],
     callers: { write: ['forwarded'], scan: new Array<CallerKind>(6).fill('forwarded'), batch: ['forwarded'] },
   },
+  keyFiles: {
+    faults: [['keyFilesDamaged'], ['keyFilesTorn'], ['keyFilesDamaged', 'slowReads', 'paused', 'killed']],
+    callers: SCANNERS,
+    // A node that returns may install snapshots, whose tables come without key files.
+    replaceAfterMs: 0,
+    hasSmallTables: true,
+    checksKeyFiles: true,
+  },
+  scanPeers: {
+    nodes: [3, 3, 3, 5],
+    faults: [
+      ['slowDisk', 'slowLink', 'jitter'],
+      ['paused', 'peersReset', 'stopped', 'killed', 'responsesHeld'],
+    ],
+    callers: SCANNERS,
+    variesScanPeers: 1,
+  },
   largeValues: {
     nodes: [3, 3, 5],
     faults: [MIXED, ['slowLink', 'jitter', 'peersReset']],
     callers: { write: FEW, scan: ['forwarded'] },
     hasLargeValues: true,
+    variesScanPeers: 0.5,
   },
   clockDrift: {
     faults: [
@@ -198,6 +228,7 @@ export const PROFILES = {
   slowReads: {
     faults: [['coldKeysContended'], ['slowReads'], ['readsAtDeposedLeader', 'partitioned', 'powerLost', 'stopped']],
     callers: { ...EVERYTHING, scan: ['forwarded'] },
+    variesScanPeers: 0.5,
     hasSlowReads: true,
   },
   slowReadsAndMoves: {
@@ -227,6 +258,7 @@ export const PROFILES = {
     nodes: [3, 3, 3, 5],
     faults: [CORRUPTIONS, DURING_REPAIR],
     callers: { write: FEW, watch: ['forwarded'], scan: ['forwarded'] },
+    variesScanPeers: 0.3,
     repairsItself: true,
     hasSmallTables: true,
   },
@@ -361,7 +393,7 @@ const ROTATION: readonly ProfileName[] = [
   ...COMMON,
   ...(['corruption', 'wipedDisks', 'zones', 'largeValues', 'returningFollower'] as const),
   ...(['users', 'backups', 'recovery', 'backupsAndMoves', 'forwarding', 'crashes', 'membership', 'failover'] as const),
-  ...(['retries', 'clockDrift', 'fiveNodes', 'users', 'backupsOfOneGroup', 'backupsPerShard', 'largeValues'] as const),
+  ...(['retries', 'clockDrift', 'keyFiles', 'users', 'backupsOfOneGroup', 'backupsPerShard', 'scanPeers'] as const),
   'rebuiltFollower',
   'slowReads',
   'slowReadsAndMoves',

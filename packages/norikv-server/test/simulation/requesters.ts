@@ -34,11 +34,14 @@ interface Put extends PutConditions {
   readonly value: string;
 }
 
+export type ScanOutput = 'entries' | 'keys' | 'count';
+
 /** One page. `key` is the prefix. */
 interface ScanRequest {
   readonly kind: 'scan';
   readonly key: string;
   readonly consistency: ReadConsistency;
+  readonly output: ScanOutput;
   readonly reverse: boolean;
   readonly limit: number;
   readonly token: Uint8Array;
@@ -61,6 +64,7 @@ export type Result =
   | {
       readonly kind: 'page';
       readonly entries: readonly { readonly key: string; readonly value: string }[];
+      readonly count: number | undefined;
       readonly nextToken: Uint8Array;
     }
   | { readonly kind: 'written'; readonly version: Version; readonly existed: boolean }
@@ -192,15 +196,16 @@ const operationsOf = (request: Request): WriteOperation[] | undefined => {
 };
 
 const scan = async (node: KvOperations, request: ScanRequest, deadlineMs: number): Promise<AttemptResult> => {
-  const { key, consistency, reverse, limit, token } = request;
+  const { key, consistency, output, reverse, limit, token } = request;
   const query: ScanQuery = {
     ...{ prefix: encoder.encode(key), consistency, maxStalenessMs: 0, reverse, limit, token, deadlineMs },
     ...{ start: undefined, startExclusive: false, end: undefined, endInclusive: false, signal: undefined },
+    ...{ keysOnly: output === 'keys', countOnly: output === 'count' },
   };
   try {
     const page = await node.scan(query);
     const entries = page.entries.map(({ key, value }) => ({ key: decoder.decode(key), value: decoder.decode(value) }));
-    return { kind: 'page', entries, nextToken: page.nextToken };
+    return { kind: 'page', entries, count: page.count, nextToken: page.nextToken };
   } catch (error) {
     return { kind: 'error', error: error as NodeError };
   }

@@ -1,7 +1,5 @@
 // Mistakes that repair, reused node IDs and the consistency check could make.
-import { mutant, patch, raft, type WorldMutant } from './mutant.js';
-
-const lsm = (path: string, find: string, replace: string) => ({ file: `../nori-lsm/src/${path}.ts`, find, replace });
+import { lsm, mutant, patch, raft, type WorldMutant } from './mutant.js';
 
 export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
   mutant(

@@ -50,8 +50,8 @@ export interface NodeObserver {
   onStarted(node: SimulatedNode): void;
   /** The process has failed without an injected crash. */
   onExit(node: SimulatedNode, error: Error): void;
-  onTaskFailed(kind: Parameters<TaskExecutor['run']>[0]['kind'], error: unknown): void;
-  onUnlink(node: SimulatedNode, path: string): void;
+  onTaskFailed?(kind: Parameters<TaskExecutor['run']>[0]['kind'], error: unknown): void;
+  onUnlink?(node: SimulatedNode, path: string): void;
 }
 
 /** The state that all nodes and callers of a run share. */
@@ -158,6 +158,10 @@ export class SimulatedNode {
   #readMs = 0;
   /** Sees each frame that arrives from a peer. */
   onFrame: ((frame: Uint8Array) => void) | undefined;
+  /** Sees each call from a peer, and returns the request that the node gets. Not in a process that has to join. */
+  onCall: ((method: number, body: Uint8Array) => Uint8Array) | undefined;
+  /** What the storage of the next process reports, however small its tables are. */
+  residency: { readonly exceedsCache?: boolean; readonly cachesKeys?: boolean } = {};
   /** Sees the users of each process from its start. */
   onUsers: ((users: NodeUsers) => void) | undefined;
   /** What the next process registers. Only some profiles need more than the automatic level. */
@@ -236,7 +240,7 @@ export class SimulatedNode {
     const fs = this.#fs;
     const { logger, observer } = this.#shared;
     fs.onOperation = ({ kind, path }) => {
-      if (kind === 'unlink' && !clock.hasEnded) observer?.onUnlink(this, path);
+      if (kind === 'unlink' && !clock.hasEnded) observer?.onUnlink?.(this, path);
       // Syncs take time, so that a crash can interrupt them.
       return kind === 'datasync' || kind === 'sync-dir'
         ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
@@ -247,7 +251,7 @@ export class SimulatedNode {
     const hasSlowReads = profile.hasSlowReads || (profile.hasSmallTables && this.#rng.chance(0.25));
     if (hasSlowReads) {
       fs.onRead = (path) =>
-        path.endsWith('.sst')
+        path.endsWith('.sst') || path.endsWith('.keys')
           ? new Promise((resolve) => clock.setTimer(this.#rng.next() * (READ_MS_MAX + this.#readMs), resolve))
           : undefined;
     }
@@ -255,7 +259,7 @@ export class SimulatedNode {
     const run: typeof executor.run = async (task) => {
       if (this.#tableMs > 0) await new Promise<void>((resolve) => clock.setTimer(this.#tableMs, resolve));
       const result = executor.run(task);
-      if (observer !== undefined) result.catch((error: unknown) => observer.onTaskFailed(task.kind, error));
+      if (observer !== undefined) result.catch((error: unknown) => observer.onTaskFailed?.(task.kind, error));
       return result;
     };
     const histories = profile.historyBytes ?? (profile.takesBackups ? HISTORY_BYTES : undefined);
@@ -274,6 +278,8 @@ export class SimulatedNode {
     }).then(
       (running) => {
         current.running = running;
+        const { storage } = current.parts!.opened!.store;
+        for (const [name, value] of Object.entries(this.residency)) Object.defineProperty(storage, name, { value });
         if (this.#current === current) observer?.onStarted(this);
         void running.failed.then((error) => this.#fail(current, error));
       },
@@ -361,6 +367,11 @@ export class SimulatedNode {
       membership: async ({ nodeId, bind, descriptor, policy }) =>
         startGossip(endpoints, wires, process, clock, { nodeId, address: formatAddress(bind), descriptor, policy }),
       peers: (options) => {
+        const cluster = current.parts?.cluster;
+        if (cluster !== undefined) {
+          const serve = cluster.serve.bind(cluster);
+          cluster.serve = (method, handler) => serve(method, (body) => handler(this.onCall?.(method, body) ?? body));
+        }
         const transport = new TcpTransport({ ...options, net: own });
         current.transport = transport;
         const start = transport.start.bind(transport);

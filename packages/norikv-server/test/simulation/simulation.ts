@@ -11,10 +11,13 @@ import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import type { Coverage, CoveredEvent } from './coverage.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
+import { KeyFileOracle } from './key-files.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
+import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
 import { loseQuorumAndRecover } from './recovery.js';
+import { varyScanPeers } from './scan-peers.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
 import { SelfRepair } from './self-repair.js';
 import { type SharedState, SimulatedNode } from './simulated-node.js';
@@ -43,7 +46,7 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
-const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock'];
+const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix'];
 
 export interface RunReport {
   readonly seed: number;
@@ -73,7 +76,7 @@ const divideSizes = (divisor: number): void => {
  * 3. Heal: release the links, and resume or restart every node.
  * 4. Read every key, wait for the replicas to converge, and check the history for linearizability. Check the
  *    transactions and watches, if the profile has any.
- * 5. Check that the cluster has repaired itself and spans its zones, if the profile asks for that.
+ * 5. Check that the cluster has repaired itself, has its key files and spans its zones, if the profile asks for that.
  * 6. Check the backups, if the profile takes any. One that loses its quorum is recovered instead of step 4.
  *
  * All randomness comes from the plan's seeds. Adding, removing or reordering a draw changes what every seed does.
@@ -98,6 +101,7 @@ export class Simulation {
   /** Undefined unless the profile has transactions. */
   readonly transactions: Transactions | undefined;
   readonly coverage: Coverage = {};
+  readonly #keyFiles: KeyFileOracle | undefined;
   readonly #plan: Plan;
   readonly #net: VirtualNet;
   readonly #log: EventLog;
@@ -120,9 +124,10 @@ export class Simulation {
     const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
     const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
     divideSizes(sizeDivisor);
-    useSmallTables(this.profile.hasSmallTables === true);
+    useSmallTables(this.profile);
     this.rng = new Rng(plan.seed);
     this.selfRepair = this.profile.repairsItself ? new SelfRepair(this, this.rng.fork()) : undefined;
+    this.#keyFiles = this.profile.checksKeyFiles ? new KeyFileOracle(this) : undefined;
     this.wires = new Wires(this.clock, this.rng.fork());
     this.#net = new VirtualNet(this.wires, sizeDivisor);
     this.#log = log;
@@ -140,7 +145,7 @@ export class Simulation {
       founders,
       groups: this.groups,
       clocks: new ClockSpread(),
-      observer: this.selfRepair,
+      observer: this.selfRepair ?? this.#keyFiles,
       get nodeIds() {
         return sim.nodes.map(({ nodeId }) => nodeId);
       },
@@ -273,10 +278,11 @@ export class Simulation {
   /** @throws Error that describes the first violation */
   async run(): Promise<void> {
     const { sequences, forMs, seed, callers } = this.#plan;
-    const { hasWrongClocks, hasZones, scenario } = this.profile;
+    const { hasWrongClocks, hasZones, scenario, variesScanPeers } = this.profile;
     const rng = this.rng.fork();
     if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
     const userChanges = this.profile.changesUsers ? new UserChanges(this, rng.fork()) : undefined;
+    if (variesScanPeers !== undefined && rng.chance(variesScanPeers)) varyScanPeers(this, rng);
     if (hasZones) setInitialZones(this, rng);
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
@@ -320,6 +326,7 @@ export class Simulation {
     await userChanges?.check();
     this.#checkHistory();
     await this.selfRepair?.check();
+    await this.#keyFiles?.check();
     if (hasZones) await checkZones(this);
     await this.backups?.check();
   }
@@ -339,6 +346,7 @@ export class Simulation {
       if (job === 'write') await this.#call(caller, rng);
       else if (job === 'watch') await this.#watch(caller, rng);
       else if (job === 'chain') await writeChainLink(this, caller, rng, round);
+      else if (job === 'prefix') await fillAndDeletePrefix(this, caller, rng, round);
       else if (job === 'batch') await scanDuringBatch(this, caller, rng, round);
       else if (job === 'scan' || job === 'scanLive') await this.#scan(job, caller, rng);
       else await this.transactions!.work(job, caller, rng);

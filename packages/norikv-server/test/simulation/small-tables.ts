@@ -2,6 +2,7 @@
 // real sizes a simulated node would hold one table of one level.
 import type { LsmOptions } from 'nori-lsm';
 import type { Patch } from '../../../nori-raft/test/mutants/build.js';
+import type { Profile } from './profiles.js';
 
 /** A table has about eight blocks, and the keys of one to three groups. */
 const SMALL_TABLES: Partial<LsmOptions> = {
@@ -21,6 +22,7 @@ export const TABLE_OPTIONS_PATCH: Patch = {
 };
 
 /** Applies to the trees that are opened from now on. */
-export const useSmallTables = (isSmall: boolean): void => {
-  Object.assign(globalThis, { NORI_TABLE_OPTIONS: isSmall ? SMALL_TABLES : undefined });
+export const useSmallTables = ({ hasSmallTables, checksKeyFiles }: Profile): void => {
+  const options: Partial<LsmOptions> = { ...SMALL_TABLES, keyFiles: checksKeyFiles ? 'always' : 'auto' };
+  Object.assign(globalThis, { NORI_TABLE_OPTIONS: hasSmallTables ? options : undefined });
 };

@@ -25,7 +25,7 @@ export const DAMAGE_KINDS = [
 ];
 type DamageKind = (typeof DAMAGE_KINDS)[number];
 
-const TABLES_DIR = `${DATA_DIR}/store-0/tables`;
+export const TABLES_DIR = `${DATA_DIR}/store-0/tables`;
 
 /** The tables that the manifest lists, oldest file first. Others are still being installed, or are about to go. */
 const livePaths = async (fs: FileSystem): Promise<string[]> => {

@@ -1,0 +1,79 @@
+// Mistakes that scans and key files could make.
+import { lsm, mutant, patch, type WorldMutant } from './mutant.js';
+
+export const SCAN_MUTANTS: readonly WorldMutant[] = [
+  mutant(
+    'scan-skips-key',
+    'scans',
+    'A page ends behind a key that it has not returned, when two nodes serve the same group.',
+    patch(
+      'core/scan/scan-merge',
+      'part.entries.filter(isWithin)',
+      'part.entries.filter(isWithin).filter(({ key }) => !parts.some((other) => ' +
+        'other.resume && order(other.resume, key) === 0 && other.entries.every((entry) => order(entry.key, key) < 0)))',
+    ),
+  ),
+  mutant(
+    'scan-before-read-index',
+    'scans',
+    'A follower serves a scan before it has applied the read index.',
+    patch('core/scan/follower-reads', 'store.position(group)!.index >= index;', 'index >= 0;'),
+  ),
+  mutant(
+    'scan-half-a-batch',
+    'scans',
+    'A scan takes an expired key from the live state, and the other keys of its batch from the cursor.',
+    patch(
+      'core/scan/local-scan-reader',
+      'noteDue(): boolean {',
+      'async readLive(key) { const { group } = this.#sources[this.cursor.groupAt]; const store = this.#store; ' +
+        'await store.reads.commitExpiry(group, this.cursor.expiresAtMs, Infinity); ' +
+        'return store.storage.get(group, key); } noteDue(): boolean {',
+    ),
+    patch(
+      'core/scan/scan-merge',
+      "} else if (step === 'due') {",
+      "} else if (step === 'due') { const live = await local.readLive(key); " +
+        'if (live && !page.addRemote({ key, value: live.value, version: live })) return page.last; continue;',
+    ),
+  ),
+  mutant(
+    'stale-bound-ends-the-scan',
+    'scanPeers',
+    'A page that is short because its bound came from a stale replica counts as the last one.',
+    patch('core/scan/scan', 'merged.count < count ? readGroups(groups, page, [])', 'merged.count < count ? merged'),
+  ),
+  mutant(
+    'values-of-an-older-peer',
+    'scanPeers',
+    'A keys-only page has the values that an older peer has sent.',
+    patch('core/scan/page-builder', 'withoutValue(entry)', 'entry'),
+  ),
+  mutant(
+    'older-peer-counts-nothing',
+    'scanPeers',
+    'A count that is forwarded to an older leader ignores the entries of its response.',
+    patch('core/forwarding/request-forwarder', 'count ?? entries.length', 'count ?? 0'),
+  ),
+  mutant(
+    'bad-key-file-hides-its-table',
+    'keyFiles',
+    'A scan that meets a bad key block passes over the table instead of reading it.',
+    lsm('read/merged/merge-source', 'table.discardKeyFile(keyFile);', 'table.discardKeyFile(keyFile); return false;'),
+  ),
+  mutant(
+    'bad-key-file-is-damage',
+    'keyFiles',
+    'A bad key file marks its table as damaged.',
+    lsm(
+      'table/key-file-set',
+      'this.listener?.discarded(table);',
+      "table.setFileProblem({ error: new Error('bad key file'), losesKeys: true });",
+    ),
+  ),
+  mutant('key-file-of-another-table', 'keyFiles', 'A key file is used without checking that it belongs to its table.', {
+    file: '../nori-sstable/src/keys/key-file-format.ts',
+    find: "throw invalid('it belongs to another table');",
+    replace: '',
+  }),
+];

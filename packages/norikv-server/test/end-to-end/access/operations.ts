@@ -62,7 +62,7 @@ const FRAMES: readonly Sample<object>[] = [
   { name: 'atomic', allowed: 'admin', writes: true, request: atomicFrame },
   { name: 'scan', allowed: 'read', request: () => scanFrame('shop:') },
   { name: 'wide scan', allowed: 'admin', request: () => scanFrame('shop') },
-  { name: 'scan for delete', allowed: 'write', request: (key) => scanFrame(key, true) },
+  { name: 'scan for delete', allowed: 'write', request: () => scanFrame('shop:', true) },
   { name: 'txn', allowed: 'write', writes: true, request: (key) => txnFrame('txn', key, putTxn(key)) },
   // The row's own key grants nothing.
   { name: 'read txn', allowed: 'read', request: (key) => txnFrame('readTxn', foreign(key), { reads: [utf8(key)] }) },

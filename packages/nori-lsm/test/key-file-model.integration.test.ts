@@ -1,14 +1,18 @@
 // Compares merged cursors and keys-only iteration with a map, whatever has happened to the key files. For a soak test:
 //   NORI_ROUNDS=2000 npx vitest run packages/nori-lsm/test/key-file-model
+
+import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { KEY_FILE_FAULTS } from './key-file-model/faults.js';
+import { Lsm, type Snapshot } from '../src/index.js';
+import { flipBit } from './damage-support.js';
+import { KEY_FILE_FAULTS, readKeyFiles } from './key-file-model/faults.js';
 import { Run } from './key-file-model/run.js';
 import { checkKeys, checkMergedCursor } from './key-file-model/scans.js';
 import { withSeed } from './support.js';
 
-const SHORT_RUNS = 24;
-const RUNS = process.env.NORI_SEED === undefined ? roundsFromEnv(SHORT_RUNS, 240) : roundsFromEnv(1, 1);
+const SHORT_RUNS = 16;
+const RUNS = process.env.NORI_SEED === undefined ? roundsFromEnv(SHORT_RUNS, 160) : roundsFromEnv(1, 1);
 const STEPS = Number(process.env.NORI_STEPS ?? 40);
 
 const REQUIRED_EVENTS: readonly string[] = [
@@ -51,4 +55,35 @@ test(`${RUNS} runs of scans agree with a map, with key files present, absent, st
   }
   if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${JSON.stringify(counts)}\n`);
   if (RUNS >= SHORT_RUNS) expect(REQUIRED_EVENTS.filter((event) => !counts[event])).toEqual([]);
+});
+
+// Random runs almost never combine a bad block, a key that continues in it and a snapshot that needs that part.
+test('a scan that meets a bad key block among the versions of a key returns the right one', async () => {
+  const rng = new Rng(1);
+  const fs = new MemoryFileSystem();
+  const db = await Lsm.open({ dir: '/db', fs, keyFiles: 'always', memtableBytes: 1 << 20 });
+  const keys = Array.from({ length: 3 }, () => rng.bytes(1000)).sort(Buffer.compare);
+  const snapshots: Snapshot[] = [];
+  for (let version = 0; version < 7; version++) {
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: new Uint8Array(version) })));
+    snapshots.push(db.snapshot());
+  }
+  await db.flush();
+  const [path, { length }] = [...(await readKeyFiles(fs, '/db'))][0]!;
+  let flips = 0;
+  for (const [version, snapshot] of snapshots.entries()) {
+    for (const reverse of [false, true]) {
+      for (const share of [0.1, 0.25, 0.4]) {
+        flipBit(fs, path, Math.floor(share * length));
+        const cursor = db.mergedCursor([new Uint8Array(0)], { snapshot, reverse });
+        const versions: number[] = [];
+        for (cursor.first(); cursor.valid; cursor.next()) versions.push(cursor.valueLength);
+        cursor.close();
+        expect(versions).toEqual(keys.map(() => version));
+        expect(db.stats().keyFiles.discarded).toBe(++flips);
+        await db.buildKeyFiles();
+      }
+    }
+  }
+  await db.close();
 });

@@ -426,5 +426,5 @@ export const seedsOf = (profiles: readonly string[] | undefined, first: number, 
 
 export const firstSeedOf = (profile: ProfileName): number => seedsOf([profile], 1, 1)[0]!;
 
-/** The profiles of `npm test`. The integration tier runs all others. */
+/** The profiles of `npm test`. profiles.integration.test.ts runs the others. */
 export const QUICK_PROFILES: readonly ProfileName[] = ['mixed', 'failover', 'txnRetries'];

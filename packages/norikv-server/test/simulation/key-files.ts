@@ -82,6 +82,11 @@ export class KeyFileOracle implements NodeObserver {
     check();
   }
 
+  onKill(node: SimulatedNode): void {
+    this.#sim.count('key file discarded', node.metric('lsm_key_files_discarded_total'));
+    this.#sim.count('key file built', node.metric('lsm_key_file_builds_total', 'ok'));
+  }
+
   onExit({ nodeId }: SimulatedNode, error: Error): void {
     this.#sim.fail(new Error(`${nodeId} exited: ${error.message}`, { cause: error }));
   }
@@ -95,8 +100,6 @@ export class KeyFileOracle implements NodeObserver {
       await store.storage.integrity.scrub(async () => {}, new AbortController().signal);
       await this.#scanUntilRebuilt(node);
       if (store.damage.revision > 0) throw new Error(`${node.nodeId} has marked a replica as damaged`);
-      sim.count('key file discarded', node.metric('lsm_key_files_discarded_total'));
-      sim.count('key file built', node.metric('lsm_key_file_builds_total', 'ok'));
     }
   }
 

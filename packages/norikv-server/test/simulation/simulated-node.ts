@@ -50,6 +50,8 @@ export interface NodeObserver {
   onStarted(node: SimulatedNode): void;
   /** The process has failed without an injected crash. */
   onExit(node: SimulatedNode, error: Error): void;
+  /** The process is about to be killed, as each one is at the end of a run. */
+  onKill?(node: SimulatedNode): void;
   onTaskFailed?(kind: Parameters<TaskExecutor['run']>[0]['kind'], error: unknown): void;
   onUnlink?(node: SimulatedNode, path: string): void;
 }
@@ -402,6 +404,7 @@ export class SimulatedNode {
   kill(power: boolean): void {
     const current = this.#current;
     if (current === undefined) return;
+    this.#shared.observer?.onKill?.(this);
     current.clock.end();
     this.#current = undefined;
     this.failure = undefined;

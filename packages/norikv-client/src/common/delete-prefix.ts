@@ -1,4 +1,4 @@
-// Deletes the keys of a scan in batches of ordinary deletes. Each is deduplicated, so the count is exact across retries.
+// Deletes the keys of a scan in batches of ordinary deletes. Each is deduplicated, so retries keep the count exact.
 import { LIMITS } from 'norikv-protocol';
 import { checkFlag } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';

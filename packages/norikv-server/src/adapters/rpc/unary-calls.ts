@@ -1,12 +1,6 @@
 // The unary `Kv` calls, independent of the wire protocol. kv-handlers.ts and unary-methods.ts both use them.
 import { Code, ConnectError } from '@connectrpc/connect';
-import {
-  type DeleteRequest,
-  type GetRequest,
-  OPERATION_KIND,
-  type PutRequest,
-  type WriteIdentity,
-} from 'norikv-protocol';
+import { type DeleteRequest, OPERATION_KIND, type WriteIdentity } from 'norikv-protocol';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanSignal } from '../../ports/kv.js';
@@ -14,7 +8,7 @@ import { type DisconnectSignal, type Found, SingleOperations, type Written } fro
 import type { RunnerContext } from './operation-runner.js';
 import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
 import { toScanQuery } from './scan-messages.js';
-import type { ScanFields } from './unary-codecs.js';
+import type { GetFields, PutFields, ScanFields } from './unary-codecs.js';
 
 /** The context of one call. */
 export interface CallContext {
@@ -35,10 +29,6 @@ const asLate = (error: unknown, signal: ScanSignal): unknown =>
   error instanceof NodeError && error.code === 'CANCELLED' && signal instanceof AbortSignal && isDeadline(signal)
     ? new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the page was complete.', { cause: error })
     : error;
-
-type Fields<Message> = Omit<Message, '$typeName' | '$unknown'>;
-export type GetFields = Fields<GetRequest>;
-export type PutFields = Fields<PutRequest>;
 
 /** Every method rejects with a `NodeError`. */
 export class UnaryCalls {

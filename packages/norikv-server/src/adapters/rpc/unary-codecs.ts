@@ -4,9 +4,11 @@ import { fromBinary } from '@bufbuild/protobuf';
 import {
   Consistency,
   FieldReader,
+  type GetRequest,
   GetRequestSchema,
   LIMITS,
   MESSAGE_PREFIX_BYTES,
+  type PutRequest,
   PutRequestSchema,
   type ScanRequest,
   type WriteIdentity,
@@ -18,11 +20,13 @@ import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
 import type { Found } from '../requests/single-operation.js';
-import type { GetFields, PutFields } from './unary-calls.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-export type ScanFields = Omit<ScanRequest, '$typeName' | '$unknown'>;
+type Fields<Message> = Omit<Message, '$typeName' | '$unknown'>;
+export type GetFields = Fields<GetRequest>;
+export type PutFields = Fields<PutRequest>;
+export type ScanFields = Fields<ScanRequest>;
 
 /** The fields of `ScanRequest`, by number. */
 const SCAN_FIELDS = [

@@ -2,14 +2,13 @@ import type { GroupId } from '../domain/cluster/groups.js';
 import type { StoredValue } from './stored-value.js';
 
 /**
- * Iterates over one group at a time, in one direction, on a snapshot taken when the cursor was opened. It includes
+ * Iterates over one group at a time, in key order, on a snapshot taken when the cursor was opened. It includes
  * expired keys: the caller filters by `expiresAtMs`.
  */
 export interface StorageCursor {
   /**
-   * Moves to the group's first key at or after `key` (reverse: its last key at or before it). Without a key, moves to
-   * its first key (reverse: its last). Until the next seek, iteration stops at `before`, which is excluded. The
-   * arguments must not be modified while the cursor is open.
+   * Moves to the group's first key at or after `key`, or without a key, to its first key. Until the next seek,
+   * iteration stops at `before`, which is excluded.
    */
   seek(group: GroupId, key: Uint8Array | undefined, before?: Uint8Array): void;
   next(): void;
@@ -19,10 +18,6 @@ export interface StorageCursor {
   readonly pendingRead: Promise<void> | undefined;
   /** @throws NodeError `UNAVAILABLE` if the cursor or the storage has been closed since the move was suspended */
   resume(): void;
-  /** Whether the disk is so slow that cache misses suspend moves. Several cursors can then wait at once. */
-  readonly readsAreAsync: boolean;
-  /** While a move is suspended: the last key that it has passed entirely, if any. It skipped no live key. */
-  passedKey(): Uint8Array | undefined;
   /** False while a move is suspended, and at the end of the group or of the range given to `seek`. */
   readonly valid: boolean;
   /** The current user key. It stays valid, and must not be modified. */

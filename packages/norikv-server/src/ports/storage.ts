@@ -147,7 +147,7 @@ export interface Storage {
   /** Flushes fail for lack of space, although the memtable may still accept writes. */
   readonly isFull: boolean;
   /** @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true */
-  cursor(reverse: boolean, options?: { readonly fillCache: boolean }): StorageCursor;
+  cursor(options?: { readonly fillCache: boolean }): StorageCursor;
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
   readonly snapshots: StorageSnapshots;
   readonly integrity: StorageIntegrity;

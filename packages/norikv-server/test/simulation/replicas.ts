@@ -81,7 +81,7 @@ const lagProblem = (sim: Simulation, group: GroupId): string | undefined => {
 const contents = async (node: SimulatedNode, group: GroupId): Promise<Set<string>> => {
   const { store } = node.parts!.opened;
   const timeMs = store.groupTimeMs(group);
-  const cursor = store.storage.cursor(false);
+  const cursor = store.storage.cursor();
   const lines = new Set<string>();
   for (cursor.seek(group, undefined); ; cursor.next()) {
     for (; cursor.isSuspended; cursor.resume()) await cursor.pendingRead;

@@ -309,8 +309,8 @@ export class LsmStorage implements Storage {
     return this.#lsm.backgroundError?.code === 'LSM_NO_SPACE';
   }
 
-  cursor(reverse: boolean, options?: { readonly fillCache: boolean }): StorageCursor {
-    return openGroupCursor(this.#lsm, reverse, options?.fillCache ?? true);
+  cursor(options?: { readonly fillCache: boolean }): StorageCursor {
+    return openGroupCursor(this.#lsm, options?.fillCache ?? true);
   }
 
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {

@@ -78,7 +78,7 @@ export class GroupReplay {
     const { reader, clock } = this.#options;
     // An idle group's time lags behind the cut. A cut in the future was taken with a wrong clock.
     const timeMs = Math.max(this.machines.get(group)!.timeMs, Math.min(reader.backup.timeMs, clock.now()));
-    return new LiveKeys(this.storage.cursor(false), group, timeMs, prefix);
+    return new LiveKeys(this.storage.cursor(), group, timeMs, prefix);
   }
 
   async #installSnapshots(groups: readonly GroupId[], dir: string): Promise<void> {

@@ -55,7 +55,7 @@ export const captureGroup = (machine: GroupStateMachine, storage: Storage): Capt
   const { group, index, timeMs, horizonMs } = machine;
   const state = new ByteWriter(256);
   machine.encodeComparableState(state);
-  const cursor = storage.cursor(false, { fillCache: false });
+  const cursor = storage.cursor({ fillCache: false });
   const hash = async (run: HashRun): Promise<void> => {
     const { hasher, totals } = run;
     const pacer = new Pacer(run);

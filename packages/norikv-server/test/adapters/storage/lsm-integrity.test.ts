@@ -74,15 +74,14 @@ const receive = (storage: LsmStorage, group: GroupId, bytes: Uint8Array) =>
   );
 
 const count = (storage: LsmStorage, group: GroupId, reverse: boolean): number => {
-  const cursor = storage.cursor(reverse);
+  const cursor = storage.scanCursor([group], { reverse });
   let keys = 0;
-  for (cursor.seek(group, undefined); cursor.valid || cursor.isSuspended; ) {
-    if (cursor.isSuspended) cursor.resume();
-    else {
-      keys++;
-      cursor.next();
-    }
+  for (cursor.advance(); cursor.valid || cursor.isSuspended; cursor.advance()) {
+    if (!cursor.valid) continue;
+    keys++;
+    cursor.keep();
   }
+  while (!cursor.readKept());
   cursor.close();
   return keys;
 };

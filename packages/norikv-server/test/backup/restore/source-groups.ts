@@ -180,7 +180,7 @@ export const openRestored = async (fs: FileSystem) => {
     /** The keys that have not expired by `timeMs` or by their group's time, and are stored in the right group. */
     rows(timeMs = 0): Record<string, string> {
       const rows: Record<string, string> = {};
-      const cursor = storage.cursor(false);
+      const cursor = storage.cursor();
       for (const [group, machine] of machines) {
         for (cursor.seek(group, undefined); ; cursor.next()) {
           while (cursor.isSuspended) cursor.resume();

@@ -6,7 +6,7 @@ import { monotonicMicros, withSession } from './session.mjs';
 
 /** Far below the election and gossip timeouts. */
 const SLICE_MS = 100;
-/** A fifth of the records with a fifth of the default memtable take as many flushes and compactions as the full load. */
+/** A fifth of the default memtable, so that a fifth of the records cause as many flushes as the full load. */
 const CLUSTER = { nodes: 3, flags: { '--memtable-mb': '25' } };
 
 /** @param {{ records: number }} plan */

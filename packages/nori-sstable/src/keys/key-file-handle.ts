@@ -39,6 +39,10 @@ export class KeyFileHandle implements BlockFile {
     return this.read(offset, new Uint8Array(length));
   }
 
+  async warm(offset: number, scratch: Uint8Array): Promise<number> {
+    return (await this.read(offset, scratch)).length;
+  }
+
   assertOpen(): void {
     if (!this.isClosed) return;
     throw new SSTableError('SSTABLE_CLOSED', 'The key file was closed. Open it again', { file: this.path });

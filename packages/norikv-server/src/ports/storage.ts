@@ -3,7 +3,7 @@
 // The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
 import type { GroupId } from '../domain/cluster/groups.js';
-import type { ScanRange } from '../domain/kv/read.js';
+import type { ScanRange } from '../domain/kv/scan-range.js';
 import type { EffectStorage } from './effect-storage.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import type { ScanCursor } from './scan-cursor.js';

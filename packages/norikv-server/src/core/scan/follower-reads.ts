@@ -68,10 +68,9 @@ export class FollowerReads {
   request(consistency: LeaderConsistency): Promise<readonly ReadIndex[]> | undefined {
     const rounds = this.#rounds[consistency];
     if (rounds.next !== undefined) return rounds.next;
-    const followed = this.#followedGroups();
-    if (followed.size === 0) return undefined;
-    if (rounds.running === undefined) return this.#start(consistency, followed);
-    rounds.next = rounds.running.then(() => {
+    if (this.#followedGroups().size === 0) return undefined;
+    // Even without a running round, so that the scans of one frame share the next.
+    rounds.next = Promise.resolve(rounds.running).then(() => {
       rounds.next = undefined;
       return this.#start(consistency, this.#followedGroups());
     });

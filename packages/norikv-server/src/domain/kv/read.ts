@@ -34,14 +34,7 @@ export interface ScanSelection extends ReadFreshness {
   readonly countOnly?: boolean | undefined;
 }
 
-/** A key range and a direction. An undefined bound is open. */
-export interface ScanRange {
-  readonly lower: Uint8Array | undefined;
-  readonly lowerExclusive: boolean;
-  readonly upper: Uint8Array | undefined;
-  readonly upperExclusive: boolean;
-  readonly reverse: boolean;
-}
+export type { ScanRange } from './scan-range.js';
 
 export interface ScanEntry {
   readonly key: Uint8Array;

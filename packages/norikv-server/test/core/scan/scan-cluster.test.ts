@@ -169,6 +169,12 @@ describe('a node with a replica of every group', () => {
     expect(calls).toMatchObject({ indexes: 4, parts: 0 });
   });
 
+  test('shares a round among the scans that arrive together', async () => {
+    const { calls, complete, scanRemote } = await start(3);
+    await complete(Promise.all([scanRemote(), scanRemote(), scanRemote()]));
+    expect(calls).toMatchObject({ indexes: 2, parts: 0 });
+  });
+
   test('requests parts from an older node, and asks it for read indexes again later', async () => {
     const { cluster, calls, hooks, complete, scan } = await start(3);
     hooks.onIndexes = async (nodeId) => {

@@ -1,0 +1,8 @@
+/** A key range and a direction. An undefined bound is open. */
+export interface ScanRange {
+  readonly lower: Uint8Array | undefined;
+  readonly lowerExclusive: boolean;
+  readonly upper: Uint8Array | undefined;
+  readonly upperExclusive: boolean;
+  readonly reverse: boolean;
+}

@@ -7,6 +7,7 @@ import { EVERY_KEY } from '../base/key-range.js';
 import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { StoredDamage } from '../context/damage-tracker.js';
+import type { Table } from '../table/table.js';
 import { verifyKeyFile } from '../table/verify-key-file.js';
 
 /** See `KeyedStore.damage`. */
@@ -24,6 +25,25 @@ export const damageIn = (report: readonly StoredDamage[], keys: KeyCodec): Damag
     const ranges = own.filter(({ lower, upper }) => compareKeys(lower, upper) < 0).map(decode);
     return ranges.length === 0 ? [] : [{ file, error, ranges }];
   });
+};
+
+/** The key file is compared in step with the table's scan, so it keeps that pace and reads from the page cache. */
+const scrubTable = async (
+  { damage }: BackgroundContext,
+  table: Table,
+  afterRead: (bytes: number) => Promise<void>,
+): Promise<void> => {
+  const comparison = verifyKeyFile(table);
+  let aheadBytes = 0;
+  try {
+    await damage.scan(table, async (bytes) => {
+      await afterRead(bytes);
+      for (aheadBytes += bytes; aheadBytes > 0; ) aheadBytes -= (await comparison.next()).value ?? aheadBytes;
+    });
+    for await (const bytes of comparison) await afterRead(bytes);
+  } finally {
+    await comparison.return();
+  }
 };
 
 /** See `Lsm.scrub`. */
@@ -52,10 +72,7 @@ export const scrubTree = async (background: BackgroundContext, options: ScrubOpt
       await pace?.(bytes, (doneBytes + readBytes) / totalBytes);
       assertRunning();
     };
-    if (table !== undefined) {
-      await background.damage.scan(table, afterRead);
-      await verifyKeyFile(table, afterRead);
-    }
+    if (table !== undefined) await scrubTable(background, table, afterRead);
     assertRunning();
     doneBytes += fileBytes;
   }

@@ -39,7 +39,7 @@ export const verifyTree = async (
           await damage.verifyFailed(table, problem);
           signal.throwIfAborted();
         }
-        await verifyKeyFile(table, () => signal.throwIfAborted());
+        for await (const _ of verifyKeyFile(table)) signal.throwIfAborted();
         if (level > 0 && before !== undefined && compareKeys(before, table.smallestKey) >= 0) {
           const what = `Table ${file} overlaps its neighbour in level ${level}.`;
           problems.push(new LsmError('LSM_CORRUPT_MANIFEST', what, { file, offset: 0 }));

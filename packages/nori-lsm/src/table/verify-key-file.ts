@@ -1,26 +1,18 @@
 import type { Table } from './table.js';
 
 /**
- * Compares a table's key file with the table, and discards it unless they match. Ends early if compaction removes the
- * table.
- * @param pace awaited after each step, with its share of the key file's size. The table's bytes are not counted,
- *   because callers have just read them into the page cache.
- * @throws only what `pace` throws
+ * Compares a table's key file with the table, and discards it unless they match. Yields the size of each read of either
+ * file. Ends early if compaction removes the table, and never throws.
  */
-export const verifyKeyFile = async (table: Table, pace: (bytes: number) => Promise<void> | void): Promise<void> => {
+export async function* verifyKeyFile(table: Table): AsyncGenerator<number, void, void> {
   const { keyFile } = table;
   if (keyFile === undefined || table.isDamaged || !table.isHeld) return;
-  const share = keyFile.fileBytes / (keyFile.fileBytes + table.meta.fileBytes);
-  let isPacing = false;
   try {
     for await (const bytes of keyFile.verify()) {
-      isPacing = true;
-      await pace(Math.ceil(share * bytes));
-      isPacing = false;
-      if (!table.isHeld || table.keyFile !== keyFile) return;
+      yield bytes;
+      if (!table.isHeld || table.isDamaged || table.keyFile !== keyFile) return;
     }
-  } catch (error) {
-    if (isPacing) throw error;
+  } catch {
     table.discardKeyFile(keyFile);
   }
-};
+}

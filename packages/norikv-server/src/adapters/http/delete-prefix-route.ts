@@ -52,6 +52,9 @@ export const deletePrefix = async (response: ServerResponse, search: string, con
   if (headers['if-match'] !== undefined || headers['if-none-match'] !== undefined) {
     throw invalid('If-Match and If-None-Match apply to one key, not to a prefix');
   }
+  if (Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined) {
+    throw invalid('The request has a body, but only its query selects the keys');
+  }
   const scan: Omit<ScanQuery, 'deadlineMs'> = {
     prefix: prefixOf(search),
     start: undefined,

@@ -35,6 +35,7 @@ test('a typing mistake or an empty variable deletes nothing', async () => {
   for (const rest of ['', ...mistakes.split(' ')]) {
     expect(await send(`/kv/${rest}`), rest).toMatchObject({ status: 400, code: 'INVALID_ARGUMENT' });
   }
+  expect(await send('/kv/?all=true', { body: 'prefix=z' })).toMatchObject({ status: 400 });
   expect(await send('/kv/?prefix=a', { headers: { 'if-match': '"1.1"' } })).toMatchObject({ status: 400 });
   expect(await count()).toBe(KEYS);
 });

@@ -3,7 +3,7 @@
 // never expire. Watches return only what a test pushes into their feeds.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
-import { compareKeys, encodeToken, isBeyond, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
+import { compareKeys, encodeToken, NO_TOKEN, pageLimit, rangeOf } from '../../../src/core/scan/scan-range.js';
 import type { TxnRead, TxnResult, TxnWrite, TxnWriteResult } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WatchQuery } from '../../../src/ports/change-feed.js';
@@ -210,9 +210,10 @@ export class MemoryNode implements KvNode {
     this.scans.push(query);
     if (this.failure !== undefined) throw this.failure;
     const range = rangeOf(query);
-    const isBefore = (key: Uint8Array) => isBeyond(key, { ...range, reverse: !range.reverse });
+    const { lower, upper, lowerExclusive, upperExclusive } = range;
     const found = [...this.#stored.values()]
-      .filter(({ key }) => !isBefore(key) && !isBeyond(key, range))
+      .filter(({ key }) => lower === undefined || compareKeys(key, lower) >= Number(lowerExclusive))
+      .filter(({ key }) => upper === undefined || compareKeys(upper, key) >= Number(upperExclusive))
       .sort((a, b) => compareKeys(a.key, b.key) * (range.reverse ? -1 : 1));
     const page = found.slice(0, pageLimit(query.limit));
     return {

@@ -16,7 +16,7 @@ import {
 
 const PAUSE_AFTER_ERROR_MS = 10;
 /** A failed insert is retried, because later reads expect the record. Every failed attempt counts as an error. */
-const INSERT_ATTEMPTS_MAX = 10;
+const INSERT_ATTEMPTS_MAX = 1000;
 const PROBE_PAUSE_MS = 2;
 const READ_BACK_KEYS = 1000;
 /** An open loop abandons its backlog this long after the window. */

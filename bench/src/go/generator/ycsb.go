@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	insertAttemptsMax = 10
+	insertAttemptsMax = 1000
 	// An open loop abandons its backlog this long after the window.
 	backlog = 2 * time.Second
 )

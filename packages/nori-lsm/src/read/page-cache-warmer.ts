@@ -13,7 +13,7 @@ const LIMITS = {
   /** 250 MiB/s. */
   fast: { intervalMs: 1, burst: 16 },
   /** 31 MiB/s. A network volume has little bandwidth, and shares it with the log. */
-  slow: { intervalMs: 8, burst: 2 },
+  slow: { intervalMs: 8, burst: 16 },
 } as const;
 
 /** Nothing looks at its contents, so all reads share it. */

@@ -123,12 +123,12 @@ test('a fast device gets a burst of 16 regions, and then one per millisecond', a
   expect(disk.regions).toBe(16 + Math.floor(disk.nowMs));
 });
 
-test('a slow device gets one region per 8 ms, also after asynchronous reads', async () => {
+test('a slow device gets a burst and then one region per 8 ms, also after asynchronous reads', async () => {
   const { db, disk, get } = await open();
   disk.deviceMs = 1;
   await get(REGIONS, 2);
   expect(db.readsAreAsync).toBe(true);
-  expect([disk.nowMs, disk.regions]).toEqual([58, 8]);
+  expect([disk.nowMs, disk.regions]).toEqual([58, 22]);
 });
 
 test.each([

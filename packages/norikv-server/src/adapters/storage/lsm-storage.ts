@@ -39,6 +39,8 @@ const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
 const PAGE_CACHE_BYTES_DEFAULT = 512 * 1024 * 1024;
 /** Tables that exceeded the cache fit again at this share of it. Their size swings with every flush and compaction. */
 const FITS_AGAIN_SHARE = 0.8;
+/** Slow reads show that the page cache does not hold the tables, whatever its size. It is not relied on for so long. */
+const COLD_MS = 600_000;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
@@ -96,6 +98,7 @@ export class LsmStorage implements Storage {
   readonly #options: LsmStorageOptions;
   #exceedsCache = false;
   #cachesKeys = true;
+  #coldUntilMs = Number.NEGATIVE_INFINITY;
   #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
 
   private constructor(
@@ -226,8 +229,9 @@ export class LsmStorage implements Storage {
     if (nowMs < this.#nextSizeCheckMs) return;
     this.#nextSizeCheckMs = nowMs + SIZE_CHECK_INTERVAL_MS;
     const { tableBytes, keyFiles } = this.stats();
+    if (this.hasSlowReads) this.#coldUntilMs = nowMs + COLD_MS;
     // The block cache mostly duplicates the page cache, so their sizes do not add up.
-    const cacheBytes = Math.max(blockCacheBytes, pageCacheBytes);
+    const cacheBytes = Math.max(blockCacheBytes, nowMs < this.#coldUntilMs ? 0 : pageCacheBytes);
     this.#exceedsCache = tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
     // Key blocks take at most half of the block cache.
     this.#cachesKeys = (keyFiles?.bytes ?? 0) <= blockCacheBytes / 2;

@@ -142,6 +142,19 @@ describe('a node with a replica of every group', () => {
     expect(calls).toMatchObject(expected);
   });
 
+  test('does not rely on the page cache for a while after slow reads', async () => {
+    const { cluster } = await start(3);
+    const { storage } = cluster.node('n1').store;
+    vi.spyOn(storage, 'stats').mockReturnValue({ ...storage.stats(), tableBytes: 200 * 2 ** 20 });
+    vi.spyOn(storage, 'hasSlowReads', 'get').mockReturnValueOnce(true);
+    expect(storage.exceedsCache).toBe(true);
+    await cluster.pass(2000);
+    expect(storage.exceedsCache).toBe(true);
+    const later = vi.spyOn(cluster.clock, 'monotonic').mockReturnValue(cluster.clock.monotonic() + 600_000);
+    expect(storage.exceedsCache).toBe(false);
+    later.mockRestore();
+  });
+
   test('catches up with a write whose commit it has not heard of', async () => {
     const { calls, complete, write, remoteKey, scanRemote } = await start(3);
     await write([remoteKey], 'new');

@@ -40,7 +40,7 @@ export class LeaderBalance {
       }
       // Checked first, because `status` wakes a quiesced group.
       if (!this.#transfers.acceptsTransfers(group, preferredLeader)) continue;
-      const { progress, transferee, lastIndex } = group.status();
+      const { progress, transferee, commit } = group.status();
       const preferred = progress.find(({ id }) => id === preferredLeader);
       if (preferred === undefined || preferred.learner || transferee !== 0) continue;
       // The next leader would have to restart the snapshot transfer.
@@ -49,7 +49,8 @@ export class LeaderBalance {
       else group.preferredSinceMs ??= nowMs;
       // A restarted replica cannot be elected before then, and the transfer would block proposals for nothing.
       if (group.preferredSinceMs === undefined || nowMs - group.preferredSinceMs < settledMs) continue;
-      if (!preferred.recentActive || preferred.match < lastIndex) continue;
+      // Under steady writes, no follower ever has the last entry.
+      if (!preferred.recentActive || preferred.match < commit) continue;
       this.#transfers.start(group, preferredLeader);
       // Move the group to the end of the queue, in case the target does not take over.
       this.#misplaced.delete(group);

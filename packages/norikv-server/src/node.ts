@@ -35,6 +35,7 @@ import { PEER_METHOD } from './ports/peer-calls.js';
 import { serveBackups } from './wiring/backup.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import { serveIntegrity } from './wiring/integrity.js';
+import { loadSource } from './wiring/leader-placement.js';
 import { NodeHealth, type StartedParts } from './wiring/node-health.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { NodeSecurity } from './wiring/security.js';
@@ -279,7 +280,12 @@ class NodeLifecycle {
       time.onMembersChanged();
       this.#service.clusterChanged();
     };
-    await cluster.start(opened.log, onViewChange, signal);
+    await cluster.start(
+      opened.log,
+      loadSource(this.#host, this.#registry, this.#monitor, opened),
+      onViewChange,
+      signal,
+    );
     await time.synchronize();
     await this.#serveIntegrity(dataDir, opened, cluster);
     await this.#serveBackups(dataDir, opened, cluster);

@@ -70,6 +70,8 @@ export interface NodeConfig {
   readonly drainTimeoutMs: number;
   /** How long a node may be down before its replicas move to other nodes. */
   readonly replaceAfterMs: number;
+  /** Whether the leaders of the Raft groups share few nodes or use all. Default: `spread`. */
+  readonly leaderPlacement?: 'spread' | 'gather' | 'auto';
   /** The cluster's feature level does not rise above this. Default: 0, which holds nothing. */
   readonly holdFeatureLevel?: number;
   /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */

@@ -317,6 +317,16 @@ export const SETTINGS: readonly Setting[] = [
     description: 'How long a node may be down before its replicas move; must be the same on all nodes',
   },
   {
+    key: 'leader-placement',
+    field: 'leaderPlacement',
+    kind: { type: 'choice', choices: ['spread', 'gather', 'auto'] },
+    default: 'spread',
+    placeholder: 'MODE',
+    description:
+      'Whether Raft leaders are spread over all nodes or gathered on few; auto follows the load. ' +
+      'Must be the same on all nodes',
+  },
+  {
     key: 'hold-feature-level',
     field: 'holdFeatureLevel',
     kind: { type: 'integer', min: 1, max: FEATURE_LEVEL, zeroDisables: true },

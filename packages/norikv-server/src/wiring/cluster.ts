@@ -36,9 +36,11 @@ import { StartupError } from '../domain/startup-error.js';
 import type { FeatureGate, FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
+import type { LoadSource } from '../ports/load-reports.js';
 import type { Membership } from '../ports/membership.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
+import { leaderPlacement } from './leader-placement.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { gossipSecurity, makeTransport, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
@@ -365,7 +367,7 @@ export class ClusterRuntime {
   }
 
   /** Call it once the Raft log runs. Resolves when this node knows the meta state. @throws StartupError */
-  async start(log: RaftLog, onViewChange: () => void, signal: AbortSignal): Promise<void> {
+  async start(log: RaftLog, load: LoadSource, onViewChange: () => void, signal: AbortSignal): Promise<void> {
     this.#log = log;
     this.#onViewChange = onViewChange;
     if (this.#transport !== undefined) this.#announcePeerAddress(this.#transport.address);
@@ -407,11 +409,11 @@ export class ClusterRuntime {
     this.#startGossipRejoin();
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
     if (this.#bootstrap.initialMembers === undefined && !isKnown) await this.#join(signal);
-    this.#startReconcilers();
+    this.#startReconcilers(load);
     while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
   }
 
-  #startReconcilers(): void {
+  #startReconcilers(load: LoadSource): void {
     const { clock, logger, config } = this.#options;
     const common = {
       clock,
@@ -435,8 +437,11 @@ export class ClusterRuntime {
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
+    const leaders = leaderPlacement(this.#options, load, this.#transport!);
+    this.serve(PEER_METHOD.placement, leaders.handler);
     const reconciler = new PlacementReconciler({
       ...common,
+      leaders,
       placement: this.#placement,
       log: this.#log!,
       calls: this.#transport,

@@ -20,6 +20,8 @@ export interface NodeHost {
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;
+  /** The total time in which the event loop was not waiting for events. Default: 0. */
+  eventLoopBusyMs?(): number;
   /**
    * Adds metrics of the process and of the disk that holds `dir`.
    * @param onSample called every two seconds

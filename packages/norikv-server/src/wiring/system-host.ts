@@ -1,4 +1,5 @@
 // The NodeHost of a real process.
+import { performance } from 'node:perf_hooks';
 import { collectProcessMetrics } from 'nori-observe/process';
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
@@ -14,6 +15,7 @@ export const systemHost: NodeHost = {
   ports: (deps) => new Listeners(deps),
   membership: (options) => SwimMembership.start(options),
   peers: (options) => new TcpTransport(options),
+  eventLoopBusyMs: () => performance.eventLoopUtilization().active,
   watchProcess: (registry, dir, onSample) => {
     const endMetrics = collectProcessMetrics(registry);
     const sampleDisk = diskSpace(registry, dir);

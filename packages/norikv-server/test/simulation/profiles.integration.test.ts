@@ -9,11 +9,15 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['fiveNodes', 'slowReadsAndMoves', 'slowFollower', 'corruptionAndWipes'] as const),
   ...(['backupsPerShard', 'backupsOfOneGroup', 'backupsAndMoves'] as const),
   ...(['txnPerShard', 'txnShortHistory', 'txnClocks', 'txnMoves', 'txnCorruption', 'txnWipes'] as const),
-  ...(['txnBackups', 'txnRecovery', 'txnBrokenLink', 'txnLag', 'txnLocksUpgrade'] as const),
+  ...(['txnBackups', 'txnRecovery', 'txnBrokenLink', 'txnLag', 'txnLocksUpgrade', 'txnLeaders'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
 const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 16)] : [];
-const seeds = [...new Set([...others.map(firstSeedOf), ...more])];
+/** Three seeds in a row have all placements. */
+const placements = (IS_LONG ? ['leaders', 'txnLeaders'] : ['leaders']).flatMap((name) =>
+  seedsOf([name], 1, IS_LONG ? 3 : 2),
+);
+const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -64,6 +64,8 @@ export interface Profile {
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
   readonly historyBytes?: readonly number[];
+  /** A seed selects one of the three values of `leader-placement`. Default: `spread`. */
+  readonly variesLeaders?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -296,6 +298,7 @@ export const PROFILES = {
     repairsItself: true,
     hasZones: true,
   },
+  leaders: { nodes: [3, 3, 3, 5], faults: [MIXED, MIXED], callers: EVERYTHING, variesLeaders: true },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
@@ -374,6 +377,7 @@ export const PROFILES = {
     faults: [['consumerStalled'], ['sweepsLate']],
     callers: { write: ['forwarded'], follow: ['plain'] },
   },
+  txnLeaders: { ...TXNS, groups: 8, variesLeaders: true },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
 } satisfies Record<string, Profile>;
@@ -408,10 +412,17 @@ const TXN_ROTATION: readonly ProfileName[] = [
   ...(['txnLocks', 'txnLocksUpgrade', 'txnLag'] as const),
 ];
 
-export const profileOf = (seed: number): ProfileName =>
-  Math.floor((seed - 1) / RANGE) % 2 === 1
-    ? TXN_ROTATION[((seed - 1) % RANGE) % TXN_ROTATION.length]!
+/** The last seeds of each range select the profile of that rotation which varies the leaders' placement. */
+const LEADER_SEEDS = 10_000;
+
+export const profileOf = (seed: number): ProfileName => {
+  const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
+  const offset = (seed - 1) % RANGE;
+  if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
+  return hasTransactions
+    ? TXN_ROTATION[offset % TXN_ROTATION.length]!
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;
+};
 
 /** The first `count` seeds from `first` on that select one of `profiles`; undefined: any profile. */
 export const seedsOf = (profiles: readonly string[] | undefined, first: number, count: number): number[] => {

@@ -71,6 +71,7 @@ export interface SharedState {
   readonly writes: RecordedWrite[];
   /** The initial members. */
   readonly founders: readonly string[];
+  readonly leaderPlacement: NodeConfig['leaderPlacement'];
   /** The number of Raft groups. */
   readonly groups: number;
   /** The current members. */
@@ -88,7 +89,10 @@ export interface SharedState {
 export const clientAddress = (nodeId: string): string => `${nodeId}:${PORTS.rpc}`;
 
 /** `join` lists the initial members for an initial member, and the current members for a later node. */
-const configOf = (node: SimulatedNode, { founders, groups, nodeIds, profile }: SharedState): NodeConfig => {
+const configOf = (
+  node: SimulatedNode,
+  { founders, groups, nodeIds, profile, leaderPlacement }: SharedState,
+): NodeConfig => {
   const { nodeId, host, zone, isFounder } = node;
   const others = nodeIds.filter((id) => id !== nodeId);
   const at = (port: number) => ({ host, port });
@@ -111,6 +115,7 @@ const configOf = (node: SimulatedNode, { founders, groups, nodeIds, profile }: S
     drainTimeoutMs: 1000,
     replaceAfterMs: profile.replaceAfterMs ?? 30_000,
     replicationGroups: groups,
+    leaderPlacement,
     memtableBytes: profile.hasSmallTables ? 16 * KIB : 64 * KIB,
     blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
@@ -170,6 +175,8 @@ export class SimulatedNode {
   featureLevel: number;
   /** The setting of the next process. */
   holdFeatureLevel = 0;
+  /** Its counters show an event loop that is saturated by reads. */
+  isOverloaded = false;
   /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
@@ -386,6 +393,11 @@ export class SimulatedNode {
             },
           });
         return transport;
+      },
+      eventLoopBusyMs: () => {
+        if (!this.isOverloaded) return 0;
+        current.registry?.counter('raft_reads_total', { by: 'lease' }).inc(10_000);
+        return clock.monotonic();
       },
       watchProcess: (registry, _dir, look) => {
         current.registry = registry;

@@ -12,6 +12,7 @@ import type { Coverage, CoveredEvent } from './coverage.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
 import { KeyFileOracle } from './key-files.js';
+import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
@@ -46,6 +47,7 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
+const PLACEMENTS = ['spread', 'auto', 'gather'] as const;
 const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix'];
 
 export interface RunReport {
@@ -143,6 +145,7 @@ export class Simulation {
       versions: new Map(),
       writes: [],
       founders,
+      leaderPlacement: this.profile.variesLeaders ? PLACEMENTS[plan.seed % PLACEMENTS.length]! : 'spread',
       groups: this.groups,
       clocks: new ClockSpread(),
       observer: this.selfRepair ?? this.#keyFiles,
@@ -287,6 +290,7 @@ export class Simulation {
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.log('the cluster serves');
+    if (this.profile.variesLeaders) await prepareLeaders(this, rng, forMs);
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
     await this.selfRepair?.start();
@@ -328,6 +332,7 @@ export class Simulation {
     await this.selfRepair?.check();
     await this.#keyFiles?.check();
     if (hasZones) await checkZones(this);
+    if (this.profile.variesLeaders) await checkLeaders(this);
     await this.backups?.check();
   }
 

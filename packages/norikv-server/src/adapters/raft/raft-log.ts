@@ -536,6 +536,11 @@ export class RaftLog implements ReplicatedLog {
     if (this.#open) this.#multi.setLeaderEligible(this.#ineligibility.size === 0);
   }
 
+  /** Whether this node is ineligible, far behind, or has a damaged replica. */
+  get avoidsLeading(): boolean {
+    return this.#ineligibility.size > 0 || this.#catchUp.isBehind || this.rebuild.hasDamage;
+  }
+
   stats(): LogStats {
     // The store would otherwise flush over and over for entries that are not applied.
     const isSuspended = (group: number): boolean => (this.#multi?.group(group)?.applyState ?? 'running') !== 'running';

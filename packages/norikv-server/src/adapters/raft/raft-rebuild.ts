@@ -36,6 +36,10 @@ export class RaftRebuild implements ReplicaRebuild {
     return this.#damaged.has(group) || this.isHalted(group);
   }
 
+  get hasDamage(): boolean {
+    return this.#damaged.size > 0;
+  }
+
   isHalted(group: GroupId): boolean {
     return this.#replicas.replicaOf(group)?.applyState === 'halted';
   }

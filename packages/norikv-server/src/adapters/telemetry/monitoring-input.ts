@@ -1,7 +1,8 @@
-// Reads the input of the health checks and of the sample history from the node's own metrics.
+// Reads the input of the health checks, the sample history and the load reports from the node's own metrics.
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
 import { type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
+import type { LoadCounters } from '../../ports/load-reports.js';
 import type { ReportedLevel } from '../../ports/monitoring.js';
 
 /** @param writes cumulative writes per shard @param lateMs the current event loop lag */
@@ -43,6 +44,16 @@ export const readFeatureLevel = (registry: MetricRegistry): ReportedLevel | unde
   };
 };
 
+export const readLoadCounters = (registry: MetricRegistry): Pick<LoadCounters, 'reads' | 'commits' | 'commitMs'> => {
+  const commits = totalOf(registry, 'raft_commit_duration_seconds');
+  const isRead = (series: Labelled): boolean => ['get', 'scan'].includes(labelOf(series, 'operation'));
+  // Raft does not count stale reads, and the request metrics do not count those that other nodes have forwarded. The
+  // mean of both halves the weight of these two kinds, and counts the usual one once.
+  const reads =
+    (sumOf(registry, 'raft_reads_total') + totalOf(registry, 'kv_request_duration_seconds', isRead).count) / 2;
+  return { reads, commits: commits.count, commitMs: commits.sum * 1000 };
+};
+
 type Labelled = { readonly labels: readonly (readonly [string, string])[] };
 
 /** Returns the empty string if the label is absent. */
@@ -55,12 +66,16 @@ const sumOf = (registry: MetricRegistry, name: string, wanted: (series: Labelled
   return metric.series.reduce((sum, series) => (wanted(series) ? sum + series.value : sum), 0);
 };
 
-/** Sums all series of a histogram. */
-const totalOf = (registry: MetricRegistry, name: string): { readonly count: number; readonly sum: number } => {
+/** Sums the `wanted` series of a histogram. */
+const totalOf = (
+  registry: MetricRegistry,
+  name: string,
+  wanted: (series: Labelled) => boolean = () => true,
+): { readonly count: number; readonly sum: number } => {
   const metric = registry.read(name);
   const total = { count: 0, sum: 0 };
   if (metric?.type !== 'histogram') return total;
-  for (const { count, sum } of metric.series) {
+  for (const { count, sum } of metric.series.filter(wanted)) {
     total.count += count;
     total.sum += sum;
   }

@@ -2,7 +2,12 @@ import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
-import { type NodeAvailability, planChanges, surplusReplicas } from '../../domain/cluster/placement-plan.js';
+import {
+  type LeaderGoal,
+  type NodeAvailability,
+  planChanges,
+  surplusReplicas,
+} from '../../domain/cluster/placement-plan.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
@@ -10,6 +15,8 @@ import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic
 import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
 import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
+import type { LeaderPolicy } from './leader-policy.js';
+import type { LoadReporter } from './load-reporter.js';
 import type { MetaPlacement } from './meta-placement.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
@@ -32,6 +39,12 @@ export interface ControllableLog extends ReplicatedLog {
   peerLag?(): readonly PeerLag[];
 }
 
+export interface LeaderPlacer {
+  readonly policy: LeaderPolicy;
+  /** Undefined if the policy needs no reports. */
+  readonly reporter: LoadReporter | undefined;
+}
+
 export interface PlacementReconcilerDependencies
   extends PeriodicTaskDependencies,
     DowntimeDependencies,
@@ -44,6 +57,8 @@ export interface PlacementReconcilerDependencies
   readonly replaceAfterMs: number;
   /** Whether the node is fenced for a recovery, and must neither move nor delete replicas. */
   readonly isFenced?: () => boolean;
+  /** Default: the leaders are spread. */
+  readonly leaders?: LeaderPlacer;
 }
 
 /**
@@ -90,16 +105,18 @@ export class PlacementReconciler extends PeriodicTask {
     if (state.settings === undefined) return;
     this.#downtime.update(state.nodes.keys());
     const isPresent = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) < DOWN_AFTER_MS;
-    this.#slowNodes.update(this.#deps.log.peerLag?.() ?? [], isPresent);
+    const lags = this.#deps.log.peerLag?.() ?? [];
+    this.#slowNodes.update(lags, isPresent);
+    const goal = this.#leaderGoal(state, lags);
     // Skip the pass over all groups while the inputs are unchanged, which they nearly always are.
-    const fingerprint = this.#fingerprint(state);
+    const fingerprint = this.#fingerprint(state, goal);
     if (fingerprint === this.#idleFingerprint) return;
     this.#surpluses = undefined;
     this.#configureGroups(state);
     if (this.#deps.isFenced?.()) return;
     await this.#retire(state);
     const isSettled = this.#startMoves(state);
-    const isPlanned = await this.#planMoves(state);
+    const isPlanned = await this.#planMoves(state, goal);
     this.#idleFingerprint = isSettled && isPlanned ? fingerprint : '';
   }
 
@@ -110,10 +127,21 @@ export class PlacementReconciler extends PeriodicTask {
     return new Uint8Array(0);
   }
 
+  /** Reports this node's load. On the meta leader, also returns where the leaders should be. */
+  #leaderGoal(state: MetaState, lags: readonly PeerLag[]): LeaderGoal | undefined {
+    const { leaders, log } = this.#deps;
+    const control = log.control(META_GROUP);
+    leaders?.reporter?.sample(control?.leaderNode, lags);
+    const isUp = (id: string): boolean => state.nodes.has(id) && this.#availabilityForPlan(id) === 'up';
+    if (control?.leads === true) return leaders?.policy.decide(state, isUp);
+    leaders?.policy.resign();
+    return undefined;
+  }
+
   /** A fingerprint of everything that a run depends on. */
-  #fingerprint({ epoch, nodes }: MetaState): string {
+  #fingerprint({ epoch, nodes }: MetaState, goal: LeaderGoal | undefined): string {
     const decides = this.#deps.log.control(META_GROUP)?.leads === true;
-    return `${epoch} ${decides} ${[...nodes.keys()].map(this.#availabilityForPlan).join()}`;
+    return `${epoch} ${decides} ${JSON.stringify(goal)} ${[...nodes.keys()].map(this.#availabilityForPlan).join()}`;
   }
 
   readonly #availabilityOf = (nodeId: string): NodeAvailability => {
@@ -297,11 +325,11 @@ export class PlacementReconciler extends PeriodicTask {
   }
 
   /** On the meta leader, plans and proposes the next changes. @returns whether none are needed */
-  async #planMoves(state: MetaState): Promise<boolean> {
+  async #planMoves(state: MetaState, goal: LeaderGoal | undefined): Promise<boolean> {
     const { log, client, logger } = this.#deps;
     const control = log.control(META_GROUP);
     if (control?.leads !== true) return true;
-    const commands = planChanges(state, this.#availabilityForPlan, CONCURRENT_MOVES_MAX);
+    const commands = planChanges(state, this.#availabilityForPlan, CONCURRENT_MOVES_MAX, goal);
     if (commands.length === 0) return true;
     // MetaReconciler must replace a node as a meta voter before the node is removed.
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);

@@ -88,6 +88,8 @@ export class ProposalQueue {
   #failure: NodeError | undefined;
   #drain: Promise<void> | undefined;
   #drained: (() => void) | undefined;
+  /** The requests that have left the queue for the log, and their size. */
+  readonly proposed = { writes: 0, writtenBytes: 0 };
   /** Sees each write before it is queued. */
   observer: { onWrite(group: GroupId, request: WriteRequest): void } | undefined;
 
@@ -267,6 +269,8 @@ export class ProposalQueue {
       allowance: (group, packedBytes) => this.#log.allowance(group, packedBytes),
       taken: (group, requests, bytes) => {
         hasTaken = true;
+        this.proposed.writes += requests;
+        this.proposed.writtenBytes += bytes;
         this.#pending.removed(group, requests, bytes);
       },
     });

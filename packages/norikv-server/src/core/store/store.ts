@@ -266,6 +266,10 @@ export class Store implements StoreStateMachine {
     return this.#changes;
   }
 
+  get proposed(): Readonly<ProposalQueue['proposed']> {
+    return this.#writes.proposed;
+  }
+
   /** Why writes are refused now; undefined when they are not. */
   get refusal(): string | undefined {
     return (this.#writes.refusal ?? this.#log.refusal)?.message ?? this.#storage.refusal;

@@ -2,10 +2,11 @@
 // replica before it removes one, so it never reduces redundancy.
 //
 // The goals, in order: full replication on nodes that stay, each group in as many zones as possible, even replica
-// counts, and even leader counts. No move for one goal worsens an earlier one, so the plan cannot oscillate.
+// counts, and the leaders' placement. No move for one goal worsens an earlier one, so the plan cannot oscillate.
 
 import { addCount, balanceFully, balancingBatch, countHeld } from './balance.js';
 import { REPLICATION_FACTOR } from './groups.js';
+import { gatherLeaders, spreadLeaders } from './leader-plan.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupReplica, MetaState } from './meta-state.js';
 import { inFullestZones, inSparsestZones, lowest, mayGiveWay, spreadGain, type ZoneOf } from './zones.js';
@@ -18,6 +19,11 @@ import { inFullestZones, inSparsestZones, lowest, mayGiveWay, spreadGain, type Z
  * - `leaving`: up, but its replicas must move.
  */
 export type NodeAvailability = 'up' | 'down' | 'gone' | 'leaving';
+
+/** Where the leaders should be. An urgent goal waits neither for replica moves nor for absent nodes. */
+export type LeaderGoal =
+  | { readonly type: 'spread'; readonly isUrgent?: true }
+  | { readonly type: 'gather'; readonly avoided: readonly string[] };
 
 type AvailabilityOf = (nodeId: string) => NodeAvailability;
 
@@ -91,6 +97,7 @@ export const planChanges = (
   state: MetaState,
   availabilityOf: AvailabilityOf,
   concurrentMovesMax: number,
+  leaders: LeaderGoal = { type: 'spread' },
 ): MetaCommand[] => {
   if (state.settings === undefined) return [];
   const { replicationFactor } = state.settings;
@@ -99,6 +106,8 @@ export const planChanges = (
   const nodesThat = (are: (availability: NodeAvailability, replicas: number) => boolean): string[] =>
     [...state.nodes.keys()].filter((id) => are(availabilityOf(id), loads.get(id)!));
   const up = nodesThat((availability) => availability === 'up');
+  const urgent = leaders.type === 'spread' && leaders.isUrgent ? spreadLeaders(state, up, concurrentMovesMax) : [];
+  if (urgent.length > 0) return urgent;
   const drained = [...state.leavingNodes].filter((id) => loads.get(id) === 0);
   if (drained.length > 0) return drained.map((id) => ({ type: 'remove-node', id }));
   const absent = nodesThat(
@@ -132,7 +141,8 @@ export const planChanges = (
   const spreading = spreadReplicas(plan);
   if (spreading.length > 0) return spreading;
   const balancing = balanceReplicas(plan);
-  return balancing.length > 0 ? balancing : balanceLeaders(state, plan);
+  if (balancing.length > 0) return balancing;
+  return leaders.type === 'gather' ? gatherLeaders(state, up, leaders.avoided, room) : spreadLeaders(state, up, room);
 };
 
 /**
@@ -194,17 +204,6 @@ const balanceReplicas = ({ layout, up, zoneOf, room }: Plan): MetaCommand[] => {
   const allows = (groupIndex: number, from: string, to: string) => mayGiveWay(holders[groupIndex]!, from, to, zoneOf);
   const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, room);
   return batch.map(({ groupIndex, to }) => ({ type: 'add-replica', groupIndex, nodeId: to }));
-};
-
-/** Evens out the counts of preferred leaders. */
-const balanceLeaders = (state: MetaState, { layout, up, room }: Plan): MetaCommand[] => {
-  const holders = layout.map((members) => members.slice(0, 1));
-  const allows = (groupIndex: number, _from: string, to: string) => layout[groupIndex]!.includes(to);
-  return balancingBatch({ counts: countHeld(up, holders), holders, allows }, room).map(({ groupIndex, to }) => ({
-    type: 'prefer',
-    groupIndex,
-    replicaId: replicaOn(state, groupIndex, to).replicaId,
-  }));
 };
 
 const replicaOn = ({ groups }: MetaState, groupIndex: number, id: string): GroupReplica =>

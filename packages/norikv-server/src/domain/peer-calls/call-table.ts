@@ -1,5 +1,5 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
-import { Backup, Relay } from 'norikv-protocol';
+import { Backup, PlacementService, Relay } from 'norikv-protocol';
 import { isForwardedRead } from './forwarded-operation.js';
 
 export interface PeerCall {
@@ -46,6 +46,8 @@ export const PEER_CALLS = {
   readChanges: { method: 15, isRead: true },
   /** Help for a node that serves watches while one of its links is down. */
   relay: { method: 17, isRead: true, service: Relay },
+  /** A node's load, for the meta leader's placement of the other leaders. */
+  placement: { method: 18, service: PlacementService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

@@ -1,0 +1,28 @@
+/** What a node tells the meta group's leader. `peer/v1/placement.proto` describes the fields. */
+export interface LoadReport {
+  readonly nodeId: string;
+  readonly load: number;
+  readonly isOverloaded: boolean;
+  readonly isImpaired: boolean;
+  readonly exceedsCache: boolean;
+  readonly lagging: string[];
+}
+
+/** Totals since the node started. */
+export interface LoadCounters {
+  /** The time in which the event loop was not waiting for events. */
+  readonly busyMs: number;
+  readonly reads: number;
+  /** The write requests that this node has proposed as a leader, and their size. */
+  readonly writes: number;
+  readonly writtenBytes: number;
+  /** The entries that it has committed as a leader, and the sum of their latencies. */
+  readonly commits: number;
+  readonly commitMs: number;
+}
+
+/** The state of this node that its reports are made from. */
+export interface LoadSource {
+  counters(): LoadCounters;
+  condition(): Pick<LoadReport, 'isImpaired' | 'exceedsCache'>;
+}

@@ -30,6 +30,7 @@ npm run bench -- repair --help        repair, the scrub, a lost zone and replaci
 npm run bench -- sdks --help          the Java and Go SDKs, and all SDKs with a frozen node
 npm run bench -- transactions --help  transactions, counters and watch
 npm run bench -- coordination --help  expiry events and locks
+npm run bench -- writes --help        puts at 1 to 512 callers, and the placement of leaders
 npm run bench -- duel --help          compare two builds of the server
 npm run bench -- alternate --help     compare two configurations of a running cluster
 

@@ -7,11 +7,12 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { measureBaseline } from './baseline.mjs';
 import { etcdVersion, goClient } from './cluster/go-programs.mjs';
+import { Unsupported } from './cluster/slow-disk.mjs';
 import { runComparison } from './compare.mjs';
 import { describeMachine } from './machine.mjs';
 import { describeProfiles } from './profile.mjs';
 import { describeResult, hasWrongReads, renderYcsb } from './tables/ycsb.mjs';
-import { SCENARIOS, Unsupported } from './ycsb/scenarios.mjs';
+import { SCENARIOS } from './ycsb/scenarios.mjs';
 
 const ROWS = SCENARIOS.flatMap(({ rows }) => rows);
 const STORES = ['nori', 'previous', 'etcd'];

@@ -72,18 +72,8 @@ func contend(waiters []locker, hold, duration time.Duration) (result turns) {
 	return result
 }
 
-// lockers creates the waiters on first use.
-func lockers(count int, create func(waiter int) locker) func() []locker {
-	return sync.OnceValue(func() (all []locker) {
-		for waiter := range count {
-			all = append(all, create(waiter))
-		}
-		return all
-	})
-}
-
 func noriLockWorkloads(connect func(int) *norikv.Client, callers int) map[string]workload {
-	waiters := lockers(callers, func(waiter int) locker {
+	waiters := perCaller(callers, func(waiter int) locker {
 		client := connect(waiter)
 		return func(ctx context.Context) (uint64, func() error) {
 			lock := must(client.Lock(ctx, lockKey, norikv.LockTTL(lockTTL)))
@@ -101,7 +91,7 @@ func etcdLockWorkloads(clients []*clientv3.Client) map[string]workload {
 	session := func(waiter int) *concurrency.Session {
 		return must(concurrency.NewSession(clients[waiter], concurrency.WithTTL(int(lockTTL.Seconds()))))
 	}
-	inClient := lockers(len(clients), func(waiter int) locker {
+	inClient := perCaller(len(clients), func(waiter int) locker {
 		mutex := concurrency.NewMutex(session(waiter), lockKey)
 		return func(ctx context.Context) (uint64, func() error) {
 			if err := mutex.Lock(ctx); err != nil {
@@ -110,7 +100,7 @@ func etcdLockWorkloads(clients []*clientv3.Client) map[string]workload {
 			return 0, func() error { return mutex.Unlock(ctx) }
 		}
 	})
-	inServer := lockers(len(clients), func(waiter int) locker {
+	inServer := perCaller(len(clients), func(waiter int) locker {
 		service := v3lockpb.NewLockClient(clients[waiter].ActiveConnection())
 		request := &v3lockpb.LockRequest{Name: []byte(lockKey), Lease: int64(session(waiter).Lease())}
 		return func(ctx context.Context) (uint64, func() error) {

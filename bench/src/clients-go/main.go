@@ -8,6 +8,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,6 +64,33 @@ func runCallers(callers int, do operation, next func() (int, bool)) (perSecond f
 	return float64(done.Load()) / time.Since(began).Seconds()
 }
 
+// medianLatency runs one operation at a time, and returns their median duration in milliseconds.
+func medianLatency(do operation, next func() (int, bool)) float64 {
+	var latencies []time.Duration
+	runCallers(1, func(ctx context.Context, caller int, key string) error {
+		began := time.Now()
+		err := do(ctx, caller, key)
+		latencies = append(latencies, time.Since(began))
+		return err
+	}, next)
+	return medianMs(latencies)
+}
+
+func medianMs(latencies []time.Duration) float64 {
+	slices.Sort(latencies)
+	return latencies[len(latencies)/2].Seconds() * 1000
+}
+
+// perCaller creates something for each caller, on first use.
+func perCaller[T any](count int, create func(caller int) T) func() []T {
+	return sync.OnceValue(func() (all []T) {
+		for caller := range count {
+			all = append(all, create(caller))
+		}
+		return all
+	})
+}
+
 // eachKey returns the indexes below count, once each.
 func eachKey(count int) func() (int, bool) {
 	var taken atomic.Int64
@@ -100,6 +128,8 @@ func main() {
 		switch name {
 		case "load":
 			fmt.Println(runCallers(callers, db.operations["put"], eachKey(keys)))
+		case "put-latency":
+			fmt.Println(medianLatency(db.operations["put"], randomKey))
 		case "key-latency":
 			fmt.Println(eventLatency(db, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) }))
 		case "prefix-latency":

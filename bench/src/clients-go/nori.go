@@ -38,6 +38,11 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 			return err
 		},
 	}
+	separate := perCaller(callers, connect)
+	operations["put-separately"] = func(ctx context.Context, caller int, key string) error {
+		_, err := separate()[caller].Put(ctx, key, value)
+		return err
+	}
 	clientOf := watchClients(connect)
 	watch := func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(int)) {
 		request := norikv.WatchRequest{Keys: []string{key}}

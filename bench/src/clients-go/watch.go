@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"log"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,8 +46,7 @@ func eventLatency(db store, watched string, isPrefix bool, next func() (int, boo
 		}
 		return nil
 	}, next)
-	slices.Sort(latencies)
-	return latencies[len(latencies)/2].Seconds() * 1000
+	return medianMs(latencies)
 }
 
 // eventsPerWatcher runs puts under ten watchers of all keys. The time ends when every watcher has every event.

@@ -9,6 +9,8 @@ const PAUSE_AFTER_ERROR_MS = 10;
 const ATTEMPTS_MAX = 100;
 const TICK_MS = 1;
 const REPORT_MS = 500;
+/** A key that is not written for this long counts as stalled. */
+const STALLED_S = 0.5;
 const STARTED_AT_ONCE = 1024;
 /** Operations are timed from their tick if it is at most this late, otherwise from their scheduled start. */
 const TICK_LATE_MS = 2;
@@ -246,6 +248,7 @@ export const gaps = async (job, write, announce) => {
   const longest = (await Promise.all(job.indexes.map(run))).toSorted((a, b) => a - b);
   return {
     longestGapS: longest.at(-1),
+    stalledShare: longest.filter((gapS) => gapS >= STALLED_S).length / longest.length,
     medianGapS: longest[longest.length >> 1],
     perSecond: (writes * 1000) / job.durationMs,
     failed,

@@ -86,10 +86,10 @@ class NoriCluster {
     return JSON.parse((await this.#get(http, path)).body);
   }
 
-  /** Waits until all nodes are alive and leadership is balanced, so that no rebalancing disturbs the measurement. */
+  /** Waits until all nodes are alive and the leaders are spread or gathered, so that no transfer disturbs the load. */
   async settle() {
     if (this.servers.length === 1) return;
-    await until('leadership is balanced', this.servers, async () => {
+    await until('the leaders have settled', this.servers, async () => {
       const views = await Promise.all(this.https.map((http) => this.#getJson(http, '/meta/cluster')));
       return views.every((view) => {
         const led = ledBy(view);
@@ -98,10 +98,21 @@ class NoriCluster {
           view.nodes.length === this.servers.length &&
           view.nodes.every(({ state }) => state === 'alive') &&
           led.reduce((sum, n) => sum + n, 0) === view.shardCount &&
-          Math.max(...led) - Math.min(...led) <= UNEVEN_MAX
+          (Math.max(...led) - Math.min(...led) <= UNEVEN_MAX || led.includes(view.shardCount))
         );
       });
     });
+  }
+
+  /** Whether one node leads all groups. */
+  async isGathered() {
+    const view = await this.#getJson(this.https[0], '/meta/cluster');
+    return ledBy(view).includes(view.shardCount);
+  }
+
+  /** With `auto`, this takes half a minute after the start, or after the last heavy load. */
+  awaitGathered() {
+    return until('the leaders are gathered', this.servers, () => this.isGathered());
   }
 
   /** Starts a stopped node with its data, on new ports. Resolves when it listens, which is before it has caught up. */
@@ -130,13 +141,16 @@ class NoriCluster {
     return (performance.now() - startMs) / 1000;
   }
 
-  /** Takes `{ key: metric name }`, and returns for each key the sum of its metric over all labels and nodes. */
-  async sumMetrics(names) {
+  /**
+   * Takes `{ key: metric name }`, and returns for each key the sum of its metric over all nodes.
+   * @param labels by key, the labels of the only series to count
+   */
+  async sumMetrics(names, labels = {}) {
     const pages = await Promise.all(this.https.map((http) => this.#get(http, '/metrics')));
     const text = pages.map(({ body }) => body).join('\n');
-    const sumOf = (name) =>
-      [...text.matchAll(new RegExp(`^${name}(?:{.*})? (\\S+)`, 'gm'))].reduce((sum, [, n]) => sum + Number(n), 0);
-    return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name)]));
+    const sumOf = (name, only = '.*') =>
+      [...text.matchAll(new RegExp(`^${name}(?:{${only}})? (\\S+)`, 'gm'))].reduce((sum, [, n]) => sum + Number(n), 0);
+    return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name, labels[key])]));
   }
 
   /** How many shards each node holds a replica of. */

@@ -1,8 +1,7 @@
 // The load generators in Go and Java. Their arguments are ENDPOINTS CALLERS KEYS VALUE_BYTES, and for etcd the number
 // of its clients. Each input line `put MS` or `get MS` runs a closed loop for that time, and `load 0` (Go only) writes
 // every key. The generator then prints the operations per second. It exits if an operation fails. The Go generator
-// also runs `txn MS` and `increment MS`, and the workloads of watch.go, expiry.go and locks.go in ../clients-go. Some
-// of those print a JSON object.
+// also runs the other operations and workloads of ../clients-go. Some of those print a latency or a JSON object.
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { goSdkClient } from '../cluster/go-programs.mjs';

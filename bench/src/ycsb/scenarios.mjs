@@ -1,13 +1,10 @@
 // The scenarios of the `ycsb` table. Each starts its own servers and calls `report(row, result)` for every job.
-import { execFileSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { slowDiskEnv } from '../cluster/slow-disk.mjs';
 import { flushNode } from '../node-process.mjs';
-import { temporaryPath } from '../storage/children.mjs';
 import { pairedLoad } from './paired-load.mjs';
 import { withSession } from './session.mjs';
 import { SCAN_CALLERS, WORKLOADS } from './workloads.mjs';
 
-const SHIM_SOURCE = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
 const SLOW_DISK = { records: 200_000, quickRecords: 50_000, cacheMb: 4, callers: 64, delayMs: 1 };
 
 /** The record counts of the `scan-small`, `long-scan` and `large` rows. */
@@ -69,24 +66,9 @@ const threeNodes = (store, plan, report, say, results) =>
     }
   });
 
-/** A scenario that this machine cannot run. It leaves its rows empty without failing the run. */
-export class Unsupported extends Error {}
-
-const compileShim = () => {
-  if (process.platform !== 'linux') throw new Unsupported('delaying reads with LD_PRELOAD needs Linux');
-  const library = `${temporaryPath('slow-disk')}.so`;
-  try {
-    execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', library, SHIM_SOURCE, '-ldl'], { stdio: 'pipe' });
-  } catch (error) {
-    throw error.code === 'ENOENT' ? new Unsupported('delaying reads needs a C compiler (cc)') : error;
-  }
-  return library;
-};
-
 /** Uniform gets on one node whose cache holds almost nothing, and whose disk reads are delayed. */
 const slowDisk = async (store, plan, report) => {
-  // Reads through io_uring would bypass the library.
-  const env = { LD_PRELOAD: compileShim(), UV_USE_IO_URING: '0' };
+  const env = slowDiskEnv('reads');
   const flags = { '--block-cache-mb': String(SLOW_DISK.cacheMb) };
   await withSession(store, plan, { nodes: 1, flags, env }, async (session) => {
     await session.load(plan.quick ? SLOW_DISK.quickRecords : SLOW_DISK.records);

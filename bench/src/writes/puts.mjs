@@ -1,5 +1,6 @@
 // Puts at each concurrency: their rate beside etcd and another build, and what each costs the three nodes.
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdVersion } from '../cluster/go-programs.mjs';
 import { openEtcd } from '../cluster/peers.mjs';
 import { slowDiskEnv } from '../cluster/slow-disk.mjs';
@@ -24,6 +25,8 @@ const LOADS = [
 ];
 const TARGETS = { 1: [0.9, 0.5], 16: [2, 3], 64: [2.5, 5], 512: [3, 8] };
 const COUNTERS = { puts: 'kv_requests_total', frames: 'raft_frames_total', syncs: 'wal_fsync_duration_seconds_count' };
+/** Nodes update their frame counters once a second. A cost therefore includes that much idling, with its heartbeats. */
+const COUNTER_DELAY_MS = 1100;
 const LABELS = { puts: 'operation="put",status="OK"', frames: 'result="sent"' };
 
 /** @type {(cluster: any) => Promise<Record<string, number>>} */
@@ -34,8 +37,10 @@ const totalsOf = async (cluster) => ({
 
 /** @type {(cluster: any, generator: any, operation: string, ms: number) => Promise<Record<string, number>>} */
 const costOf = async (cluster, generator, operation, ms) => {
+  await sleep(COUNTER_DELAY_MS);
   const before = await totalsOf(cluster);
   const rate = await generator.run(operation, ms);
+  await sleep(COUNTER_DELAY_MS);
   const after = await totalsOf(cluster);
   const perPut = (name) => (after[name] - before[name]) / (after.puts - before.puts);
   return { rate, frames: perPut('frames'), syncs: perPut('syncs'), cpuMicros: perPut('cpuMicros') };

@@ -9,7 +9,7 @@ export type LogFormat = 'auto' | 'json' | 'text';
 /** `norikv`: only the current metric names. `all`: also their legacy aliases. */
 export type MetricNames = 'all' | 'norikv';
 
-/** `batch` and `always` acknowledge a write after fsync; `batch` shares one fsync among writes. `os` does not wait. */
+/** `batch` and `always` both acknowledge after an fsync that concurrent writes share. `os` does not wait. */
 export type FsyncPolicy = 'batch' | 'always' | 'os';
 
 /**

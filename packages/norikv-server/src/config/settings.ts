@@ -239,7 +239,7 @@ export const SETTINGS: readonly Setting[] = [
     default: 'batch',
     placeholder: 'POLICY',
     description:
-      'Durability of writes: batch and always acknowledge after fsync (batch shares one fsync among writes), ' +
+      'Durability of writes: batch and its synonym always acknowledge after an fsync that concurrent writes share, ' +
       'os before it',
   },
   {

@@ -106,7 +106,8 @@ export const openStore = async (
     segmentBytesMax: settings.logSegmentBytes,
     pinnedBytesMax: LOG_BYTES_MAX,
     historyBytes: settings.historyBytes ?? 0,
-    durability: settings.fsync === 'always' ? 'sync' : settings.fsync,
+    // A Ready cycle has already merged the groups' writes, so nori-wal's `batch` would only delay them.
+    durability: settings.fsync === 'os' ? 'os' : 'sync',
     lock: false,
   });
   const ballast = await Ballast.open({ path: settings.ballastPath, bytes: settings.ballastBytes, fs, clock });

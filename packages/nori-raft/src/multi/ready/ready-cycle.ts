@@ -118,7 +118,14 @@ export class ReadyScheduler {
 
   readonly #scheduled = (): void => {
     this.#isScheduled = false;
+    const wasWriting = this.#log.isWriting;
     this.#runCycle();
+    // A storage may start the write in a microtask. The leader waits for that write, but not for the background work.
+    if (!wasWriting && this.#log.isWriting) void Promise.resolve().then(this.#runBackground);
+    else this.#runBackground();
+  };
+
+  readonly #runBackground = (): void => {
     this.#followers.run();
     this.#compacting.run();
     if (!this.#followers.isEmpty || !this.#compacting.isEmpty) this.schedule();

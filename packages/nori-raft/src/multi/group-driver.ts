@@ -142,6 +142,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.#core.appliedIndex;
   }
 
+  get config(): ConfState {
+    return this.#core.config;
+  }
+
   get applyState(): ApplyState {
     return this.applyControl.state;
   }

@@ -102,6 +102,8 @@ export interface RaftGroup<Result = unknown> {
   readonly leader: number;
   readonly leaderNode: NodeId | undefined;
   readonly appliedIndex: number;
+  /** The same as `status().config`, without waking a quiesced group. */
+  readonly config: ConfState;
   readonly applyState: ApplyState;
   readonly history: GroupHistory;
   /**

@@ -42,11 +42,12 @@ test('quiesced groups continue their rounds, and keep their leaders and leases',
   await c.close();
 });
 
-test('quiesced cores are not woken while heartbeats arrive', async () => {
+test('quiesced cores are not woken by heartbeats, nor by a look at their configuration', async () => {
   const c = await quiesced();
   await c.run(2000);
   const woken = [vi.spyOn(RaftCore.prototype, 'resumeLeader'), vi.spyOn(RaftCore.prototype, 'resumeFollower')];
   await c.run(30_000);
+  for (const node of c.nodes) for (const g of groups) expect(node.group(g).config.voters).toHaveLength(3);
   for (const spy of woken) expect(spy).not.toHaveBeenCalled();
   vi.restoreAllMocks();
   await c.close();

@@ -31,7 +31,7 @@ export class RaftGroupControl implements GroupControl {
   }
 
   get config(): GroupConfig {
-    return this.group.status().config;
+    return this.group.config;
   }
 
   isCaughtUp(replicaId: number): boolean {

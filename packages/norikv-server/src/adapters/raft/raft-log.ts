@@ -215,7 +215,7 @@ export class RaftLog implements ReplicatedLog {
   #isOnlyVoter(group: GroupId): boolean {
     const replica = this.#multi.group(group);
     if (replica === undefined) return false;
-    const { voters, votersOutgoing } = replica.status().config;
+    const { voters, votersOutgoing } = replica.config;
     return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === replica.replicaId;
   }
 
@@ -567,7 +567,7 @@ export class RaftLog implements ReplicatedLog {
  * Whether a replica still waits to be added to its group, so that its lack of a leader says nothing about the group. A
  * message to the node's predecessor can create it long before that.
  */
-const isOutsider = (replica: RaftGroup): boolean => replica.leader === 0 && replica.status().config.voters.length === 0;
+const isOutsider = (replica: RaftGroup): boolean => replica.leader === 0 && replica.config.voters.length === 0;
 
 function* branded<T extends { readonly groupId: number }>(
   stored: Iterable<T>,

@@ -179,8 +179,8 @@ const measurements = [
       {
         what: 'idle with all 1,024 shards, CPU per node',
         figure: 'cpuPercent',
-        floor: 1.5,
-        goal: 0.5,
+        floor: { times: 1, of: 'etcd' },
+        goal: { times: 0.5, of: 'etcd' },
         format: percent,
       },
       { what: '… resident memory per node', figure: 'residentMib', floor: 350, goal: 200, format: mebibytes },

@@ -45,6 +45,12 @@ export const takeText =
     );
   };
 
+/** For commands that take one `--prefix`. The parser would keep only the last, and the other keys would be missed. */
+export const takePrefix = (text: string, earlier: string | undefined): string => {
+  if (earlier === undefined || earlier === text) return takeText('--prefix')(text);
+  throw usageFailure('--prefix is given twice; run the command once for each prefix');
+};
+
 export const parseInteger = (option: string, text: string, min: number, max: number): number => {
   const value = /^\d{1,16}$/.test(trimmed(text)) ? Number(trimmed(text)) : Number.NaN;
   if (value >= min && value <= max) return value;

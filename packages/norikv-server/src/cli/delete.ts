@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import type { NoriClient, NoriError } from 'norikv-client';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { asSentence } from '../domain/punctuation.js';
-import { parseVersion, takeText } from './arguments.js';
+import { parseVersion, takePrefix, takeText } from './arguments.js';
 import { isTransient, withRetries } from './bulk.js';
 import { CommandFailure, EXIT, usageFailure } from './failure.js';
 import { keyCell, writeJson, writeResult } from './output.js';
@@ -21,7 +21,7 @@ export const deleteCommand = (): Command =>
     .description('Delete a key (exit code 3 if it does not exist), or all keys with a prefix')
     .argument('[key]', 'key, 1 to 1024 bytes', takeText('key'))
     .option('--if-version <TERM.INDEX>', 'delete only if the key has this version')
-    .option('--prefix <TEXT>', 'delete all keys with this prefix, without confirmation', takeText('--prefix'))
+    .option('--prefix <TEXT>', 'delete all keys with this prefix, without confirmation', takePrefix)
     .option('--all', 'delete all keys, without confirmation')
     .action(async (key: string | undefined, flags: DeleteFlags, command: Command) => {
       const session = sessionOptions(command);

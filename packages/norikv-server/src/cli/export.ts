@@ -1,6 +1,6 @@
 // norikv export: the keys of a cluster or a backup, as JSON Lines on stdout.
 import { Command } from 'commander';
-import { takeText } from './arguments.js';
+import { takePrefix } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { sessionOptions } from './session.js';
 import { parseTempDir } from './transfer/temp-dir.js';
@@ -15,7 +15,7 @@ interface ExportFlags {
 export const exportCommand = (): Command =>
   new Command('export')
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
-    .option('--prefix <TEXT>', 'export only keys with this prefix', takeText('--prefix'))
+    .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
     .option('--from <DEST>', 'read this backup repository instead of the cluster')
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
     .option('--temp-dir <DIR>', "with --from: where to unpack the backup (default: the system's temporary directory)")

@@ -1,6 +1,6 @@
 // norikv import: writes the rows of a JSON Lines file or JSON array.
 import { Command } from 'commander';
-import { parsePath, takeText } from './arguments.js';
+import { parsePath, takePrefix } from './arguments.js';
 import { sessionOptions } from './session.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
@@ -15,7 +15,7 @@ export const importCommand = (): Command =>
   new Command('import')
     .description('Validate a file that `norikv export` has written, and then write its keys')
     .argument('<file>', 'JSON Lines or a JSON array; - for stdin')
-    .option('--prefix <TEXT>', 'import only keys with this prefix', takeText('--prefix'))
+    .option('--prefix <TEXT>', 'import only keys with this prefix', takePrefix)
     .option('--if-absent', 'do not overwrite existing keys')
     .option('--dry-run', 'only validate and count the rows, without contacting a node')
     .option('--temp-dir <DIR>', "where to keep a copy of stdin or a pipe (default: the system's temporary directory)")

@@ -6,7 +6,7 @@ import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
-import { parseInteger, takeText } from './arguments.js';
+import { parseInteger, takePrefix } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
@@ -25,7 +25,7 @@ const PLAIN_CHUNK_BYTES = 64 * 1024;
 export const scanCommand = (): Command =>
   addFreshness(new Command('scan'))
     .description('List keys in byte order, one key<TAB>value per line')
-    .option('--prefix <TEXT>', 'list only keys with this prefix', takeText('--prefix'))
+    .option('--prefix <TEXT>', 'list only keys with this prefix', takePrefix)
     .option('--limit <N>', 'stop after this many keys')
     .option('--reverse', 'descending order')
     .option('--keys-only', 'omit the values')

@@ -65,7 +65,16 @@ test('the embedded example runs on a directory', async () => {
 });
 
 /** The rows of bench/README.md that the README's performance table shows, in the README's order. */
-const HEADLINE_ROWS = ['put-512', 'get-linearizable-512', 'one-put-64', 'one-get-64', 'load', 'get', 'scan'];
+const HEADLINE_ROWS = [
+  'put-512',
+  'get-linearizable-512',
+  'one-put-64',
+  'one-get-64',
+  'load',
+  'get',
+  'scan',
+  'scan-small',
+];
 const RATE = /[\d.]+[kM]?\/s/g;
 
 const readLines = async (file: string): Promise<string[]> => (await readFile(join(root, file), 'utf8')).split('\n');

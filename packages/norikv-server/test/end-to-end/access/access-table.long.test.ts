@@ -27,9 +27,11 @@ const BURST_MAX = 100;
 const ATTEMPTS_MAX = 5;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 
-const METHODS = (Object.values(protocol) as DescService[])
-  .filter((exported) => exported?.kind === 'service' && exported !== protocol.Relay)
-  .flatMap(({ typeName, methods }) => methods.map((method) => ({ name: `${typeName}/${method.name}`, method })));
+const SERVICES = (Object.values(protocol) as DescService[]).filter((exported) => exported?.kind === 'service');
+const PEER_SERVICES = SERVICES.filter(({ typeName }) => typeName.startsWith('peer.'));
+const METHODS = SERVICES.filter((service) => !PEER_SERVICES.includes(service)).flatMap(({ typeName, methods }) =>
+  methods.map((method) => ({ name: `${typeName}/${method.name}`, method })),
+);
 
 const { KEYS_ROUTE, KEY_ROUTE, TXN_ROUTES, WATCH_ROUTE, NODE_ROUTES, EVENTS_ROUTE } = routes;
 const ROUTES = Object.entries({
@@ -142,10 +144,13 @@ test('every method and route is classified', async () => {
   expect(Object.keys(routes).filter((name) => /_ROUTES?$/.test(name))).toHaveLength(6);
 });
 
-test('the client port does not serve the relay between nodes', async () => {
-  for (const method of protocol.Relay.methods) {
-    const relay = createClient(protocol.Relay, places.leader.tls.rpc.transport(GRPC));
-    await expect(relay[method.localName]({}, asRoot())).rejects.toMatchObject({ code: Code.Unimplemented });
+test('the client port does not serve the calls between nodes', async () => {
+  expect(PEER_SERVICES).toEqual(expect.arrayContaining([protocol.Relay, protocol.Placement]));
+  for (const service of PEER_SERVICES) {
+    const client = createClient(service, places.leader.tls.rpc.transport(GRPC));
+    for (const { localName } of service.methods) {
+      await expect(client[localName]({}, asRoot())).rejects.toMatchObject({ code: Code.Unimplemented });
+    }
   }
 });
 

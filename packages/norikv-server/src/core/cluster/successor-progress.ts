@@ -1,4 +1,5 @@
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import { isMainWorker } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import type { GroupControl } from '../../ports/group-control.js';
@@ -17,9 +18,8 @@ export const votesWhereNeeded = (
   if (own === undefined) return false;
   const votersOf = (group: GroupId): readonly number[] => controlOf(group)?.config.voters ?? [];
   const metaVoting = [...state.nodes.values()].filter(({ number }) => votersOf(META_GROUP).includes(number));
-  if (!metaVoting.includes(own) && metaVoting.length < metaVoters(state.nodes.size - state.leavingNodes.size)) {
-    return false;
-  }
+  const mayBeNeeded = isMainWorker(nodeId) && !metaVoting.includes(own);
+  if (mayBeNeeded && metaVoting.length < metaVoters(state.stayingHosts())) return false;
   return [...state.groupIds()].every((group) => {
     const { replicas } = state.descriptorOf(group)!;
     const replica = replicas.find((each) => each.nodeId === nodeId);

@@ -1,8 +1,10 @@
 import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
+import { countHosts, sharingHosts } from '../../domain/cluster/hosts.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
 import {
+  hasSurplus,
   type LeaderGoal,
   type NodeAvailability,
   planChanges,
@@ -75,6 +77,7 @@ export interface PlacementReconcilerDependencies
  * - The meta state and the Raft configuration are the only record of a move, so any new leader can continue it.
  * - A replica is deleted only after it has left both the Raft configuration and the meta state.
  * - A leader whose own replica is damaged keeps the surplus replica, which may be the only intact one.
+ * - No host gets two voters of a group, unless the group has no replica elsewhere.
  * - Replica ids only grow and are never reused, so a lagging meta state cannot mistake a new replica for a removed one.
  */
 export class PlacementReconciler extends PeriodicTask {
@@ -219,11 +222,12 @@ export class PlacementReconciler extends PeriodicTask {
     return isSettled;
   }
 
-  /** The replica to remove from a group, if it has more than the replication factor. */
+  /** The replica to remove from a group, if it has one too many. */
   #surplus(group: GroupId): GroupReplica | undefined {
     const state = this.#deps.state();
     const descriptor = state.descriptorOf(group)!;
-    if (descriptor.replicas.length <= state.settings!.replicationFactor) return undefined;
+    const members = descriptor.replicas.map(({ nodeId }) => nodeId);
+    if (!hasSurplus(members, state.settings!.replicationFactor)) return undefined;
     if (this.#surpluses?.epoch !== state.epoch) {
       this.#surpluses = { epoch: state.epoch, byGroupIndex: surplusReplicas(state, this.#availabilityOf) };
     }
@@ -290,6 +294,7 @@ export class PlacementReconciler extends PeriodicTask {
     const newLearners = replicas.filter((replica) => learners.includes(replica.replicaId) && !isSurplus(replica));
     if (!newLearners.every(({ replicaId }) => control.isCaughtUp(replicaId))) return;
     if (surplus === undefined) return control.add(idsOf(newLearners), 'voter');
+    const nodeIds = replicas.map(({ nodeId }) => nodeId);
     const [next] = newLearners;
     if (surplus.nodeId !== this.#deps.directory.nodeId) {
       if (control.isDamaged && !this.#isWrittenOff(surplus.nodeId)) return;
@@ -303,8 +308,8 @@ export class PlacementReconciler extends PeriodicTask {
       (replica) => voters.includes(replica.replicaId) && !isSurplus(replica) && control.isCaughtUp(replica.replicaId),
     );
     // If no voter accepts, promote the learners so that one of them can.
-    if (!control.transferLeadership(idsOf(successors)) && newLearners.length > 0)
-      await control.add(idsOf(newLearners), 'voter');
+    const mayPromote = newLearners.length > 0 && (sharingHosts(nodeIds).length === 0 || countHosts(nodeIds) === 1);
+    if (!control.transferLeadership(idsOf(successors)) && mayPromote) await control.add(idsOf(newLearners), 'voter');
   }
 
   /** Whether the operator has decommissioned a node that is down, and so accepts the loss of its data. */

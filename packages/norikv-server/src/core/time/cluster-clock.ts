@@ -1,4 +1,5 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import { countHosts, hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
 import type { ClockReading } from '../../domain/peer-calls/clock-reading.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
@@ -47,7 +48,7 @@ export interface ClusterClockOptions {
  * - The held time moves only by readings of one round, during which the local wall clock did not jump.
  * - The time is unconfirmed from a start or a jump until a round picks one. A jump cannot be told from a suspended
  *   machine, whose monotonic clock has paused, so the held time is only a lower bound meanwhile.
- * - The only member of a cluster trusts its wall clock.
+ * - A host has one vote, because its workers share a clock. The only host of a cluster trusts its wall clock.
  */
 export class ClusterClock implements ClusterTime {
   readonly #options: ClusterClockOptions;
@@ -136,7 +137,7 @@ export class ClusterClock implements ClusterTime {
 
   /** A node that was the only member stops trusting its own clock as soon as another one has joined. */
   onMembersChanged(): void {
-    if (this.#trustsOwnClock && this.#options.members().length > 1) void this.synchronize();
+    if (this.#trustsOwnClock && countHosts(this.#options.members()) > 1) void this.synchronize();
   }
 
   close(): void {
@@ -148,11 +149,12 @@ export class ClusterClock implements ClusterTime {
   async #compare(): Promise<void> {
     const { maxSkewMs } = this.#options;
     const members = this.#options.members();
+    const hosts = countHosts(members);
     const calls = this.#options.calls();
     const reachable = calls?.reachable() ?? [];
     if (calls !== undefined && !members.includes(this.#options.nodeId)) return;
     const beganMs = this.#wallOffsetMs();
-    if (calls === undefined || members.length === 1) {
+    if (calls === undefined || hosts === 1) {
       this.#trustsOwnClock = true;
       this.#hold(beganMs, undefined);
       return;
@@ -160,8 +162,9 @@ export class ClusterClock implements ClusterTime {
     if (this.#trustsOwnClock) this.#hold(beganMs, undefined);
     this.#trustsOwnClock = false;
     const majorityOf = (peers: readonly PeerClock[]): number | undefined =>
-      majorityTime(beganMs, peers, members.length, maxSkewMs);
-    const voters = reachable.filter((nodeId) => members.includes(nodeId));
+      majorityTime(beganMs, peers, hosts, maxSkewMs);
+    const ownHost = hostOf(this.#options.nodeId);
+    const voters = reachable.filter((nodeId) => members.includes(nodeId) && isMainWorker(nodeId) && nodeId !== ownHost);
     const peers = await this.#read(calls, voters, (read) => majorityOf(read) !== undefined);
     if (!this.#isNear(this.#wallOffsetMs(), beganMs)) return;
     const agreedMs = majorityOf(peers);
@@ -170,7 +173,7 @@ export class ClusterClock implements ClusterTime {
       return;
     }
     const own = { wallMs: beganMs, heldMs: this.#heldMs, hasJumped: !this.isConfirmed() };
-    const fallbackMs = fallbackTime(own, peers, members.length);
+    const fallbackMs = fallbackTime(own, peers, hosts);
     const dispute = peers.find((peer) => !this.#isNear(peer.confirmedMs ?? peer.wallMs, beganMs));
     if (fallbackMs === undefined) this.#dispute = dispute;
     else this.#hold(fallbackMs, dispute);

@@ -5,6 +5,7 @@ import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
+import { countHosts, hostOf, isMainWorker, onHostOf } from './hosts.js';
 import { isApplicant, logOf, mayFollow, successorNumber, withSuccessorNumber } from './incarnation.js';
 import { initialLayout } from './layout.js';
 import {
@@ -112,6 +113,11 @@ export class MetaState {
   /** The nodes that are being decommissioned. */
   get leavingNodes(): ReadonlySet<string> {
     return this.#leaving;
+  }
+
+  /** The number of hosts with a member that is not being decommissioned, nor in `without`. */
+  stayingHosts(without: readonly string[] = []): number {
+    return countHosts([...this.#nodes.keys()].filter((id) => !this.#leaving.has(id) && !without.includes(id)));
   }
 
   /** A member's zone. Empty if it has none. */
@@ -249,9 +255,19 @@ export class MetaState {
     if (known !== undefined) return known.incarnation === '' ? otherLog(node.id) : this.#register(node, index);
     if (this.#removed.has(node.id)) return this.#unknownNode(node.id);
     if (levelOf(node.version) < this.level) return tooOld(node);
+    const orphan = this.#orphanRefusal(node.id);
+    if (orphan !== undefined) return orphan;
     this.#setNode({ ...node, number: this.#nextNumber++ });
     this.#epoch = index;
     return DONE;
+  }
+
+  /** A further worker is a member only while its main worker is, which represents the host in every majority. */
+  #orphanRefusal(id: string): MetaResult | undefined {
+    const host = hostOf(id);
+    if (host === id) return undefined;
+    if (!this.#nodes.has(host)) return this.#unknownNode(host);
+    return this.#leaving.has(host) ? refuse('NODE_BUSY', `Node ${host} is being decommissioned.`) : undefined;
   }
 
   /** The former member's replicas leave the placement at once. Their groups' leaders then remove them as strays. */
@@ -268,6 +284,8 @@ export class MetaState {
     if ([...this.#nodes.values()].some((other) => other.id !== id && levelOfNode(other) < TOPOLOGY_LEVEL)) {
       return refuse('TOO_OLD', 'A node does not support reused node IDs. Upgrade it first.');
     }
+    const orphan = this.#orphanRefusal(id);
+    if (orphan !== undefined) return orphan;
     const sole = this.#groups.findIndex(({ replicas }) => replicas.every(({ nodeId }) => nodeId === id));
     if (sole >= 0) return refuse('NODE_BUSY', `Node ${id} has the only replica of Raft group ${groupIdAt(sole)}.`);
     const { replicationFactor } = this.#settings!;
@@ -324,6 +342,9 @@ export class MetaState {
     if (!this.#leaving.has(id)) return refuse('NODE_BUSY', `Node ${id} is not being decommissioned.`);
     const busy = this.#groups.findIndex(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
     if (busy >= 0) return refuse('NODE_BUSY', `Node ${id} still has a replica of Raft group ${groupIdAt(busy)}.`);
+    if (isMainWorker(id) && onHostOf(id, this.#nodes.keys()).length > 1) {
+      return refuse('NODE_BUSY', `Node ${id} still has other workers.`);
+    }
     this.#nodes.delete(id);
     this.#zones?.delete(id);
     this.#supportedLevel = undefined;
@@ -341,8 +362,9 @@ export class MetaState {
     }
     if (this.#leaving.has(id) === isLeaving) return DONE;
     const { replicationFactor } = this.#settings!;
-    if (isLeaving && this.#nodes.size - this.#leaving.size <= replicationFactor) {
-      const staying = this.#nodes.size - this.#leaving.size - 1;
+    const members = isMainWorker(id) ? onHostOf(id, this.#nodes.keys()) : [id];
+    const staying = this.stayingHosts(members);
+    if (isLeaving && staying < replicationFactor) {
       return refuse(
         'TOO_FEW_NODES',
         `Node ${id} cannot be decommissioned: the node count would fall to ${staying}, ` +
@@ -350,8 +372,12 @@ export class MetaState {
           `If its disk is lost, start ${id} with an empty data directory instead.`,
       );
     }
-    if (isLeaving) this.#leaving.add(id);
-    else this.#leaving.delete(id);
+    const orphan = isLeaving ? undefined : this.#orphanRefusal(id);
+    if (orphan !== undefined) return orphan;
+    for (const member of members) {
+      if (isLeaving) this.#leaving.add(member);
+      else this.#leaving.delete(member);
+    }
     this.#epoch = index;
     return DONE;
   }
@@ -359,7 +385,7 @@ export class MetaState {
   #replicate(replicationFactor: number, index: number): MetaResult {
     const settings = this.#settings!;
     if (replicationFactor <= settings.replicationFactor) return DONE;
-    const staying = this.#nodes.size - this.#leaving.size;
+    const staying = this.stayingHosts();
     if (replicationFactor > staying) {
       return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${staying} nodes.`);
     }
@@ -375,6 +401,10 @@ export class MetaState {
     // A retried command changes nothing.
     if (descriptor.replicas.some((replica) => replica.nodeId === nodeId)) return DONE;
     const replicas = [...descriptor.replicas, { replicaId: descriptor.nextReplicaId, nodeId }];
+    // One configuration change replaces one replica, so a second such move would leave two voters on a host.
+    if (replicas.length - countHosts(replicas.map((replica) => replica.nodeId)) > 1) {
+      return refuse('NODE_BUSY', `Raft group ${groupIdAt(groupIndex)} is already moving between two workers.`);
+    }
     this.#groups[groupIndex] = { ...descriptor, replicas, nextReplicaId: descriptor.nextReplicaId + 1 };
     this.#epoch = index;
     return DONE;
@@ -544,7 +574,8 @@ const withNewReplica = (descriptor: GroupDescriptor, nodeId: string, replication
   const others = replicas.filter((replica) => replica.nodeId !== nodeId);
   if (others.length === replicas.length) return descriptor;
   // A group that is being moved has enough replicas without it.
-  if (others.length >= replicationFactor) return { ...descriptor, replicas: others };
+  if (countHosts(others.map((replica) => replica.nodeId)) >= replicationFactor)
+    return { ...descriptor, replicas: others };
   return {
     ...descriptor,
     replicas: [...others, { replicaId: nextReplicaId, nodeId }],

@@ -1,4 +1,5 @@
 // Chooses the voters of the meta group, one change at a time. `MetaReconciler` carries the changes out.
+import { isMainWorker } from './hosts.js';
 import { countInZone, inFullestZones, inSparsestZones, spreadGain, type ZoneOf } from './zones.js';
 
 /** The number of meta voters for a cluster size. Two nodes get one: two voters could not survive either failure. */
@@ -23,14 +24,16 @@ export interface VoterChange {
 }
 
 /**
- * The next change, or undefined if none is needed or it must wait. In order:
+ * The next change, or undefined if none is needed or it must wait. Only main workers vote, so that a majority of the
+ * voters is one of hosts. In order:
  *
  * 1. Promote a learner while there are too few voters. Those that are leaving or lost do not count.
  * 2. Demote a voter that is leaving, or one too many.
  * 3. Promote a learner that improves the spread over zones. Step 2 then completes the swap.
  */
 export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
-  const { leader, voters, staying, zoneOf, isAlive, isLost, isCaughtUp } = facts;
+  const { leader, voters, zoneOf, isAlive, isLost, isCaughtUp } = facts;
+  const staying = facts.staying.filter(isMainWorker);
   const hasZones = staying.every((id) => zoneOf(id) !== '' || isLost(id));
   const wanted = hasZones ? votersForZones(staying, zoneOf) : metaVoters(staying.length);
   const voting = staying.filter((id) => voters.includes(id) && !isLost(id));

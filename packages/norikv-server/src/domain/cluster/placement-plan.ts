@@ -3,9 +3,12 @@
 //
 // The goals, in order: full replication on nodes that stay, each group in as many zones as possible, even replica
 // counts, and the leaders' placement. No move for one goal worsens an earlier one, so the plan cannot oscillate.
+//
+// A group gets a second replica on one host (hosts.ts) only to replace the first.
 
 import { addCount, balanceFully, balancingBatch, countHeld } from './balance.js';
 import { REPLICATION_FACTOR } from './groups.js';
+import { countHosts, hostOf, isMainWorker, onHostOf, sharingHosts, workerNumberOf } from './hosts.js';
 import { gatherLeaders, spreadLeaders } from './leader-plan.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupReplica, MetaState } from './meta-state.js';
@@ -35,6 +38,10 @@ const layoutOf = ({ groups }: MetaState): string[][] => groups.map(({ replicas }
 
 const nodesOf = (replicas: readonly GroupReplica[]): string[] => replicas.map(({ nodeId }) => nodeId);
 
+/** Whether a group with replicas on these nodes is moving, and will lose one of them. */
+export const hasSurplus = (members: readonly string[], replicationFactor: number): boolean =>
+  members.length > replicationFactor || countHosts(members) < members.length;
+
 /**
  * By group index: the replica to remove from each group that has one too many.
  *
@@ -45,7 +52,7 @@ const nodesOf = (replicas: readonly GroupReplica[]): string[] => replicas.map(({
 export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf): Map<number, GroupReplica> => {
   const zoneOf: ZoneOf = (id) => state.zoneOf(id);
   const moving = [...state.groups.entries()]
-    .filter(([, { replicas }]) => replicas.length > state.settings!.replicationFactor)
+    .filter(([, { replicas }]) => hasSurplus(nodesOf(replicas), state.settings!.replicationFactor))
     .map(([groupIndex, { replicas }]) => ({ groupIndex, candidates: removable(replicas, availabilityOf, zoneOf) }));
   // A removal lowers a load, so removals are balanced against the negated loads.
   const counts = new Map(Array.from(replicaLoads(state), ([id, load]) => [id, -load]));
@@ -63,15 +70,17 @@ export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf
 /**
  * The nodes that may lose their replica: those that are `gone`, else `leaving`, else `down`, else all, and among them
  * those in the fullest zones. The last two rules skip the youngest replica, which the move has just added and which may
- * be a voter by now.
+ * be a voter by now. Of two replicas on one host, one goes before any other, even before one that is `gone`.
  *
  * The meta leader and the group's leader measure downtime separately, so a node that is only `down` here is probably
  * the one that the meta leader is replacing.
  */
 const removable = (replicas: readonly GroupReplica[], availabilityOf: AvailabilityOf, zoneOf: ZoneOf): string[] => {
-  const youngest = Math.max(...replicas.map(({ replicaId }) => replicaId));
+  const sharing = sharingHosts(nodesOf(replicas));
+  const candidates = sharing.length > 0 ? replicas.filter(({ nodeId }) => sharing.includes(nodeId)) : replicas;
+  const youngest = Math.max(...candidates.map(({ replicaId }) => replicaId));
   const ranks = { gone: 0, leaving: 1, down: 2, up: 3 };
-  const first = lowest(replicas, ({ replicaId, nodeId }) => {
+  const first = lowest(candidates, ({ replicaId, nodeId }) => {
     const rank = ranks[availabilityOf(nodeId)];
     return replicaId === youngest && rank >= ranks.down ? Number.POSITIVE_INFINITY : rank;
   });
@@ -108,7 +117,9 @@ export const planChanges = (
   const up = nodesThat((availability) => availability === 'up');
   const urgent = leaders.type === 'spread' && leaders.isUrgent ? spreadLeaders(state, up, concurrentMovesMax) : [];
   if (urgent.length > 0) return urgent;
-  const drained = [...state.leavingNodes].filter((id) => loads.get(id) === 0);
+  const drained = [...state.leavingNodes].filter(
+    (id) => loads.get(id) === 0 && (!isMainWorker(id) || onHostOf(id, state.nodes.keys()).length === 1),
+  );
   if (drained.length > 0) return drained.map((id) => ({ type: 'remove-node', id }));
   const absent = nodesThat(
     (availability, replicas) => (availability === 'down' || availability === 'gone') && replicas > 0,
@@ -116,28 +127,35 @@ export const planChanges = (
   /** A group without a quorum cannot change its configuration. */
   const hasQuorum = (members: readonly string[]) =>
     replicationFactor - members.filter((id) => absent.includes(id)).length > replicationFactor / 2;
-  const moving = layout.filter((members) => members.length > replicationFactor && hasQuorum(members));
+  const moving = layout.filter((members) => hasSurplus(members, replicationFactor) && hasQuorum(members));
   const room = concurrentMovesMax - moving.length;
-  if (room <= 0 || !isOneFailure(state, absent) || up.length < replicationFactor) return [];
+  if (room <= 0 || !isOneFailure(state, absent) || countHosts(up) < replicationFactor) return [];
   const plan: Plan = { layout, up, loads, room, zoneOf: (id) => state.zoneOf(id) };
   /** Adds a replica elsewhere for each replica of a node, except in groups that are already moving. */
   const replace = (id: string) =>
-    addReplicas(plan, (members) =>
-      members.includes(id) && members.length <= replicationFactor && hasQuorum(members) ? 1 : 0,
+    addReplicas(
+      plan,
+      (members) => (members.includes(id) && !hasSurplus(members, replicationFactor) && hasQuorum(members) ? 1 : 0),
+      // A group that lacks a replica must get it on a new host.
+      (members) => (members.length === replicationFactor ? id : undefined),
     );
   if (absent.length > 0) {
     if (absent.some((id) => availabilityOf(id) !== 'gone')) return [];
     return absent.map(replace).find((commands) => commands.length > 0) ?? [];
   }
-  if (replicationFactor < REPLICATION_FACTOR && up.length >= REPLICATION_FACTOR) {
+  if (replicationFactor < REPLICATION_FACTOR && countHosts(up) >= REPLICATION_FACTOR) {
     return [{ type: 'replicate', replicationFactor: REPLICATION_FACTOR }];
   }
-  const more = addReplicas(plan, (members) => replicationFactor - members.length);
+  const more = addReplicas(plan, (members) =>
+    hasSurplus(members, replicationFactor) ? 0 : replicationFactor - members.length,
+  );
   if (more.length > 0) return more;
   const [leaving] = nodesThat((availability, replicas) => availability === 'leaving' && replicas > 0);
   if (leaving !== undefined) return replace(leaving);
-  // Moves in progress will change the counts, and an unreplicated cluster gains nothing from rebalancing.
-  if (moving.length > 0 || replicationFactor < 2) return [];
+  // Moves in progress will change the counts.
+  if (moving.length > 0) return [];
+  // Moving an only replica to another host would make the data depend on one more machine.
+  if (replicationFactor < 2) return balanceWorkers(plan);
   const spreading = spreadReplicas(plan);
   if (spreading.length > 0) return spreading;
   const balancing = balanceReplicas(plan);
@@ -146,22 +164,28 @@ export const planChanges = (
 };
 
 /**
- * Whether the absent nodes may be replaced: there is at most one, or they share a zone, or all are decommissioned. Any
- * other set of nodes suggests a wider fault, in which a change might discard the replica that would have saved a group.
+ * Whether the absent nodes may be replaced: they share a host or a zone, or all are decommissioned. Any other set of
+ * nodes suggests a wider fault, in which a change might discard the replica that would have saved a group.
  */
 const isOneFailure = (state: MetaState, absent: readonly string[]): boolean => {
   const zones = new Set(absent.map((id) => state.zoneOf(id)));
-  return absent.length <= 1 || (zones.size === 1 && !zones.has('')) || absent.every((id) => state.leavingNodes.has(id));
+  if (countHosts(absent) <= 1 || (zones.size === 1 && !zones.has(''))) return true;
+  return absent.every((id) => state.leavingNodes.has(id));
 };
 
-/** Adds `lacking` replicas to each group. */
-const addReplicas = (plan: Plan, lacking: (members: readonly string[]) => number): MetaCommand[] => {
+/** Adds `lacking` replicas to each group. @param replaced the member whose host may get the new replica */
+const addReplicas = (
+  plan: Plan,
+  lacking: (members: readonly string[]) => number,
+  replaced?: (members: readonly string[]) => string | undefined,
+): MetaCommand[] => {
   const commands: MetaCommand[] = [];
   for (const [groupIndex, members] of plan.layout.entries()) {
     if (commands.length >= plan.room) break;
     const staying = members.filter((id) => plan.up.includes(id));
+    const others = members.filter((id) => !staying.includes(id) && id !== replaced?.(members));
     for (let left = lacking(members); left > 0; left--) {
-      const nodeId = bestTarget(plan, staying);
+      const nodeId = bestTarget(plan, staying, others);
       if (nodeId === undefined) break;
       staying.push(nodeId);
       commands.push({ type: 'add-replica', groupIndex, nodeId });
@@ -171,9 +195,17 @@ const addReplicas = (plan: Plan, lacking: (members: readonly string[]) => number
   return commands;
 };
 
-/** The node for a group's next replica: the least loaded one in the zones with the fewest of `members`. */
-const bestTarget = ({ up, zoneOf, loads }: Plan, members: readonly string[]): string | undefined => {
-  const free = up.filter((id) => !members.includes(id));
+/**
+ * The node for a group's next replica: the least loaded one in the zones with the fewest of `members`. It is on none of
+ * their hosts, nor on those of `avoided`.
+ */
+const bestTarget = (
+  { up, zoneOf, loads }: Plan,
+  members: readonly string[],
+  avoided: readonly string[] = [],
+): string | undefined => {
+  const taken = [...members, ...avoided].map(hostOf);
+  const free = up.filter((id) => !taken.includes(hostOf(id)));
   return least(inSparsestZones(free, members, zoneOf), loads);
 };
 
@@ -199,9 +231,41 @@ const spreadReplicas = (plan: Plan): MetaCommand[] => {
 };
 
 /** Evens out the replica counts, by moves that {@link surplusReplicas} can complete. */
-const balanceReplicas = ({ layout, up, zoneOf, room }: Plan): MetaCommand[] => {
+const balanceReplicas = (plan: Plan): MetaCommand[] => {
+  const withinHosts = balanceWorkers(plan);
+  if (withinHosts.length > 0) return withinHosts;
+  return balancingMoves(plan, (members, from, to) => {
+    const [neighbour] = onHostOf(to, members);
+    return neighbour === undefined ? mayGiveWay(members, from, to, plan.zoneOf) : neighbour === from;
+  });
+};
+
+/**
+ * Evens out the workers of each host. Groups with the same replicas share peer frames, so a replica preferably joins
+ * the worker number that its group has on another host. Without such a move, only one host sets an example.
+ */
+const balanceWorkers = (plan: Plan): MetaCommand[] => {
+  const hosts = [...new Set(sharingHosts(plan.up).map(hostOf))];
+  if (hosts.length === 0) return [];
+  const aligning = balancingMoves(
+    plan,
+    (members, from, to) =>
+      hostOf(from) === hostOf(to) && members.some((id) => workerNumberOf(id) === workerNumberOf(to)),
+  );
+  if (aligning.length > 0) return aligning;
+  for (const host of hosts) {
+    const moves = balancingMoves(plan, (_, from, to) => hostOf(from) === host && hostOf(to) === host);
+    if (moves.length > 0) return moves;
+  }
+  return [];
+};
+
+const balancingMoves = (
+  { layout, up, room }: Plan,
+  mayMove: (members: readonly string[], from: string, to: string) => boolean,
+): MetaCommand[] => {
   const holders = layout.map((members) => [...members]);
-  const allows = (groupIndex: number, from: string, to: string) => mayGiveWay(holders[groupIndex]!, from, to, zoneOf);
+  const allows = (groupIndex: number, from: string, to: string) => mayMove(holders[groupIndex]!, from, to);
   const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, room);
   return batch.map(({ groupIndex, to }) => ({ type: 'add-replica', groupIndex, nodeId: to }));
 };

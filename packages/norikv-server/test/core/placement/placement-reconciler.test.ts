@@ -92,6 +92,38 @@ test('does not transfer leadership to a replica that has not caught up', async (
   expect([...heirs]).toEqual([alive!.replicaId, 4]);
 });
 
+test.each([
+  [3, []],
+  [1, ['voter']],
+])(
+  "a leader that cannot hand over promotes its own host's learner only on a single host (%d)",
+  async (hosts, added) => {
+    const cluster = new ZonedCluster(new Array(hosts).fill(''), 1);
+    const { nodeId } = cluster.state.groups[0].replicas[0];
+    cluster.apply({ type: 'join', node: describeNode(`${nodeId}~1`) });
+    cluster.apply({ type: 'add-replica', groupIndex: 0, nodeId: `${nodeId}~1` });
+    const others = cluster.up.filter((id) => id !== nodeId);
+    const peers = others.map((id) => ({ nodeId: id, address: '', state: 'alive', descriptor: new Uint8Array(0) }));
+    const membership = { peers: () => peers, onChange: () => () => {} };
+    const directory = new ClusterDirectory({ nodeId, descriptor: {}, membership });
+    const actions = [];
+    const control = {
+      leads: true,
+      config: { ...votersOnly([1, 2, 3].slice(0, hosts)), learners: [hosts + 1] },
+      isCaughtUp: () => true,
+      transferLeadership: () => void actions.push('transfer'),
+      add: async (_ids, as) => void actions.push(as),
+      setPeer: () => {},
+      prefer: () => {},
+    };
+    const { reconciler } = keeperOf(cluster.state, directory, others, logOf(control));
+    reconciler.wake();
+    await new Promise((resolve) => setImmediate(resolve));
+    reconciler.close();
+    expect(actions).toEqual(['transfer', ...added]);
+  },
+);
+
 test('soon stops expecting a node to lead that gossips but is not connected', async () => {
   const state = new MetaState();
   const settings = { shardCount: 1, groupCount: 1, replicationFactor: 3, protocolVersion: 1 };

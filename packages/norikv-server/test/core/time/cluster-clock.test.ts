@@ -11,11 +11,15 @@ const MAX_SKEW_MS = 2000;
 
 type Release = 'current' | 'reports' | 'oldest';
 
-const clusterOf = (skewsMs: readonly number[], releases: readonly Release[] = [], maxSkewMs = MAX_SKEW_MS) => {
+const clusterOf = (
+  skewsMs: readonly number[],
+  releases: readonly Release[] = [],
+  maxSkewMs = MAX_SKEW_MS,
+  ids = skewsMs.map((_, i) => `n${i + 1}`),
+) => {
   const real = new VirtualClock();
   real.jumpWallTime(10 * YEAR_MS);
   const sleep = (ms: number) => new Promise<void>((resolve) => real.setTimer(ms, resolve));
-  const ids = skewsMs.map((_, i) => `n${i + 1}`);
   const startClock = (at: number): ClusterClock =>
     new ClusterClock({
       nodeId: ids[at]!,
@@ -76,6 +80,21 @@ test.each([YEAR_MS, -YEAR_MS, 5000])('a clock that is off by %d ms at boot is ne
   expect(states()).toEqual(['skewed', 'agreed', 'agreed']);
   expect(nodes[0]!.time.status).toMatchObject({ aheadMs: expect.closeTo(skewMs, -1) });
   expect(errorMs()).toBeLessThan(5);
+});
+
+test('the workers of a host with a wrong clock do not outvote two other hosts', async () => {
+  const ids = ['n1', 'n1~1', 'n1~2', 'n1~3', 'n2', 'n3', 'n3~1'];
+  const { start, states, errorMs } = clusterOf([...new Array(4).fill(YEAR_MS), 0, 0, 0], [], MAX_SKEW_MS, ids);
+  await start();
+  expect(states()).toEqual([...new Array(4).fill('skewed'), 'agreed', 'agreed', 'agreed']);
+  expect(errorMs()).toBeLessThan(5);
+});
+
+test('a worker of the only host trusts its clock while the others are down', async () => {
+  const { nodes, start } = clusterOf([0, 0, 0], [], MAX_SKEW_MS, ['n1', 'n1~1', 'n1~2']);
+  nodes[0]!.isUp = nodes[1]!.isUp = false;
+  await start();
+  expect(nodes[2]!.time.status).toEqual({ state: 'agreed' });
 });
 
 test.each([YEAR_MS, -YEAR_MS])('a jump by %d ms has no effect, not even before the next round', async (jumpMs) => {

@@ -20,6 +20,12 @@ const changes = (staying: readonly string[], voters: readonly string[], facts: P
 const survivesAnyZone = (voters: readonly string[]): boolean =>
   voters.every((lost) => 2 * voters.filter((id) => id[0] !== lost[0]).length > voters.length);
 
+test('only main workers vote, and further workers do not raise the number of voters', () => {
+  const members = ['-1', '-1~1', '-1~2', '-2', '-2~1', '-3'];
+  expect(changes(members, ['-1']).at(-1)).toEqual(['-1', '-2', '-3']);
+  expect(changes(members.slice(0, 5), ['-1'])).toEqual([['-1']]);
+});
+
 test('the voters survive the loss of any zone whenever there are three zones', () => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);

@@ -38,6 +38,10 @@ const REQUIRED = {
   },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
+  workers: {
+    common: [],
+    rare: ['host lost', 'host re-replicated', 'host clock wrong', 'worker added', 'worker removed'],
+  },
   txnMixed: {
     common: ['transaction committed', 'transaction rejected', 'change checked', 'watch resumed'],
     rare: ['transaction unknown', 'initial state checked'],

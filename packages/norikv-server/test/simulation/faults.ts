@@ -12,6 +12,7 @@ import type { Simulation } from './simulation.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
 import { WIPE_FAULTS } from './wiped-disks.js';
 import { DELAY_MAX_MS, HELD_MS_MAX } from './wires.js';
+import { WORKER_FAULTS } from './workers.js';
 import { bootedWithoutAgreement, clockWrong } from './wrong-clocks.js';
 import { zoneLost } from './zones.js';
 
@@ -392,6 +393,7 @@ export const FAULTS = {
   keyFilesTorn,
   ...WIPE_FAULTS,
   zoneLost,
+  ...WORKER_FAULTS,
 } satisfies Record<string, Fault>;
 
 export type FaultName = keyof typeof FAULTS;

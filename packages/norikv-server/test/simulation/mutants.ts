@@ -4,6 +4,7 @@ import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SCAN_MUTANTS } from './scan-mutants.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
 import { TRANSACTION_MUTANTS } from './transaction-mutants.js';
+import { WORKER_MUTANTS } from './worker-mutants.js';
 
 export const WORLD_MUTANTS: readonly WorldMutant[] = [
   mutant(
@@ -329,4 +330,5 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...SELF_REPAIR_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,
+  ...WORKER_MUTANTS,
 ];

@@ -58,6 +58,8 @@ export interface Profile {
   readonly variesScanPeers?: number;
   /** The nodes are in three zones, from the bootstrap on or after a restart. */
   readonly hasZones?: boolean;
+  /** Each of the `nodes` is a host with up to three workers, and the oracle of workers.ts applies. */
+  readonly hasWorkers?: boolean;
   /** Allows the jobs of transactions.ts, and applies its oracles. */
   readonly hasTransactions?: boolean;
   /** The nodes start as a release without transactions or expiry events, and are upgraded during the faults. */
@@ -299,6 +301,18 @@ export const PROFILES = {
     hasZones: true,
   },
   leaders: { nodes: [3, 3, 3, 5], faults: [MIXED, MIXED], callers: EVERYTHING, variesLeaders: true },
+  workers: {
+    nodes: [3, 3, 4, 2],
+    groups: 6,
+    faults: [
+      ['hostLost', 'hostLost', 'hostClockWrong', 'workerAdded', 'workerRemoved'],
+      ['killed', 'powerLost', 'stopped', 'partitioned', 'peersReset', 'jitter', 'slowDisk'],
+    ],
+    replaceAfterMs: 6000,
+    callers: { write: FEW, scanLive: ['forwarded'] },
+    restMs: 400,
+    hasWorkers: true,
+  },
   slowFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'overloaded' },
   returningFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'returning' },
   rebuiltFollower: { faults: [], callers: { write: ['forwarded'] }, scenario: 'rebuilt', replaceAfterMs: 2000 },
@@ -414,11 +428,14 @@ const TXN_ROTATION: readonly ProfileName[] = [
 
 /** The last seeds of each range select the profile of that rotation which varies the leaders' placement. */
 const LEADER_SEEDS = 10_000;
+/** In a range without transactions, so many seeds before those select `workers`. */
+const WORKER_SEEDS = 10_000;
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
+  if (!hasTransactions && offset >= RANGE - LEADER_SEEDS - WORKER_SEEDS) return 'workers';
   return hasTransactions
     ? TXN_ROTATION[offset % TXN_ROTATION.length]!
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;

@@ -8,6 +8,8 @@ const CATCH_UP_MS = 60_000;
 
 export const dataGroups = (sim: Simulation): GroupId[] => Array.from({ length: sim.groups }, (_, i) => groupIdAt(i));
 
+export const hostOf = (nodeId: string): string => nodeId.split('~')[0]!;
+
 export const groupOf = (sim: Simulation, key: string): GroupId => sim.shared.router.groupOf(Buffer.from(key));
 
 /** A key of a group that no caller of the plan uses. */
@@ -40,7 +42,9 @@ const metaProblem = (node: SimulatedNode, state: MetaState): string | undefined 
   const { voters, votersOutgoing, learners } = status.config;
   const numbers = sorted(Array.from(state.nodes.values(), ({ number }) => number));
   const isMember = status.id === state.nodes.get(node.nodeId)?.number;
-  const isComplete = sorted([...voters, ...learners]) === numbers && voters.length >= (state.nodes.size >= 5 ? 5 : 3);
+  const hosts = new Set([...state.nodes.keys()].map(hostOf)).size;
+  const votersMin = hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
+  const isComplete = sorted([...voters, ...learners]) === numbers && voters.length >= votersMin;
   if (isMember && isComplete && votersOutgoing.length === 0) return undefined;
   return `The members are ${numbers}, but meta replica ${status.id} has ${JSON.stringify(status.config)}`;
 };

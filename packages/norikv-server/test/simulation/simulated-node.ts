@@ -85,8 +85,11 @@ export interface SharedState {
   readonly logger?: Logger;
 }
 
+/** Each worker has a host name of its own, which cannot contain the `~` of its ID. `VirtualNet` maps it back. */
+const hostName = (nodeId: string): string => nodeId.replace('~', '_');
+
 /** The node's RPC address. */
-export const clientAddress = (nodeId: string): string => `${nodeId}:${PORTS.rpc}`;
+export const clientAddress = (nodeId: string): string => `${hostName(nodeId)}:${PORTS.rpc}`;
 
 /** `join` lists the initial members for an initial member, and the current members for a later node. */
 const configOf = (
@@ -95,7 +98,7 @@ const configOf = (
 ): NodeConfig => {
   const { nodeId, host, zone, isFounder } = node;
   const others = nodeIds.filter((id) => id !== nodeId);
-  const at = (port: number) => ({ host, port });
+  const at = (port: number) => ({ host: hostName(host), port });
   return {
     nodeId,
     zone,
@@ -107,7 +110,7 @@ const configOf = (
     rpcAdvertise: '',
     peerAdvertise: '',
     httpAdvertise: '',
-    join: (isFounder && founders.length > 1 ? founders : others).map((id) => `${id}:${PORTS.gossip}`),
+    join: (isFounder && founders.length > 1 ? founders : others).map((id) => `${hostName(id)}:${PORTS.gossip}`),
     expect: isFounder ? founders.length : 1,
     insecure: true,
     logLevel: 'silent',

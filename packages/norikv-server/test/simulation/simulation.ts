@@ -29,6 +29,7 @@ import { UserChanges } from './user-changes.js';
 import { VirtualNet } from './virtual-net.js';
 import { useClock } from './virtual-time.js';
 import { Wires } from './wires.js';
+import { checkWorkers, startWorkers } from './workers.js';
 import { checkWrongClocksAreIsolated, setMinorityWrong, writeLongLivedKeys } from './wrong-clocks.js';
 import { addZones, checkZones, setInitialZones } from './zones.js';
 
@@ -248,8 +249,8 @@ export class Simulation {
   }
 
   /** Starts a new node that joins the cluster. */
-  async join(featureLevel?: number): Promise<SimulatedNode> {
-    const node = new SimulatedNode(`n${++this.#joined}`, this.shared, this.rng.fork());
+  async join(featureLevel?: number, nodeId = `n${++this.#joined}`): Promise<SimulatedNode> {
+    const node = new SimulatedNode(nodeId, this.shared, this.rng.fork());
     node.featureLevel = featureLevel ?? node.featureLevel;
     this.log(`${node.nodeId} joins`);
     this.nodes = [...this.nodes, node];
@@ -281,7 +282,7 @@ export class Simulation {
   /** @throws Error that describes the first violation */
   async run(): Promise<void> {
     const { sequences, forMs, seed, callers } = this.#plan;
-    const { hasWrongClocks, hasZones, scenario, variesScanPeers } = this.profile;
+    const { hasWrongClocks, hasZones, hasWorkers, scenario, variesScanPeers } = this.profile;
     const rng = this.rng.fork();
     if (hasWrongClocks && rng.chance(0.3)) setMinorityWrong(this, rng);
     const userChanges = this.profile.changesUsers ? new UserChanges(this, rng.fork()) : undefined;
@@ -294,12 +295,13 @@ export class Simulation {
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
     await this.selfRepair?.start();
-    const checkLongLivedKeys = hasWrongClocks ? await writeLongLivedKeys(this) : undefined;
+    const checkLongLivedKeys = hasWrongClocks || hasWorkers ? await writeLongLivedKeys(this) : undefined;
     // A violation that a caller detects ends the run at once.
     const workloads = Promise.all(
       callers.map(({ job, number }, i) => this.#work(job, this.callers[i]!, new Rng(seed * 100 + 50 + number))),
     );
     if (hasZones) await Promise.race([addZones(this, rng), workloads]);
+    if (hasWorkers) await Promise.race([startWorkers(this, rng), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
     if (userChanges !== undefined) this.background(userChanges.run());
     if (this.transactions !== undefined) faults.push(this.transactions.upgrade());
@@ -332,6 +334,7 @@ export class Simulation {
     await this.selfRepair?.check();
     await this.#keyFiles?.check();
     if (hasZones) await checkZones(this);
+    if (hasWorkers) await checkWorkers(this);
     if (this.profile.variesLeaders) await checkLeaders(this);
     await this.backups?.check();
   }

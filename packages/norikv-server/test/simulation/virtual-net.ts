@@ -247,7 +247,7 @@ export class VirtualNet {
 
   #connect(process: Process, to: string): VirtualSocket {
     const lane = `tcp${++this.#connections}`;
-    const machine = to.slice(0, to.indexOf(':'));
+    const machine = to.slice(0, to.indexOf(':')).replace('_', '~');
     const socket = new VirtualSocket(this, process, machine, lane);
     socket.connecting = true;
     this.wires.send(process.name, machine, lane, () => {

@@ -1,0 +1,43 @@
+// Bugs in the rules for hosts with several workers.
+import { mutant, patch } from './mutant.js';
+
+export const WORKER_MUTANTS = [
+  mutant(
+    'two-voters-on-a-host',
+    'workers',
+    'A move between two workers may end by removing the replica of another host.',
+    patch('domain/cluster/placement-plan', 'const sharing = sharingHosts(nodesOf(replicas));', 'const sharing = [];'),
+  ),
+  mutant(
+    'promoted-before-replaced',
+    'workers',
+    'A leader that cannot hand over promotes the learner on its own host.',
+    patch('core/placement/placement-reconciler', 'countHosts(nodeIds) === 1', 'true'),
+  ),
+  mutant(
+    'workers-raise-replication',
+    'workers',
+    'The replication factor rises with the workers instead of the hosts.',
+    patch('domain/cluster/placement-plan', 'countHosts(up) >= REPLICATION_FACTOR', 'up.length >= REPLICATION_FACTOR'),
+    patch('domain/cluster/meta-state', 'const staying = this.stayingHosts();', 'const staying = this.#nodes.size;'),
+  ),
+  mutant(
+    'worker-is-meta-voter',
+    'workers',
+    'A further worker votes in the meta group.',
+    patch('domain/cluster/meta-voters', 'facts.staying.filter(isMainWorker)', 'facts.staying'),
+  ),
+  mutant(
+    'clock-counts-workers',
+    'workers',
+    'Each worker has a vote on the time.',
+    patch('core/time/cluster-clock', 'const hosts = countHosts(members);', 'const hosts = members.length;'),
+    patch('core/time/cluster-clock', ' && isMainWorker(nodeId) && nodeId !== ownHost', ''),
+  ),
+  mutant(
+    'lost-host-is-many-failures',
+    'workers',
+    'The workers of a lost host count as separate failures, so their replicas are not replaced.',
+    patch('domain/cluster/placement-plan', 'countHosts(absent) <= 1', 'absent.length <= 1'),
+  ),
+];

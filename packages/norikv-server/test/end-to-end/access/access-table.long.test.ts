@@ -145,7 +145,7 @@ test('every method and route is classified', async () => {
 });
 
 test('the client port does not serve the calls between nodes', async () => {
-  expect(PEER_SERVICES).toEqual(expect.arrayContaining([protocol.Relay, protocol.Placement]));
+  expect(PEER_SERVICES).toEqual(expect.arrayContaining([protocol.Relay, protocol.PlacementService]));
   for (const service of PEER_SERVICES) {
     const client = createClient(service, places.leader.tls.rpc.transport(GRPC));
     for (const { localName } of service.methods) {

@@ -239,8 +239,8 @@ export const SETTINGS: readonly Setting[] = [
     default: 'batch',
     placeholder: 'POLICY',
     description:
-      'Durability of writes: batch and its synonym always acknowledge after an fsync that concurrent writes share, ' +
-      'os before it',
+      'Durability of writes: batch acknowledges after an fsync that concurrent writes share, and os before it; ' +
+      'always is the same as batch',
   },
   {
     key: 'memory-budget',

@@ -31,6 +31,9 @@ const FOLDERS_SKIPPED: ReadonlySet<string> = new Set([
   'target',
 ]);
 
+/** Left by benchmark runs. A clean clone lacks them, so no check may depend on them. */
+const OUTPUT_FOLDERS: ReadonlySet<string> = new Set([join(root, 'bench/data'), join(root, 'bench/results')]);
+
 /** All files below a folder of the repository, as paths relative to the root with `/`. */
 export function filesBelow(folder: string): string[] {
   const found: string[] = [];
@@ -38,6 +41,7 @@ export function filesBelow(folder: string): string[] {
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
       if (FOLDERS_SKIPPED.has(entry.name)) continue;
       const path = join(directory, entry.name);
+      if (OUTPUT_FOLDERS.has(path)) continue;
       if (entry.isDirectory()) visit(path);
       else if (entry.isFile()) found.push(relative(root, path).split(sep).join('/'));
     }

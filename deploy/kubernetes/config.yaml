@@ -10,3 +10,5 @@ data:
   NORIKV_BOOTSTRAP: never
   NORIKV_CERTS_DIR: /etc/norikv/certs
   NORIKV_INSECURE: "false"
+  # Give a pod two cores and 2 GiB for each worker. The workers use ports from 7450 on, which need no Service.
+  NORIKV_WORKERS: "1"

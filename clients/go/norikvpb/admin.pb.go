@@ -195,7 +195,12 @@ type StatusResponse struct {
 	// The zone that the node has recorded. Empty if it has none.
 	Zone string `protobuf:"bytes,15,opt,name=zone,proto3" json:"zone,omitempty"`
 	// Absent from older nodes, and from nodes that have not joined a cluster yet.
-	FeatureLevel  *FeatureLevelStatus `protobuf:"bytes,16,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	FeatureLevel *FeatureLevelStatus `protobuf:"bytes,16,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// The number of the worker that serves this connection. Absent if the node is a single process. The other fields
+	// describe the whole node.
+	Worker *uint32 `protobuf:"varint,17,opt,name=worker,proto3,oneof" json:"worker,omitempty"`
+	// By ascending number. Empty if the node is a single process.
+	Workers       []*WorkerStatus `protobuf:"bytes,18,rep,name=workers,proto3" json:"workers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +347,142 @@ func (x *StatusResponse) GetFeatureLevel() *FeatureLevelStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetWorker() uint32 {
+	if x != nil && x.Worker != nil {
+		return *x.Worker
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetWorkers() []*WorkerStatus {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+// One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
+type WorkerStatus struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// pending, waiting (the cluster does not admit it), starting, running, unresponsive, restarting or failed.
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Ready bool   `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
+	// The node has fewer workers now, so this one hands over its replicas.
+	Surplus bool `protobuf:"varint,4,opt,name=surplus,proto3" json:"surplus,omitempty"`
+	// Why it is waiting, or why it last exited.
+	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	// 0 without a process.
+	Pid      uint32 `protobuf:"varint,6,opt,name=pid,proto3" json:"pid,omitempty"`
+	Restarts uint32 `protobuf:"varint,7,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// host:port of its own client port.
+	Address       string `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`
+	ActiveGroups  uint32 `protobuf:"varint,9,opt,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	LedGroups     uint32 `protobuf:"varint,10,opt,name=led_groups,json=ledGroups,proto3" json:"led_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerStatus) Reset() {
+	*x = WorkerStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerStatus) ProtoMessage() {}
+
+func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
+func (*WorkerStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WorkerStatus) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *WorkerStatus) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *WorkerStatus) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *WorkerStatus) GetSurplus() bool {
+	if x != nil {
+		return x.Surplus
+	}
+	return false
+}
+
+func (x *WorkerStatus) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *WorkerStatus) GetPid() uint32 {
+	if x != nil {
+		return x.Pid
+	}
+	return 0
+}
+
+func (x *WorkerStatus) GetRestarts() uint32 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
+func (x *WorkerStatus) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *WorkerStatus) GetActiveGroups() uint32 {
+	if x != nil {
+		return x.ActiveGroups
+	}
+	return 0
+}
+
+func (x *WorkerStatus) GetLedGroups() uint32 {
+	if x != nil {
+		return x.LedGroups
+	}
+	return 0
+}
+
 type FeatureLevelStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The level whose formats the cluster writes. A release below it cannot be rolled back to.
@@ -360,7 +501,7 @@ type FeatureLevelStatus struct {
 
 func (x *FeatureLevelStatus) Reset() {
 	*x = FeatureLevelStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +513,7 @@ func (x *FeatureLevelStatus) String() string {
 func (*FeatureLevelStatus) ProtoMessage() {}
 
 func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +526,7 @@ func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
 func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FeatureLevelStatus) GetCurrent() uint32 {
@@ -439,7 +580,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +592,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +605,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Problem) GetCode() string {
@@ -523,7 +664,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +676,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +689,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -624,7 +765,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +777,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +790,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -674,7 +815,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -686,7 +827,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -699,7 +840,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 type FlushResponse struct {
@@ -710,7 +851,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +863,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +876,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 type DecommissionRequest struct {
@@ -749,7 +890,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +902,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +915,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -803,7 +944,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +956,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +969,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -859,7 +1000,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1012,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1025,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -922,7 +1063,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1075,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1088,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -1016,7 +1157,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1169,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1182,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -1064,7 +1205,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1217,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1230,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1126,7 +1267,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1279,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1292,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1201,7 +1342,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1354,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1367,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1283,7 +1424,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xdd\x04\n" +
+	"\rStatusRequest\"\xb8\x05\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1304,8 +1445,24 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\ractive_groups\x18\r \x01(\rR\factiveGroups\x12)\n" +
 	"\x0elast_backup_ms\x18\x0e \x01(\x04H\x00R\flastBackupMs\x88\x01\x01\x12\x12\n" +
 	"\x04zone\x18\x0f \x01(\tR\x04zone\x12B\n" +
-	"\rfeature_level\x18\x10 \x01(\v2\x1d.norikv.v1.FeatureLevelStatusR\ffeatureLevelB\x11\n" +
-	"\x0f_last_backup_ms\"\xa7\x01\n" +
+	"\rfeature_level\x18\x10 \x01(\v2\x1d.norikv.v1.FeatureLevelStatusR\ffeatureLevel\x12\x1b\n" +
+	"\x06worker\x18\x11 \x01(\rH\x01R\x06worker\x88\x01\x01\x121\n" +
+	"\aworkers\x18\x12 \x03(\v2\x17.norikv.v1.WorkerStatusR\aworkersB\x11\n" +
+	"\x0f_last_backup_msB\t\n" +
+	"\a_worker\"\x90\x02\n" +
+	"\fWorkerStatus\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
+	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x18\n" +
+	"\asurplus\x18\x04 \x01(\bR\asurplus\x12\x16\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x10\n" +
+	"\x03pid\x18\x06 \x01(\rR\x03pid\x12\x1a\n" +
+	"\brestarts\x18\a \x01(\rR\brestarts\x12\x18\n" +
+	"\aaddress\x18\b \x01(\tR\aaddress\x12#\n" +
+	"\ractive_groups\x18\t \x01(\rR\factiveGroups\x12\x1d\n" +
+	"\n" +
+	"led_groups\x18\n" +
+	" \x01(\rR\tledGroups\"\xa7\x01\n" +
 	"\x12FeatureLevelStatus\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\rR\acurrent\x12\x1c\n" +
 	"\tsupported\x18\x02 \x01(\rR\tsupported\x12\x17\n" +
@@ -1405,51 +1562,53 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
 	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*FeatureLevelStatus)(nil),   // 4: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 5: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 6: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 7: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 8: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 9: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 10: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 11: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 12: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 13: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 14: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 15: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 16: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 17: norikv.v1.ReplicaCheck
+	(*WorkerStatus)(nil),         // 4: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 5: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 6: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 7: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 8: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 9: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 10: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 11: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 12: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 13: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 14: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 15: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 16: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 17: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 18: norikv.v1.ReplicaCheck
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	6,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	7,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	5,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	4,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	14, // 4: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	15, // 5: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	16, // 6: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 7: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	17, // 8: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 9: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 10: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	8,  // 11: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	10, // 12: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	12, // 13: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 14: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	9,  // 15: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	11, // 16: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	13, // 17: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	14, // [14:18] is the sub-list for method output_type
-	10, // [10:14] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	8,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	6,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	5,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	4,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	15, // 5: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	16, // 6: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	17, // 7: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 8: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	18, // 9: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 10: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	2,  // 11: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	9,  // 12: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	11, // 13: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	13, // 14: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	3,  // 15: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	10, // 16: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	12, // 17: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	14, // 18: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -1458,8 +1617,8 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[4].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[11].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[5].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[12].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
@@ -1470,7 +1629,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -313,6 +313,7 @@ func (x *ClusterView) GetProtocolRevision() uint32 {
 	return 0
 }
 
+// A member. A node with several workers has one for each: worker 0 has the node's ID, and worker 3 of "n1" has "n1~3".
 type NodeView struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	NodeId      string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`

@@ -8,7 +8,10 @@ export interface RenderOptions {
 }
 
 /** Snapshots the registry, applies `namesOf`, and sorts by exported name. */
-export const shownMetrics = (registry: MetricRegistry, { namesOf }: RenderOptions): MetricSnapshot[] => {
+export const shownMetrics = (
+  registry: Pick<MetricRegistry, 'snapshot'>,
+  { namesOf }: RenderOptions,
+): MetricSnapshot[] => {
   const metrics = registry.snapshot();
   if (namesOf === undefined) return metrics;
   const shown = metrics.flatMap((metric) => namesOf(metric.name).map((name) => ({ ...metric, name })));

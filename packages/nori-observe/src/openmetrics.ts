@@ -17,7 +17,7 @@ const TOTAL = '_total';
 const UNIT = /_(seconds|bytes)$/;
 
 /** Renders all metrics as OpenMetrics text, including histogram exemplars. */
-export function renderOpenMetrics(registry: MetricRegistry, options: RenderOptions = {}): string {
+export function renderOpenMetrics(registry: Pick<MetricRegistry, 'snapshot'>, options: RenderOptions = {}): string {
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);
   lines.push('# EOF');

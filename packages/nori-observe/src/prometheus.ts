@@ -10,7 +10,7 @@ export { OPENMETRICS_CONTENT_TYPE, prefersOpenMetrics, renderOpenMetrics } from 
 export const PROMETHEUS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 /** Renders all metrics as Prometheus text, ending with a newline. Returns an empty string if there are none. */
-export function renderPrometheus(registry: MetricRegistry, options: RenderOptions = {}): string {
+export function renderPrometheus(registry: Pick<MetricRegistry, 'snapshot'>, options: RenderOptions = {}): string {
   const lines: string[] = [];
   for (const metric of shownMetrics(registry, options)) renderMetric(metric, lines);
   return lines.length === 0 ? '' : `${lines.join('\n')}\n`;

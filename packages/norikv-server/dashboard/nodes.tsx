@@ -1,12 +1,12 @@
 // The Nodes view: resource usage, security, problems, gossip state and membership events.
-import type { ClusterNode, Problem } from '../src/ports/monitoring.js';
+import type { ClusterNode, ClusterWorker, Problem } from '../src/ports/monitoring.js';
 import { colorOf } from './colors.js';
 import { EventList, isMembershipEvent } from './events.js';
 import { bytes, count, duration, milliseconds, plural, share } from './format.js';
 import type { Model } from './model.js';
 import { certificateExpiry, type Indicator, nodeSafeToStop, securityMode } from './operations.js';
 
-const stateOf = ({ state, leaving, report }: ClusterNode): readonly [mood: string, text: string] => {
+const stateOf = ({ state, leaving, report }: Omit<ClusterWorker, 'number'>): readonly [mood: string, text: string] => {
   if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'stopped' : 'unreachable'];
   if (state === 'suspect') return ['warn', 'suspect'];
   if (leaving) return ['warn', 'decommissioning'];
@@ -42,10 +42,24 @@ const Problems = ({ problems }: { readonly problems: readonly Problem[] }) => (
   </details>
 );
 
+const Workers = ({ workers }: { readonly workers: readonly ClusterWorker[] }) => (
+  <details>
+    <summary>{plural(workers.length, 'worker')}</summary>
+    <dl>
+      {workers.map((worker) => {
+        const [mood, text] = stateOf(worker);
+        const latest = worker.report?.latest;
+        const load = latest && `, ${share(latest.cpu)} CPU, ${bytes(latest.memoryBytes)}, leads ${count(latest.leads)}`;
+        return <Row key={worker.number} name={`Worker ${worker.number}`} value={text + (load ?? '')} mood={mood} />;
+      })}
+    </dl>
+  </details>
+);
+
 const Node = ({ model, position }: { readonly model: Model; readonly position: number }) => {
   const node = model.report.nodes[position]!;
   const stop = nodeSafeToStop(node, model.isLive);
-  const { nodeId, zone, version, httpAddress, report } = node;
+  const { nodeId, zone, version, httpAddress, report, workers } = node;
   const [mood, text] = stateOf(node);
   const latest = report?.latest;
   return (
@@ -59,7 +73,7 @@ const Node = ({ model, position }: { readonly model: Model; readonly position: n
       </p>
       {latest !== undefined && (
         <>
-          <Meter label="CPU" value={latest.cpu} text={`${share(latest.cpu)} of a core`} />
+          <Meter label="CPU" value={latest.cpu / (workers?.length ?? 1)} text={`${share(latest.cpu)} of a core`} />
           <Meter
             label="Disk"
             value={1 - latest.diskFreeBytes / Math.max(1, latest.diskBytes)}
@@ -91,6 +105,7 @@ const Node = ({ model, position }: { readonly model: Model; readonly position: n
         <Row name="Safe to stop" {...stop} />
       </dl>
       {stop.note !== undefined && <small>{stop.note}</small>}
+      {workers !== undefined && <Workers workers={workers} />}
       {report !== undefined && report.problems.length > 0 && <Problems problems={report.problems} />}
     </article>
   );

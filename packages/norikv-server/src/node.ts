@@ -8,9 +8,11 @@ import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
 import { EventHub } from './adapters/http/event-hub.js';
+import type { WorkerLink } from './adapters/process/worker-link.js';
 import { AtomicFile } from './adapters/storage/atomic-file.js';
 import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
 import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
+import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
 import { BackupService } from './core/backup/backup-service.js';
@@ -100,8 +102,17 @@ export interface RunningNode {
  * @throws StartupError, ListenError, CredentialsError or ConfigError, with one line for the operator. Everything that
  *   was opened is closed again.
  */
-export const startNode = (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> =>
-  startNodeOn(systemHost, config, dependencies);
+export const startNode = async (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> => {
+  if ((config.workers ?? 1) === 1) return startNodeOn(systemHost, config, dependencies);
+  throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
+};
+
+/** {@link startNode} for one worker of a node, in a process that a supervisor has started. */
+export const startWorker = (
+  config: NodeConfig,
+  dependencies: NodeDependencies,
+  link: WorkerLink,
+): Promise<RunningNode> => startNodeOn({ ...systemHost, link }, config, dependencies);
 
 export interface InspectingHost extends NodeHost {
   /** Lets the simulation's oracles read a node's parts, which appear in `parts` as the start proceeds. */
@@ -236,6 +247,7 @@ class NodeLifecycle {
       service: this.#service,
       readiness: () => this.#listeners?.readiness.verdict(),
       parts: this.#parts,
+      workers: () => host.link?.workers(),
     });
   }
 
@@ -352,6 +364,7 @@ class NodeLifecycle {
       () => this.#locks?.close(),
       () => this.#forwarder.polls.close(),
       () => (isGraceful ? this.#listeners?.drain(drainTimeoutMs) : this.#listeners?.close()),
+      ...ifGraceful(() => this.#host.link?.drained()),
       () => watches?.server.close(),
       ...ifGraceful(() => cluster?.leave()),
       ...ifGraceful(() => backgroundClosed),
@@ -383,7 +396,9 @@ class NodeLifecycle {
 
   /** The listeners open before the cluster, because they serve liveness probes and gossip needs their addresses. */
   async #listen(): Promise<NodeListeners> {
-    this.#listeners = this.#host.ports({
+    const { link } = this.#host;
+    const listeners = this.#host.ports({
+      link,
       config: this.#config,
       node: this.#service,
       forwarder: this.#forwarder,
@@ -401,8 +416,15 @@ class NodeLifecycle {
       tls: this.#parts.security?.frontEnd,
       credentials: this.#parts.security?.credentials,
     });
-    await this.#listeners.listen();
-    return this.#listeners;
+    this.#listeners = listeners;
+    await listeners.listen();
+    link?.attach({
+      report: () => this.#health.workerReport(),
+      metrics: () => this.#registry.snapshot(),
+      flush: () => this.#service.flush(),
+      adopt: (port, socket) => listeners.adopt(port, socket),
+    });
+    return listeners;
   }
 
   #openCluster(dataDir: DataDir, listeners: NodeListeners, signal: AbortSignal): Promise<ClusterRuntime> {

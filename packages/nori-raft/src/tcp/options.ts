@@ -26,6 +26,8 @@ export interface PeerTlsOptions extends PeerCertificates {
    * - `false`: any certificate from the trusted CAs is valid for any node.
    */
   readonly checkNodeName?: boolean | 'exact';
+  /** The name that a peer's certificate must have, for nodes that share a certificate. Default: its node ID. */
+  readonly nameOf?: (nodeId: string) => string;
   /**
    * `allow` accepts TLS and plaintext, and dials plaintext. `prefer` accepts both, and dials TLS. `require`, the
    * default, uses only TLS. A running cluster adopts TLS by giving all nodes each mode in turn. Only `require`
@@ -132,7 +134,7 @@ function resolveTls(tls: PeerTlsOptions): ResolvedTlsOptions {
   if (mode !== 'allow' && mode !== 'prefer' && mode !== 'require') {
     throw new RaftError('RAFT_INVALID_OPTION', `tls.mode must be allow, prefer or require; it is ${mode}.`);
   }
-  return { ...tls, mode, checkNodeName: tls.checkNodeName ?? true };
+  return { ...tls, mode, checkNodeName: tls.checkNodeName ?? true, nameOf: tls.nameOf ?? ((nodeId) => nodeId) };
 }
 
 /** The longest delay that timers support. */

@@ -90,10 +90,11 @@ export class PeerTls {
     return { tlsProblem, detail: `${code} for the certificate ${shown(subject?.CN)}, ${fact}` };
   }
 
-  /** Checks that a verified certificate is that of `nodeId`. Undefined: it is, or names are not checked. */
-  verifyName(socket: Socket, nodeId: NodeId): TlsFailure | undefined {
-    const { checkNodeName } = this.options;
+  /** Checks that a verified certificate is that of `peer`. Undefined: it is, or names are not checked. */
+  verifyName(socket: Socket, peer: NodeId): TlsFailure | undefined {
+    const { checkNodeName, nameOf } = this.options;
     if (checkNodeName === false) return undefined;
+    const nodeId = nameOf(peer);
     const certificate = (socket as TLSSocket).getPeerCertificate();
     if (checkNodeName !== 'exact') {
       const error = checkServerIdentity(nodeId, certificate);

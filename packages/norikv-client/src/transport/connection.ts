@@ -140,10 +140,14 @@ export class Connection {
     }
   }
 
-  /** Fetches the node's ID. Resolves to an empty string on failure. */
+  /** Fetches the ID that the cluster view has for this node or worker. Resolves to an empty string on failure. */
   async fetchNodeId(): Promise<string> {
     try {
-      return (await createClient(Admin, this.#transport).status({}, { signal: this.#aborted.signal })).nodeId;
+      const { nodeId, worker } = await createClient(Admin, this.#transport).status(
+        {},
+        { signal: this.#aborted.signal },
+      );
+      return worker ? `${nodeId}~${worker}` : nodeId;
     } catch {
       return '';
     }

@@ -2,10 +2,12 @@ import type { Clock, FileSystem } from 'nori-io';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { type DataIdentity, openDataDir, readIdentity, type StoreDirs } from '../adapters/storage/data-dir.js';
+import { storedWorkers, workerDir } from '../adapters/storage/worker-dirs.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { LOG_BYTES_MAX } from '../core/store/store.js';
 import { sleep } from '../core/time/waiting.js';
 import { groupIdAt, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { hostsOf } from '../domain/cluster/hosts.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
 import { NodeError } from '../domain/node-error.js';
@@ -32,7 +34,7 @@ export interface PreparedCopy {
   readonly term: number;
   /** The number of data groups that the node has a replica of. */
   readonly groups: number;
-  /** The other members, whose copies need the same step. */
+  /** The other nodes, whose copies need the same step. */
   readonly otherNodes: readonly string[];
 }
 
@@ -40,7 +42,7 @@ export interface PreparedCopy {
  * Makes a copied data directory issue only versions above those of the history that it replaces. Like a restore, it
  * takes the seconds since 1970 as the term, since a group holds fewer than one election per second.
  *
- *  1. Lock the directory.
+ *  1. Lock the directory of each worker in turn.
  *  2. Create the node's initial replicas of groups that were never used. The abandoned history may have used them.
  *  3. Raise the current term of all data groups, in one record of the Raft log.
  *
@@ -50,6 +52,21 @@ export interface PreparedCopy {
  * @throws StartupError, RaftError, NodeError `INVALID_ARGUMENT` if the clock gives no higher term
  */
 export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy> => {
+  const { dir, fs } = options;
+  const main = await prepareWorker(options, HEAD_START_MS);
+  let { groups, term } = main;
+  for (const worker of await storedWorkers(fs, dir)) {
+    const own = { ...options, dir: workerDir(dir, worker) };
+    // A worker that has not joined has no replica.
+    if ((await readIdentity(fs, own.dir))?.phase !== 'formed') continue;
+    const prepared = await prepareWorker(own, 0);
+    groups += prepared.groups;
+    term = Math.min(term, prepared.term);
+  }
+  return { ...main, groups, term };
+};
+
+const prepareWorker = async (options: PrepareOptions, delayMs: number): Promise<PreparedCopy> => {
   const { dir, fs, clock, random } = options;
   const identity = await readIdentity(fs, dir);
   if (identity === undefined) {
@@ -61,7 +78,7 @@ export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy
   try {
     const dirs = await dataDir.store();
     const state = await loadMetaState(options, dirs);
-    await sleep(clock, HEAD_START_MS);
+    await sleep(clock, delayMs);
     const log = await WalStorage.open({
       ...{ dir: dirs.raft, nodeId, clusterId, fs, clock, random },
       ...{ pinnedBytesMax: LOG_BYTES_MAX, historyBytes: Number.MAX_SAFE_INTEGER, durability: 'sync', lock: false },
@@ -78,7 +95,7 @@ export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy
           return { groupId, hardState: { term, vote: 0, commit }, entries: [], snapshot: undefined };
         }),
       );
-      const otherNodes = [...state.nodes.keys()].filter((id) => id !== nodeId);
+      const otherNodes = hostsOf(state.nodes.keys()).filter((id) => id !== nodeId);
       return { nodeId, clusterId, term, groups: groups.length, otherNodes };
     } finally {
       await log.close();

@@ -92,6 +92,6 @@ export const replicasByShard = ({ stores, shardReplicas, shardReplicaCounts }: C
   );
 };
 
-/** The same, for only the shards that have a replica on `nodeId`. */
+/** The same, for only the shards that have a replica on the member `nodeId`. */
 export const shardsOf = (view: ClusterView, nodeId: string): string[][] =>
   replicasByShard(view).filter((nodeIds) => nodeIds.includes(nodeId));

@@ -6,14 +6,17 @@
 //                              ├── a node exits: reported, the others keep running
 //                              └── the last node exits ──▶ exit 1
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
+import { machineCores } from '../adapters/process/machine-cores.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf } from '../config/memory-budget.js';
 import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
 import { AUTO } from '../config/settings.js';
 import { asWord, shown, trimmed } from '../config/text.js';
+import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/workers.js';
+import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import { memoryEnvironment, memoryOptions } from './memory-options.js';
@@ -26,10 +29,13 @@ const NODES_MAX = 9;
 const PORT_STEP = 10;
 /** Offsets of a node's ports from its first one. */
 const PORTS = { rpc: 0, peer: 1, gossip: 2, http: 3 } as const;
-const PORT_MAX = 65_535 - NODES_MAX * PORT_STEP;
+/** The workers' ports follow those of the largest cluster. */
+const WORKER_PORTS_OFFSET = NODES_MAX * PORT_STEP;
+const PORT_MAX = 65_535 - WORKER_PORTS_OFFSET;
 
 interface ClusterFlags {
   readonly nodes: string;
+  readonly workers: string;
   readonly dataDir: string;
   readonly basePort: string;
   readonly memoryBudget: string;
@@ -38,6 +44,7 @@ interface ClusterFlags {
 
 interface Layout {
   readonly nodes: number;
+  readonly workers: number;
   readonly basePort: number;
   readonly dataDir: string;
   /** Of one node. */
@@ -62,6 +69,7 @@ export const clusterCommand = (): Command =>
   new Command('cluster')
     .description('Run a local cluster until interrupted; its data is kept between runs')
     .addOption(new Option('--nodes <N>', 'number of nodes, 1 to 9; must be the same on every run').default('3'))
+    .addOption(new Option('--workers <N>', 'workers of each node, or auto; may change between runs').default('1'))
     .addOption(new Option('--data-dir <DIR>', "parent of the nodes' data directories").default('./norikv-cluster'))
     .addOption(
       new Option('--base-port <PORT>', 'client port of the first node; each further node adds 10').default('7447'),
@@ -79,16 +87,32 @@ export const clusterCommand = (): Command =>
       const nodes = parseInteger('--nodes', flags.nodes, 1, NODES_MAX);
       const basePort = parseInteger('--base-port', flags.basePort, 1, PORT_MAX);
       const dataDir = parsePath('--data-dir', flags.dataDir);
-      const budgetBytes = budgetBytesOf(parseBudget(flags.memoryBudget), machineMemory(), nodes);
+      const { workers, budgetBytes } = sizeNodes(flags, nodes);
       surviveBrokenPipe();
       const certsDir = flags.secure ? resolve(dataDir, 'certs') : undefined;
       if (certsDir === undefined && existsSync(join(dataDir, 'certs'))) {
         writeError(`norikv: ${dataDir} has run with --secure. Without it, anyone can use its data.`);
       }
-      await runCluster({ nodes, basePort, dataDir, budgetBytes, certsDir });
+      await runCluster({ nodes, workers, basePort, dataDir, budgetBytes, certsDir });
     });
 
 const idOf = (at: number): string => `n${at + 1}`;
+
+/** Divides the machine among the nodes. */
+const sizeNodes = (flags: ClusterFlags, nodes: number): Pick<Layout, 'workers' | 'budgetBytes'> => {
+  const [size, machine] = [parseBudget(flags.memoryBudget), machineMemory()];
+  const workers =
+    asWord(flags.workers) === AUTO
+      ? autoWorkers({ expect: nodes, join: [] }, budgetBytesOf(size, machine, nodes), machineCores() / nodes)
+      : parseInteger('--workers', flags.workers, 1, Math.floor(MEMBERS_MAX / nodes));
+  const budgetBytes = workers * budgetBytesOf(size, machine, nodes * workers);
+  const neededBytes = memoryForWorkers(workers);
+  if (workers === 1 || budgetBytes >= neededBytes) return { workers, budgetBytes };
+  throw usageFailure(
+    `--workers: ${nodes} nodes with ${workers} workers each need a --memory-budget of at least ` +
+      `${nodes * workers * Math.ceil(neededBytes / workers / 2 ** 20)}MiB; raise it, or use fewer workers`,
+  );
+};
 
 /** Undefined stands for the default. */
 const parseBudget = (text: string): MemorySize | undefined => {
@@ -147,17 +171,24 @@ const reportExit = async (member: Member, isStopping: () => boolean): Promise<vo
   writeError(`norikv: node ${member.id} exited. To restart it: ${member.command}`);
 };
 
-const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes, certsDir }: Layout): Member => {
+const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetBytes, certsDir }: Layout): Member => {
   const address = (node: number, port: keyof typeof PORTS): string =>
     `127.0.0.1:${basePort + node * PORT_STEP + PORTS[port]}`;
   const id = idOf(at);
   const seeds = Array.from({ length: nodes }, (_, node) => address(node, 'gossip')).join(',');
+  // A node keeps its range whatever the number of workers, because surplus ones still need their ports.
+  const portCount = Math.floor(MEMBERS_MAX / nodes) * PORTS_PER_WORKER;
+  const firstPort = basePort + WORKER_PORTS_OFFSET + at * portCount;
+  const workerPorts = `${firstPort}-${Math.min(65_535, firstPort + portCount - 1)}`;
+  const hasWorkers =
+    existsSync(join(dataDir, id)) && readdirSync(join(dataDir, id)).some((name) => name.startsWith('worker-'));
   const hold = trimmed(process.env.NORIKV_HOLD_FEATURE_LEVEL ?? '');
   const args = [
     ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
     ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
     ...['--gossip-addr', address(at, 'gossip'), '--http-addr', address(at, 'http')],
     ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
+    ...(workers === 1 && !hasWorkers ? [] : ['--workers', String(workers), '--worker-ports', workerPorts]),
     ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
     ...(hold === '' ? [] : ['--hold-feature-level', hold]),
     ...[
@@ -174,7 +205,7 @@ const startMember = (at: number, { nodes, basePort, dataDir, budgetBytes, certsD
   const child = spawn(process.execPath, [...memoryOptions(process.execArgv), process.argv[1]!, ...args], {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     detached: true,
-    env: { ...memoryEnvironment(environment()), UV_THREADPOOL_SIZE: threadPoolSize(process.env, nodes) },
+    env: { ...memoryEnvironment(environment()), UV_THREADPOOL_SIZE: threadPoolSize(process.env, nodes * workers) },
   });
   let log = '';
   child.stderr!.on('data', (chunk: Buffer) => {

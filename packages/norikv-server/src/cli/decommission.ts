@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
 import { countGroups, evenRanges } from '../domain/cluster/groups.js';
+import { hostOf, hostsOf } from '../domain/cluster/hosts.js';
 import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { writeError, writeResult } from './output.js';
@@ -102,7 +103,9 @@ const readGroupsOn = async (session: SessionOptions, nodeId: string): Promise<nu
 
 /** The shards with a replica on the node, among those whose replicas pass a test. */
 const shardsOn = (view: ClusterView, nodeId: string, test = (_nodeIds: readonly string[]) => true): number[] =>
-  replicasByShard(view).flatMap((nodeIds, shard) => (nodeIds.includes(nodeId) && test(nodeIds) ? [shard] : []));
+  replicasByShard(view).flatMap((nodeIds, shard) =>
+    hostsOf(nodeIds).includes(nodeId) && test(nodeIds) ? [shard] : [],
+  );
 
 /** The view lists replicas per shard. Operators count them per Raft group, as the metrics do. */
 const groupsOf = (view: ClusterView, shards: readonly number[], groupCount: number): number | undefined => {
@@ -125,17 +128,18 @@ export const obstacleOf = (view: ClusterView, nodeId: string, groupCount: number
   const up = view.nodes.filter(({ state }) => !isGone(state));
   const isDown = (id: string): boolean => up.every((node) => node.nodeId !== id);
   const awaited = view.nodes.filter(
-    (node) => node.nodeId !== nodeId && isGone(node.state) && !node.leaving && shardsOf(view, node.nodeId).length > 0,
+    (node) =>
+      hostOf(node.nodeId) !== nodeId && isGone(node.state) && !node.leaving && shardsOf(view, node.nodeId).length > 0,
   );
   if (awaited.length > 0) {
-    const names = awaited.map((node) => node.nodeId).join(', ');
+    const names = hostsOf(awaited.map((node) => node.nodeId)).join(', ');
     return `; replicas do not move while other nodes are down: restart or decommission ${names}`;
   }
   // A membership change needs a quorum.
   const stuck = shardsOn(view, nodeId, (nodeIds) => 2 * nodeIds.filter(isDown).length >= nodeIds.length);
   if (stuck.length === 0) return '';
   const replicas = replicasByShard(view);
-  const down = [...new Set(stuck.flatMap((shard) => replicas[shard]!).filter(isDown))].sort();
+  const down = hostsOf(stuck.flatMap((shard) => replicas[shard]!).filter(isDown)).sort();
   const which = describeShards(view, stuck, groupCount);
   return `; ${which} cannot move without a quorum, until more of these nodes return: ${down.join(', ')}`;
 };

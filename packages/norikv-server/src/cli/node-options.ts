@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { readBoundedFile } from '../adapters/process/bounded-input.js';
+import { machineCores } from '../adapters/process/machine-cores.js';
 import type { LoadedConfig } from '../config/load.js';
 import { allowedOf, environmentOf, flagOf, SETTINGS } from '../config/settings.js';
 import { decodeText } from '../config/text.js';
@@ -31,7 +32,8 @@ const readText = async (path: string): Promise<string> => {
 /** Loads the configuration from parsed flags, the environment and the file they name. */
 export const loadNodeConfig = async (options: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
   const { loadConfig } = await import('../config/load.js');
-  return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults: { 'data-dir': dataDir() } });
+  const defaults = { 'data-dir': dataDir() };
+  return loadConfig({ flags: settingFlags(options), env: process.env, readText, defaults, cores: machineCores() });
 };
 
 /** The data directory of `npm start` in a clone. */

@@ -5,68 +5,109 @@
 //      └── cannot start: 1, 4   └── node failed: 1, 4        └── second signal: 1
 //
 // Exit code 4 means that a restart would not help (see failure.ts).
+// With several workers this process is their supervisor, and each worker runs the same command.
 // stdout carries the ready line and nothing else; the log goes to stderr.
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
+import { storedWorkers } from '../adapters/storage/worker-dirs.js';
+import { formatAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';
 import { escapeControls } from '../domain/display-text.js';
+import type { StartupError } from '../domain/startup-error.js';
 import type { NodeDependencies, RunningNode } from '../node.js';
+import type { Logger } from '../ports/logger.js';
+import { describeFailure, ExitStatus } from './failure.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { surviveBrokenPipe } from './output.js';
 import { StopSignal } from './stop-signal.js';
 import { threadPoolProblem } from './thread-pool.js';
+import { WORKER_OPTION } from './workers/messages.js';
+import type { SupervisorOptions } from './workers/supervisor.js';
 
 export const startCommand = (): Command =>
   addSettingOptions(new Command('start'))
     .description('Run a node in the foreground; prints one line when it is ready')
+    .addOption(new Option(`${WORKER_OPTION} <ID>`).hideHelp())
     .action(async (flags: Readonly<Record<string, unknown>>) => {
-      const { config, file } = await loadNodeConfig(flags);
-      surviveBrokenPipe();
-      prepareHeap(config.memoryBudgetBytes);
-      const { otlpFromEnvironment } = await import('nori-observe/otlp');
-      const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
-      const { openLog } = await import('../adapters/telemetry/exported-log.js');
-      const settings = {
-        level: config.logLevel,
-        format: config.logFormat,
-        nodeId: config.nodeId,
-        terminal: process.stderr.isTTY === true,
-      };
-      const { logger, logExport, close } = openLog(settings, version, logs);
-      for (const problem of problems) logger.warn({}, problem);
-      const poolProblem = threadPoolProblem(process.env);
-      if (poolProblem !== undefined) logger.warn({}, poolProblem);
-      try {
-        await runNode(config, { logger, telemetry: { ...telemetry, logExport } }, file);
-      } finally {
-        await close();
-      }
+      if (flags.supervisedWorker !== undefined) return runWorker();
+      const loaded = await loadNodeConfig(flags);
+      const { config, file } = loaded;
+      await withLog(config, undefined, async (dependencies, problems) => {
+        const { logger } = dependencies;
+        const stopped = new StopSignal().received;
+        for (const problem of problems) logger.warn({}, problem);
+        const announce = (node: Addresses): void => {
+          const { tls, auth, dataDir: data } = config;
+          logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');
+          const line = readyLine(config, node);
+          process.stdout.write(process.stdout.isTTY ? escapeControls(line) : line);
+        };
+        const { nodeFileSystem: fs } = await import('nori-io');
+        const dataDir = await (await import('../adapters/storage/data-dir.js')).findDataDir(fs, config.dataDir);
+        const stored = await storedWorkers(fs, dataDir);
+        if (config.workers! > 1 || stored.length > 0) {
+          return runSupervisor({ loaded, dataDir, stored, logger }, stopped, announce);
+        }
+        const { startNode } = await import('../node.js');
+        await runNode(config, (signal) => startNode(config, { ...dependencies, signal }), logger, stopped, announce);
+      });
     });
 
-const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file: string | undefined): Promise<void> => {
-  const { logger } = dependencies;
-  const stop = new StopSignal();
-  const { startNode } = await import('../node.js');
+type Addresses = Pick<RunningNode, 'rpcAddress' | 'httpAddress'>;
+
+/** Prepares the process, and runs `work` with an open log. @param worker its number, in a worker */
+const withLog = async (
+  config: NodeConfig,
+  worker: number | undefined,
+  work: (dependencies: NodeDependencies, problems: readonly string[]) => Promise<void>,
+): Promise<void> => {
+  surviveBrokenPipe();
+  prepareHeap(config.memoryBudgetBytes);
+  const { otlpFromEnvironment } = await import('nori-observe/otlp');
+  const { logs, problems, ...telemetry } = otlpFromEnvironment(process.env);
+  const { openLog } = await import('../adapters/telemetry/exported-log.js');
+  const settings = {
+    level: config.logLevel,
+    format: config.logFormat,
+    nodeId: config.nodeId,
+    worker,
+    terminal: process.stderr.isTTY === true,
+  };
+  const { logger, logExport, close } = openLog(settings, version, logs);
+  try {
+    const poolProblem = threadPoolProblem(process.env);
+    await work({ logger, telemetry: { ...telemetry, logExport } }, poolProblem ? [...problems, poolProblem] : problems);
+  } finally {
+    await close();
+  }
+};
+
+const runNode = async (
+  config: NodeConfig,
+  start: (signal: AbortSignal) => Promise<RunningNode>,
+  logger: Logger,
+  stopped: Promise<NodeJS.Signals>,
+  onServing: (node: RunningNode) => void,
+): Promise<void> => {
   const startup = new AbortController();
-  void stop.received.then(() => startup.abort());
+  void stopped.then(() => startup.abort());
   let node: RunningNode;
   try {
-    node = await startNode(config, { ...dependencies, signal: startup.signal });
+    node = await start(startup.signal);
   } catch (error) {
     // A signal arrived while the node was waiting for its peers.
     if (startup.signal.aborted && error === startup.signal.reason) return;
     throw error;
   }
-  const { tls, auth, dataDir: data } = config;
-  logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');
-  const line = readyLine(config, node);
-  process.stdout.write(process.stdout.isTTY ? escapeControls(line) : line);
+  onServing(node);
   const { releaseMemoryWhenIdle } = await import('../adapters/process/idle-collector.js');
   releaseMemoryWhenIdle(() => node.releaseMemory());
-  const failure = await Promise.race([stop.received, node.failed]);
+  const failure = await Promise.race([stopped, node.failed]);
   if (typeof failure !== 'string') {
-    logger.error({ err: failure }, 'The node failed and is exiting');
+    const isSurplus = !isMainWorker(config.nodeId) && (failure as StartupError).code === 'NODE_REMOVED';
+    if (!isSurplus) logger.error({ err: failure }, 'The node failed and is exiting');
     throw failure;
   }
   logger.info({ signal: failure, drainTimeoutMs: config.drainTimeoutMs }, 'Stopping');
@@ -74,10 +115,43 @@ const runNode = async (config: NodeConfig, dependencies: NodeDependencies, file:
   logger.info({}, 'Stopped');
 };
 
+/** The supervisor reports a worker's failure, so the worker prints nothing. */
+const runWorker = async (): Promise<void> => {
+  const link = new (await import('./workers/supervisor-link.js')).SupervisorLink();
+  try {
+    const { config } = await link.started;
+    await withLog(config, workerNumberOf(config.nodeId), async (dependencies) => {
+      const { startWorker } = await import('../node.js');
+      const start = (signal: AbortSignal) => startWorker(config, { ...dependencies, signal }, link);
+      await runNode(config, start, dependencies.logger, link.stopped, () => link.markStarted());
+    });
+  } catch (error) {
+    await link.reportFailure(error);
+    throw new ExitStatus(describeFailure(error).exitCode);
+  }
+};
+
+const runSupervisor = async (
+  options: SupervisorOptions,
+  stopped: Promise<NodeJS.Signals>,
+  onServing: (addresses: Addresses) => void,
+): Promise<void> => {
+  const supervisor = new (await import('./workers/supervisor.js')).Supervisor(options);
+  const { rpc, http } = await supervisor.open();
+  const ended = Promise.race([stopped, supervisor.failed]);
+  if ((await Promise.race([ended, supervisor.started])) === undefined) {
+    onServing({ rpcAddress: formatAddress(rpc), httpAddress: formatAddress(http) });
+  }
+  const end = await ended;
+  if (typeof end === 'string') return supervisor.stop(end);
+  await supervisor.stop('SIGTERM').catch(() => {});
+  throw end;
+};
+
 /** `norikv ready pid=1234 node=n1 rpc=127.0.0.1:7447 http=http://127.0.0.1:8080 data=./data`; https with TLS. */
-const readyLine = (config: NodeConfig, node: RunningNode): string => {
+const readyLine = (config: NodeConfig, node: Addresses): string => {
   const data = /\s/.test(config.dataDir) ? JSON.stringify(config.dataDir) : config.dataDir;
   const scheme = config.tls === 'off' ? 'http' : 'https';
   const addresses = `rpc=${node.rpcAddress} http=${scheme}://${node.httpAddress}`;
-  return `norikv ready pid=${process.pid} node=${node.nodeId} ${addresses} data=${data}\n`;
+  return `norikv ready pid=${process.pid} node=${config.nodeId} ${addresses} data=${data}\n`;
 };

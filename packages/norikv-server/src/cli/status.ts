@@ -1,9 +1,10 @@
 // norikv status: the state and health problems of the nodes at --endpoints.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { FeatureLevelStatus, StatusResponse } from 'norikv-protocol';
+import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-protocol';
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
+import { hostsOf } from '../domain/cluster/hosts.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin } from './admin.js';
 import { CommandFailure } from './failure.js';
@@ -105,6 +106,8 @@ const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'GROUPS', 'TAB
 
 /** Columns that appear only if a node has a value for them. */
 const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse) => string>> = {
+  WORKERS: ({ workers }) =>
+    workers.length === 0 ? '' : `${workers.filter(({ ready }) => ready).length}/${workers.length}`,
   ZONE: ({ zone }) => zone,
   'HELD-AT': ({ featureLevel }) => String(featureLevel?.heldAt || ''),
 };
@@ -165,7 +168,16 @@ const resultText = (result: NodeResult): string => {
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
     ['log', `${log?.segments ?? 0} segments, ${formatBytes(Number(log?.bytes ?? 0))}`],
     ...(status.lastBackupMs === undefined ? [] : [['last backup', backupText(Number(status.lastBackupMs))]]),
+    ...status.workers.map((worker) => [`worker ${worker.number}`, workerText(worker)]),
   ]);
+};
+
+const workerText = (worker: WorkerStatus): string => {
+  const { state, ready, surplus, detail, pid, restarts, address, activeGroups, ledGroups } = worker;
+  const shown = `${state === 'running' ? (ready ? 'ready' : 'not ready') : state}${surplus ? ', leaving' : ''}`;
+  if (pid === 0) return detail === '' ? shown : `${shown}: ${detail}`;
+  const groups = state === 'running' ? [`${activeGroups} groups with data, leads ${ledGroups}`, address] : [];
+  return [shown, ...groups, `pid ${pid}`, ...(restarts > 0 ? [`restarts: ${restarts}`] : [])].join(', ');
 };
 
 const keyFilesText = ({ keyFiles, keyFileBytes, keyFileMemoryBytes }: NonNullable<StatusResponse['storage']>): string =>
@@ -183,13 +195,13 @@ const levelText = ({ current, supported, heldAt, heldBy, configuredHold }: Featu
     return `${level}, not held${configuredHold > 0 ? ' yet: this node has not registered its hold' : ''}`;
   const isPassed = configuredHold > 0 && configuredHold < heldAt;
   const note = isPassed ? `; too late for hold-feature-level ${configuredHold}` : '';
-  return `${level}, held at ${heldAt} by ${heldBy.join(', ')}${note}`;
+  return `${level}, held at ${heldAt} by ${hostsOf(heldBy).join(', ')}${note}`;
 };
 
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const resultObject = (result: NodeResult): Record<string, unknown> => {
   if ('code' in result) return { ...result };
-  const { $typeName: _, clusterId, storage, log, problems, featureLevel, ...status } = result.status;
+  const { $typeName: _, clusterId, storage, log, problems, featureLevel, workers, ...status } = result.status;
   return {
     endpoint: result.endpoint,
     ...plainNumbers(status),
@@ -198,6 +210,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     log: plainNumbers(log ?? {}),
     ...(featureLevel && { featureLevel: plainNumbers(featureLevel) }),
     problems: problems.map(plainNumbers),
+    ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),
   };
 };
 

@@ -2,7 +2,8 @@
 //
 // libuv reads UV_THREADPOOL_SIZE once, when the pool is first used, and starts all threads then. nori-lsm reads the
 // same variable to bound its reads, so the variable must never claim more threads than the pool has.
-import { access, readdirSync, readFileSync } from 'node:fs';
+import { access, readdirSync } from 'node:fs';
+import { readOrEmpty } from '../adapters/process/machine-cores.js';
 
 /** 64 reads in flight, and spare threads for the log. An idle thread costs about 10 KiB. */
 const THREADS = 72;
@@ -14,14 +15,6 @@ const THREADS_MAX = 1024;
 const THREAD_LIMIT_SHARE = 1 / 4;
 
 type Environment = Readonly<Record<string, string | undefined>>;
-
-const readOrEmpty = (path: string): string => {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-};
 
 /** The lowest limit on threads from the cgroup (`--pids-limit`, `TasksMax=`) and `ulimit -u`; infinite without one. */
 export const threadLimit = (read: (path: string) => string = readOrEmpty): number => {

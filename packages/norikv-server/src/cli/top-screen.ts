@@ -29,10 +29,11 @@ const [RED, YELLOW, GREEN, BOLD, DIM] = [31, 33, 32, 1, 2];
 const ms = (value: number): string => (value === 0 ? '-' : `${value >= 10 ? Math.round(value) : value.toFixed(1)} ms`);
 const clock = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');
 
-const stateOf = ({ state, leaving, report }: ClusterNode): string => {
+const stateOf = ({ state, leaving, report, workers }: ClusterNode): string => {
   if (state === 'dead' || state === 'left') return 'down';
   if (report === undefined) return 'no report';
-  return `${report.ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}`;
+  const count = workers === undefined ? '' : `, ${workers.length} workers`;
+  return `${report.ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}${count}`;
 };
 
 const rowOf = (node: ClusterNode): string[] => {

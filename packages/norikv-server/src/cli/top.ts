@@ -30,7 +30,9 @@ export const topCommand = (): Command =>
 /** The HTTP addresses of all members, according to the first endpoint that responds. */
 const httpAddresses = (session: SessionOptions): Promise<string[]> =>
   callAnyEndpoint(session, async (endpoint) => {
-    const addresses = (await viewOf(session, endpoint)).nodes.flatMap(({ httpAddress }) => httpAddress || []);
+    const addresses = [
+      ...new Set((await viewOf(session, endpoint)).nodes.flatMap(({ httpAddress }) => httpAddress || [])),
+    ];
     if (addresses.length > 0) return addresses;
     throw new CommandFailure('UNAVAILABLE', 'No node advertises an HTTP address.');
   });

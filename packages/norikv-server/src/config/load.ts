@@ -1,14 +1,15 @@
+import { availableParallelism } from 'node:os';
 import type { z } from 'zod';
 import { type Address, formatAddress, isIpAddress, isLoopback, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
-import { budgetBytesOf, pageCacheBytesOf, planMemory } from './memory-budget.js';
-import type { MemorySize } from './memory-size.js';
-import type { AuthMode, NodeConfig, TlsMode } from './node-config.js';
+import { budgetBytesOf, type GivenSizes, type MemoryPlan, pageCacheBytesOf, planMemory } from './memory-budget.js';
+import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
 import { pathProblem, shown, trimmed } from './text.js';
+import { autoWorkers, checkWorkers, defaultGroups, initialHosts, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
 /** The inputs of {@link loadConfig}. */
@@ -21,6 +22,8 @@ export interface ConfigSources {
   readonly defaults?: Readonly<Record<string, unknown>>;
   /** The memory that the budget follows. Default: that of this machine or container. */
   readonly memory?: MachineMemory;
+  /** The cores that `workers: auto` follows. Default: those of this machine. */
+  readonly cores?: number;
   /** Reads a text file; called at most once. */
   readonly readText: (path: string) => Promise<string>;
 }
@@ -45,6 +48,8 @@ export interface LoadedConfig {
   readonly resolved: readonly ResolvedSetting[];
   /** The file that was read, if any. */
   readonly file: string | undefined;
+  /** The memory sizes that were not derived from the budget. */
+  readonly givenSizes: GivenSizes;
 }
 
 /**
@@ -53,8 +58,9 @@ export interface LoadedConfig {
  * 1. Reads the YAML file, if one is named.
  * 2. Validates every source with the same schema, including values that another source overrides.
  * 3. Takes each setting from the first source that has it: flags, `NORIKV_*` variables, the file, defaults.
- * 4. Derives the settings that are `auto`: sizes from the memory budget, and `tls` and `auth` from `certs-dir`.
- * 5. Checks the rules that span settings (addresses, `join` and `expect`) and freezes the result.
+ * 4. Derives the settings that are `auto`: workers and groups, sizes from the memory budget, and `tls`
+ *     and `auth` from `certs-dir`.
+ * 5. Checks the rules that span settings (addresses, `join` and `expect`, workers) and freezes the result.
  *
  * @throws ConfigError with all problems of the first step that failed
  */
@@ -76,7 +82,15 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   const settings = SETTINGS.filter(layerOf);
   const config: Record<string, unknown> = {};
   for (const setting of settings) config[setting.field] = deepFreeze(layerOf(setting)!.values.get(setting.key));
-  Object.assign(config, derivedSettings(config, sources.memory ?? machineMemory()));
+  const machine = sources.memory ?? machineMemory();
+  const given: Given = (field) => (config[field] === AUTO ? undefined : (config[field] as never));
+  const givenSizes = {
+    memtableBytes: given<number>('memtableBytes'),
+    blockCacheBytes: given<number>('blockCacheBytes'),
+  };
+  config.workerPorts = given('workerPorts');
+  Object.assign(config, workerSettings(config as unknown as NodeConfig, given, machine, sources.cores));
+  Object.assign(config, derivedSettings(given, givenSizes, machine));
   const resolved = settings.map((setting) => ({
     setting,
     value: written(setting, config[setting.field]),
@@ -85,16 +99,40 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   const checked = Object.freeze(config) as unknown as NodeConfig;
   checkAddresses(checked);
   checkJoin(checked);
-  return { config: checked, resolved, file: file?.path };
+  checkWorkers(checked, machine);
+  return { config: checked, resolved, file: file?.path, givenSizes };
 };
 
-/** The effective values of the settings that may be `auto`. */
-const derivedSettings = (config: Readonly<Record<string, unknown>>, machine: MachineMemory): Partial<NodeConfig> => {
-  const given = <T>(field: keyof NodeConfig) => (config[field] === AUTO ? undefined : (config[field] as T));
-  const sizes = planMemory(budgetBytesOf(given<MemorySize>('memoryBudgetBytes'), machine), {
-    memtableBytes: given<number>('memtableBytes'),
-    blockCacheBytes: given<number>('blockCacheBytes'),
-  });
+/** A setting's value, or undefined for `auto`. */
+type Given = <T>(field: keyof NodeConfig) => T | undefined;
+
+const workerSettings = (
+  config: NodeConfig,
+  given: Given,
+  machine: MachineMemory,
+  cores: number | undefined,
+): Partial<NodeConfig> => {
+  const budgetBytes = budgetBytesOf(given('memoryBudgetBytes'), machine);
+  const workers = given<number>('workers') ?? autoWorkers(config, budgetBytes, cores ?? availableParallelism());
+  return {
+    workers,
+    hasAutoWorkers: given('workers') === undefined,
+    replicationGroups: given('replicationGroups') ?? defaultGroups(initialHosts(config), workers),
+    hasDefaultGroups: given('replicationGroups') === undefined,
+  };
+};
+
+/** The sizes of all workers of a node together. */
+const nodeMemory = (memoryBudgetBytes: number, givenSizes: GivenSizes, workers: number): MemoryPlan => {
+  if (workers === 1) return planMemory(memoryBudgetBytes, givenSizes);
+  const { memtableBytes, blockCacheBytes } = workerMemory(memoryBudgetBytes, givenSizes, workers);
+  return { memoryBudgetBytes, memtableBytes: workers * memtableBytes, blockCacheBytes: workers * blockCacheBytes };
+};
+
+/** The effective values of the other settings that may be `auto`. */
+const derivedSettings = (given: Given, givenSizes: GivenSizes, machine: MachineMemory): Partial<NodeConfig> => {
+  const workers = given<number>('workers')!;
+  const sizes = nodeMemory(nodeBudgetBytes(given('memoryBudgetBytes'), machine, workers), givenSizes, workers);
   const modes = { certsDir: given<string>('certsDir'), tls: given<TlsMode>('tls'), auth: given<AuthMode>('auth') };
   return { ...sizes, pageCacheBytes: pageCacheBytesOf(sizes, machine), ...securityModesOf(modes) };
 };
@@ -180,6 +218,8 @@ const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => Setti
 /** Converts a validated value back to its YAML form. */
 const written = (setting: Setting, value: unknown): ResolvedSetting['value'] => {
   if (setting.kind.type === 'address') return formatAddress(value as Address);
+  if (setting.kind.type === 'port-range')
+    return value === undefined ? AUTO : Object.values(value as PortRange).join('-');
   if (setting.kind.type === 'memory') return `${(value as number) / 2 ** 20} MiB`;
   if (setting.kind.type === 'integer') return (value as number) / (setting.kind.scale ?? 1);
   return value as ResolvedSetting['value'];

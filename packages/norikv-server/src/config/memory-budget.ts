@@ -46,7 +46,7 @@ export interface MemoryPlan {
 }
 
 /** Sizes that the user has set. They win over the budget. */
-interface GivenSizes {
+export interface GivenSizes {
   readonly memtableBytes?: number | undefined;
   readonly blockCacheBytes?: number | undefined;
 }

@@ -21,6 +21,12 @@ export type TlsMode = 'off' | 'allow' | 'prefer' | 'require';
 /** `off`: tokens are ignored. `permissive`: requests that `require` would deny are counted and served. */
 export type AuthMode = 'off' | 'permissive' | 'require';
 
+/** Ports from `low` to `high`, both included. */
+export interface PortRange {
+  readonly low: number;
+  readonly high: number;
+}
+
 /** The validated configuration of one node. `loadConfig` builds and freezes it. */
 export interface NodeConfig {
   /** The node ID. It must be unique in the cluster and cannot change for a data directory. */
@@ -37,6 +43,12 @@ export interface NodeConfig {
   readonly gossipAddr: Address;
   /** The HTTP port: dashboard, REST, health and metrics. Port 0 selects a free port. */
   readonly httpAddr: Address;
+  /** The number of worker processes. Only `norikv start` can run more than one. Default: 1. */
+  readonly workers?: number;
+  /** The workers' own ports. Default: those after the gossip port. */
+  readonly workerPorts?: PortRange | undefined;
+  /** Whether `workers` was derived from the machine. The node then runs fewer if the cluster has no room. */
+  readonly hasAutoWorkers?: boolean;
   /** The `host:port` advertised to clients instead of `rpcAddr`; empty for none. */
   readonly rpcAdvertise: string;
   /** The `host:port` advertised to other nodes instead of `peerAddr`; empty for none. */
@@ -86,6 +98,8 @@ export interface NodeConfig {
   readonly maxClockSkewMs?: number;
   /** The number of Raft groups, used only when the cluster is bootstrapped. Default: one per shard. */
   readonly replicationGroups?: number;
+  /** Whether `replicationGroups` is the default, and yields to the higher default of another initial member. */
+  readonly hasDefaultGroups?: boolean;
   /**
    * The target for the process's resident memory. `loadConfig` derives the four sizes below from it. Default: none,
    * and the node does not check whether they fit.

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { formatAddress, parseAddress } from './address.js';
 import { parseMemorySize } from './memory-size.js';
 import { originProblem, parseOrigin } from './origin.js';
-import { AUTO, allowedOf, NODE_ID, SETTINGS, type Setting, type SettingKind } from './settings.js';
+import { AUTO, acceptsAuto, allowedOf, NODE_ID, SETTINGS, type Setting, type SettingKind } from './settings.js';
 import { asWord, pathProblem, shown, trimmed } from './text.js';
 
 const refuse = (setting: Setting, value: unknown): string => {
@@ -76,6 +76,11 @@ const convert = (kind: SettingKind, given: unknown): unknown => {
       return convertList(value, parseOrigin);
     case 'memory':
       return typeof value === 'string' || typeof value === 'number' ? parseMemorySize(String(value)) : undefined;
+    case 'port-range': {
+      // Text editors turn the hyphen into a dash.
+      const [low = 0, high = 0] = /^(\d{1,5}) *[-–—] *(\d{1,5})$/.exec(String(value))?.slice(1).map(Number) ?? [];
+      return low >= 1 && low <= high && high <= 65_535 ? { low, high } : undefined;
+    }
     case 'integer': {
       const number = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
       if (typeof number !== 'number' || !Number.isInteger(number)) return undefined;
@@ -109,7 +114,7 @@ const convertList = (value: unknown, convertItem: (item: string) => string | und
 
 const settingSchema = (setting: Setting) =>
   z.unknown().transform((value, context) => {
-    if (setting.default === AUTO && typeof value === 'string' && asWord(value) === AUTO) return AUTO;
+    if (acceptsAuto(setting) && typeof value === 'string' && asWord(value) === AUTO) return AUTO;
     const converted = convert(setting.kind, value);
     if (converted !== undefined) return converted;
     context.addIssue({ code: 'custom', message: refuse(setting, value) });

@@ -1,6 +1,7 @@
 // The table of settings. Flags, environment variables, YAML keys, help, `norikv config print` and validation are all
 // generated from it. A test compares it with docs/configuration.md.
 import { FEATURE_LEVEL } from '../domain/cluster/features.js';
+import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { MEMORY_SIZE_ALLOWED } from './memory-size.js';
 import type { NodeConfig } from './node-config.js';
 
@@ -17,6 +18,7 @@ export type SettingKind =
   | { readonly type: 'origins' }
   /** A size with a unit, or a share of memory. */
   | { readonly type: 'memory' }
+  | { readonly type: 'port-range' }
   | {
       readonly type: 'integer';
       readonly min: number;
@@ -25,6 +27,8 @@ export type SettingKind =
       readonly scale?: number;
       /** Accepts 0 as well, although it is below `min`. */
       readonly zeroDisables?: true;
+      /** Accepts {@link AUTO} as well, although that is not the default. */
+      readonly allowsAuto?: true;
     }
   | {
       readonly type: 'choice';
@@ -93,7 +97,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7448',
     placeholder: 'HOST:PORT',
-    description: 'Listen address for Raft and forwarded requests; not opened by a single node without --join',
+    description: 'Listen address for Raft and forwarded requests; not opened without --join, peers or workers',
   },
   {
     key: 'gossip-addr',
@@ -101,7 +105,7 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'address' },
     default: '127.0.0.1:7449',
     placeholder: 'HOST:PORT',
-    description: 'Listen address for gossip (UDP and TCP); not opened by a single node without --join',
+    description: 'Listen address for gossip (UDP and TCP); not opened without --join, peers or workers',
   },
   {
     key: 'http-addr',
@@ -110,6 +114,22 @@ export const SETTINGS: readonly Setting[] = [
     default: '127.0.0.1:8080',
     placeholder: 'HOST:PORT',
     description: 'Listen address for the dashboard, REST API, health checks and metrics',
+  },
+  {
+    key: 'workers',
+    field: 'workers',
+    kind: { type: 'integer', min: 1, max: MEMBERS_MAX, allowsAuto: true },
+    default: 1,
+    placeholder: 'N',
+    description: 'Number of processes that share the work of this node; auto follows the cores and memory-budget',
+  },
+  {
+    key: 'worker-ports',
+    field: 'workerPorts',
+    kind: { type: 'port-range' },
+    default: AUTO,
+    placeholder: 'LOW-HIGH',
+    description: 'Ports of the workers if there are several, three for each; auto is those after the gossip port',
   },
   {
     key: 'rpc-advertise',
@@ -399,9 +419,11 @@ export const SETTINGS: readonly Setting[] = [
     key: 'replication-groups',
     field: 'replicationGroups',
     kind: { type: 'integer', min: 1, max: 1024 },
-    default: 24,
+    default: AUTO,
     placeholder: 'N',
-    description: 'Number of Raft groups; fixed at bootstrap, and must be the same on all initial members',
+    description:
+      'Number of Raft groups; fixed at bootstrap, and must be the same on all initial members. ' +
+      'auto is 24, or their number times workers if that is more',
   },
   {
     key: 'metric-names',
@@ -444,6 +466,9 @@ export const flagOf = (setting: Setting): string => `--${setting.key}`;
 /** The environment variable of a setting. */
 export const environmentOf = (setting: Setting): string => `NORIKV_${setting.key.toUpperCase().replaceAll('-', '_')}`;
 
+export const acceptsAuto = ({ default: initial, kind }: Setting): boolean =>
+  initial === AUTO || (kind.type === 'integer' && kind.allowsAuto === true);
+
 /** Describes the allowed values of a setting, for help and error messages. */
 export const allowedOf = (setting: Setting): string => {
   const { kind } = setting;
@@ -464,8 +489,10 @@ export const allowedOf = (setting: Setting): string => {
       return 'a list of origins, such as https://app.example or http://localhost:3000';
     case 'memory':
       return `auto, ${MEMORY_SIZE_ALLOWED}`;
+    case 'port-range':
+      return 'auto, or two ports from 1 to 65535 with the lower one first, such as 7450-7497';
     case 'integer': {
-      const special = kind.zeroDisables ? '0, or ' : setting.default === AUTO ? 'auto, or ' : '';
+      const special = kind.zeroDisables ? '0, or ' : acceptsAuto(setting) ? 'auto, or ' : '';
       const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
       return `${special}a whole number from ${kind.min} to ${kind.max}${unit}`;
     }

@@ -11,6 +11,7 @@ import type { FeatureLevelStatus } from './feature-gate.js';
 import type { ClusterMember, Problem } from './monitoring.js';
 import type { StorageStats } from './storage.js';
 import type { Trace } from './trace.js';
+import type { WorkerInfo } from './workers.js';
 
 export type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 export type { ReadConsistency, ReadFreshness, ScanPage } from '../domain/kv/read.js';
@@ -110,6 +111,10 @@ export interface NodeStatus {
   readonly lastBackupMs?: number | undefined;
   /** Undefined until the node has a meta state. */
   readonly featureLevel?: FeatureLevelStatus | undefined;
+  /** The number of the worker that this status is from. Undefined unless the node has a supervisor. */
+  readonly worker?: number | undefined;
+  /** All workers of such a node. */
+  readonly workers?: readonly WorkerInfo[] | undefined;
 }
 
 /** The progress of a decommission. */

@@ -163,6 +163,15 @@ export interface ClusterNode extends ClusterMember {
   readonly report: NodeReport | undefined;
   /** Why the node is not safe to stop, as sentences. Empty: it is safe. Undefined: current reports are missing. */
   readonly stopObstacles?: readonly string[] | undefined;
+  /** Absent if the node has only one worker. Otherwise `report` combines theirs. */
+  readonly workers?: readonly ClusterWorker[];
+}
+
+/** One of several workers of a node. */
+export interface ClusterWorker extends Pick<ClusterMember, 'state' | 'leaving'> {
+  readonly number: number;
+  /** Undefined if it does not respond. */
+  readonly report: Pick<NodeReport, 'ready' | 'latest'> | undefined;
 }
 
 /** A Raft group. */

@@ -21,6 +21,7 @@ import { logPresence } from '../core/cluster/presence-log.js';
 import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js';
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
+import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
 import { LevelRaiser } from '../core/meta/level-raiser.js';
 import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
@@ -30,15 +31,17 @@ import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import type { UserService } from '../core/users/user-service.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
 import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import { StartupError } from '../domain/startup-error.js';
-import type { FeatureGate, FeatureLevelStatus } from '../ports/feature-gate.js';
+import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
 import type { LoadSource } from '../ports/load-reports.js';
 import type { Membership } from '../ports/membership.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
+import type { WorkerAdmission } from '../ports/workers.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { leaderPlacement } from './leader-placement.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
@@ -62,7 +65,7 @@ import type { StoreCluster } from './store.js';
 export class ClusterRuntime {
   readonly failed: Promise<Error>;
   readonly fence: WriteFence;
-  readonly features: FeatureGate;
+  readonly features: LevelRaiser;
   readonly #options: ClusterOptions;
   readonly #meta: MetaGroup;
   readonly #membership: Membership | undefined;
@@ -87,6 +90,7 @@ export class ClusterRuntime {
   #levels: LevelReporter | undefined;
   #gossip: GossipRejoin | undefined;
   #placementReconciler: PlacementReconciler | undefined;
+  #workerReconciler: WorkerReconciler | undefined;
   #fail!: (error: Error) => void;
 
   private constructor(
@@ -174,7 +178,8 @@ export class ClusterRuntime {
     const guard = new IdentityGuard({ nodeId: config.nodeId, clock, state: () => meta?.state, memberNumber });
     if (!isBlank) meta = await openMeta(options, guard);
     const others = [...(meta?.state.nodes.values() ?? [])].filter(({ id }) => id !== config.nodeId);
-    const isAlone = config.join.length === 0 && others.length === 0 && !hasUnknownPeers(dataDir, meta);
+    const hasPeers = config.join.length > 0 || others.length > 0 || hasUnknownPeers(dataDir, meta);
+    const isAlone = !hasPeers && options.host.link === undefined;
     const descriptor = initialDescriptor(options);
     if (!isAlone) checkDescriptorSize(descriptor, config);
     const membership = isAlone
@@ -221,6 +226,7 @@ export class ClusterRuntime {
         initialMembers: config.initialMembers ?? [],
         mayBootstrap: config.bootstrap !== 'never',
         groups: config.replicationGroups === SHARD_COUNT ? undefined : config.replicationGroups,
+        isGroupsDefault: config.hasDefaultGroups ?? false,
         newClusterId: options.newClusterId,
         checkReachable: async (named) => {
           if (membership !== undefined) await checkReachable(config, membership, named);
@@ -244,6 +250,15 @@ export class ClusterRuntime {
 
   get clusterId(): string {
     return this.#bootstrap.clusterId;
+  }
+
+  /** Empty if the node runs alone. */
+  get gossipAddress(): string {
+    return this.#membership?.address ?? '';
+  }
+
+  get workerAdmission(): WorkerAdmission | undefined {
+    return this.#workerReconciler?.admission;
   }
 
   /** Why the node is not ready to take part in the cluster. Undefined if it is. */
@@ -400,6 +415,7 @@ export class ClusterRuntime {
       this.#view.changed();
       this.#metaReconciler?.wake();
       this.#placementReconciler?.wake();
+      this.#workerReconciler?.wake();
     };
     this.#directory.onChange(update);
     logPresence(this.#directory, this.#options.logger);
@@ -432,7 +448,10 @@ export class ClusterRuntime {
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
       incarnation: this.#incarnation,
       mayRegister: () => !this.#isQuarantined(),
-      onRegistered: () => this.#guard.confirm(),
+      onRegistered: () => {
+        this.#guard.confirm();
+        this.#workerReconciler?.wake();
+      },
       onRefused: (refusal) => this.#fail(refusedStart(refusal)),
     });
     this.#metaReconciler.wake();
@@ -449,6 +468,16 @@ export class ClusterRuntime {
     this.#placementReconciler = reconciler;
     this.serve(PEER_METHOD.reportSlowNode, (body) => reconciler.handleSlowNodeReport(body));
     reconciler.wake();
+    if (config.workers === undefined || !isMainWorker(config.nodeId)) return;
+    this.#workerReconciler = new WorkerReconciler({
+      ...common,
+      nodeId: config.nodeId,
+      workers: config.workers,
+      isAuto: config.hasAutoWorkers ?? false,
+      raiseLevel: () => this.features.requireWorkers(),
+      isConfirmed: () => this.#guard.isConfirmed,
+    });
+    this.#workerReconciler.wake();
   }
 
   /** Starts before the join, which needs gossip to find the members. */
@@ -504,6 +533,7 @@ export class ClusterRuntime {
   async leave(): Promise<void> {
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
+    this.#workerReconciler?.close();
     this.#gossip?.close();
     await this.#membership?.leave();
   }
@@ -511,6 +541,7 @@ export class ClusterRuntime {
   async close(): Promise<void> {
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
+    this.#workerReconciler?.close();
     this.#gossip?.close();
     this.#quarantine?.close();
     this.#view.close();

@@ -1,9 +1,12 @@
+import type { Socket } from 'node:net';
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
 import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
+import type { PortName } from '../adapters/net/tls-reporter.js';
+import type { WorkerLink } from '../adapters/process/worker-link.js';
 import { Readiness } from '../adapters/requests/readiness.js';
 import { ClientPort } from '../adapters/rpc/client-port.js';
 import { RequestMetrics } from '../adapters/telemetry/request-metrics.js';
@@ -42,13 +45,15 @@ export interface ListenerDependencies {
   /** Undefined with `tls=off`. */
   readonly tls?: TlsFrontEnd | undefined;
   readonly credentials?: Credentials | undefined;
+  /** Set in a worker, whose supervisor listens on the node's addresses. */
+  readonly link?: WorkerLink | undefined;
 }
 
 /** Puts everything that the ports serve behind access control. */
 export const createAccess = (deps: ListenerDependencies): Access => {
   const { config, node, forwarder, watch, events, registry, users, credentials, clock, logger, meter } = deps;
   const { tls, auth } = securityModesOf(config);
-  const page = metricsPage(registry, config.metricNames);
+  const page = metricsPage(registry, config.metricNames, deps.link);
   return new Access({
     mode: auth,
     requiresTls: tls === 'require',
@@ -71,6 +76,7 @@ export class Listeners {
   readonly readiness: Readiness;
   readonly #clientPort: ClientPort;
   readonly #httpPort: HttpPort;
+  readonly #link: WorkerLink | undefined;
   /** host:port; empty before {@link Listeners.listen}. */
   rpcAddress = '';
   httpAddress = '';
@@ -96,14 +102,23 @@ export class Listeners {
     };
     this.readiness = common.readiness;
     const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
-    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax } });
+    const { link } = deps;
+    this.#link = link;
+    const flushOthers = link && ((): Promise<void> => link.flushOthers());
+    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax }, flushOthers });
     this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr, heldBytesMax });
   }
 
   /** @throws ListenError */
   async listen(): Promise<void> {
     this.rpcAddress = formatAddress(await this.#clientPort.listen());
-    this.httpAddress = formatAddress(await this.#httpPort.listen());
+    const shared = this.#link?.httpAddress;
+    this.httpAddress = formatAddress(shared ? this.#httpPort.serveAt(shared) : await this.#httpPort.listen());
+  }
+
+  /** Serves a connection that the supervisor has accepted. */
+  adopt(port: PortName, socket: Socket): void {
+    (port === 'rpc' ? this.#clientPort : this.#httpPort).adopt(socket);
   }
 
   /** Waits for the requests in flight, then closes both listeners. */

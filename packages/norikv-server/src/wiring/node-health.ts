@@ -18,11 +18,13 @@ import { replicationHealth } from '../core/monitoring/replication.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { Router } from '../core/service/router.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
-import { asGroupId, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
+import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import type { ClusterSnapshot, NodeStatus } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { BackupStatus, NodeReport } from '../ports/monitoring.js';
+import type { WorkerInfo, WorkerReport } from '../ports/workers.js';
 import type { ServedBackups } from './backup.js';
 import type { ClusterRuntime } from './cluster.js';
 import type { ServedIntegrity } from './integrity.js';
@@ -61,6 +63,8 @@ export interface NodeHealthDependencies {
   /** Readiness as clients see it, which also covers a drain and access control. Undefined before the node listens. */
   readonly readiness: () => Verdict | undefined;
   readonly parts: Readonly<StartedParts>;
+  /** Undefined unless the node has a supervisor. */
+  readonly workers: () => readonly WorkerInfo[] | undefined;
 }
 
 /** Gathers a node's status, readiness, health samples and reports from its parts, at any stage of its start. */
@@ -132,6 +136,9 @@ export class NodeHealth {
       security: security?.sample(view, cluster?.calls),
       integrity: integrity?.status(),
       backup: this.#backupStatus(),
+      groupCount: this.#deps.parts.router?.groupCount,
+      workers: this.#deps.workers(),
+      cpu: process.cpu,
     };
     this.#exportHealth(input);
     backups?.lastBackup.sample();
@@ -155,6 +162,22 @@ export class NodeHealth {
     };
   }
 
+  /** What this worker tells its supervisor. */
+  workerReport(): WorkerReport {
+    const { config, parts, readiness } = this.#deps;
+    const { cluster, opened } = parts;
+    const { workers: _, ...status } = this.status();
+    const isLed = ({ group }: { readonly group: GroupId }): boolean =>
+      group !== META_GROUP && opened!.log.leaderOf(group)?.nodeId === config.nodeId;
+    return {
+      status: { ...status, ...readiness() },
+      rpcAddress: this.view().stores.find(({ nodeId }) => nodeId === config.nodeId)?.address ?? '',
+      gossipAddress: cluster?.gossipAddress ?? '',
+      leads: [...(opened?.log.localReplicas() ?? [])].filter(isLed).length,
+      admission: cluster?.workerAdmission,
+    };
+  }
+
   #backupStatus(): BackupStatus | undefined {
     const { config, parts } = this.#deps;
     if (parts.backups === undefined) return undefined;
@@ -166,6 +189,7 @@ export class NodeHealth {
     const { clock, config, monitor, version } = this.#deps;
     const { backups, cluster, opened, router } = this.#deps.parts;
     const reason = this.#whyNotReady();
+    const workers = this.#deps.workers();
     return {
       nodeId: config.nodeId,
       version,
@@ -182,6 +206,7 @@ export class NodeHealth {
       storage: opened?.store.storage.stats() ?? NO_STORAGE,
       log: opened?.log.stats() ?? { segments: 0, bytes: 0 },
       lastBackupMs: backups?.lastBackup.timeMs,
+      ...(workers !== undefined && { worker: workerNumberOf(config.nodeId), workers }),
     };
   }
 

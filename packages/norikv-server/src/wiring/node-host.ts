@@ -2,6 +2,7 @@ import type { MetricRegistry } from 'nori-observe';
 import type { TcpTransportOptions } from 'nori-raft/tcp-transport';
 import type { MembershipOptions } from '../adapters/membership/swim-membership.js';
 import type { PeerConnections } from '../adapters/peer/peer-transport.js';
+import type { WorkerLink } from '../adapters/process/worker-link.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
 import type { Membership } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
@@ -13,10 +14,12 @@ import type { ListenerDependencies, Listeners } from './listeners.js';
 export interface NodeHost {
   /** Lets a simulated node register as an older release. Default: the level of this build. */
   readonly featureLevel?: number;
+  /** Set if the process is one of a node's workers. */
+  readonly link?: WorkerLink;
   /** Creates the client-facing listeners. */
   ports(
     deps: ListenerDependencies,
-  ): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'drain' | 'close'>;
+  ): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'adopt' | 'drain' | 'close'>;
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;

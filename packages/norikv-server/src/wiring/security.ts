@@ -8,6 +8,7 @@ import type { NodeConfig } from '../config/node-config.js';
 import { type SecurityModes, securityModesOf } from '../config/security-modes.js';
 import type { SecurityHealth } from '../core/monitoring/health-input.js';
 import { PeerModes } from '../core/monitoring/peer-modes.js';
+import { hostOf } from '../domain/cluster/hosts.js';
 import type { ClusterSnapshot } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
@@ -42,10 +43,11 @@ export class NodeSecurity {
 
   /** Resolves with undefined for `tls=off`, without reading `certs-dir`. @throws ConfigError or CredentialsError */
   static async open(deps: SecurityDependencies): Promise<NodeSecurity | undefined> {
-    const { certsDir, nodeId, join } = deps.config;
+    const { certsDir, join, workers = 1 } = deps.config;
+    const nodeId = hostOf(deps.config.nodeId);
     const modes = securityModesOf(deps.config);
     if (modes.tls === 'off') return undefined;
-    const needs = { hasPeers: join.length > 0, needsRootToken: modes.auth !== 'off' };
+    const needs = { hasPeers: join.length > 0 || workers > 1, needsRootToken: modes.auth !== 'off' };
     return new NodeSecurity(
       deps,
       modes,
@@ -60,13 +62,14 @@ export class NodeSecurity {
     for (const warning of warnings) if (!this.#warnings.includes(warning)) logger.warn({}, warning);
     this.#warnings = warnings;
     const { certificate, failures } = this.credentials;
+    const peerModes = Array.from(this.#peerModes.sample(peers), ([id, modes]) => [hostOf(id), modes] as const);
     return {
       certificateLeftMs: certificate.expiresMs - clock.now(),
       caLeftMs: certificate.caExpiresMs === undefined ? undefined : certificate.caExpiresMs - clock.now(),
       certificateLifetimeMs: certificate.lifetimeMs,
       caLifetimeMs: certificate.caLifetimeMs,
       reloadFailures: failures,
-      modes: new Map([...this.#peerModes.sample(peers), [config.nodeId, this.modes]]),
+      modes: new Map([...peerModes, [hostOf(config.nodeId), this.modes]]),
     };
   }
 
@@ -83,7 +86,7 @@ export class NodeSecurity {
         .map(
           (host) =>
             `The certificate does not cover the advertised host ${host}, so clients that dial it will fail. Add the ` +
-            `host with \`norikv cert node ${nodeId} HOST...\`, or set --rpc-advertise and --http-advertise to a ` +
+            `host with \`norikv cert node ${hostOf(nodeId)} HOST...\`, or set --rpc-advertise and --http-advertise to a ` +
             'name in the certificate',
         ),
       ...this.credentials.exposedSecrets.map(

@@ -1,15 +1,25 @@
 // The NodeHost of a real process.
+import { cpus } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { collectProcessMetrics } from 'nori-observe/process';
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
+import { machineCores } from '../adapters/process/machine-cores.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
+import { workersForCores } from '../config/workers.js';
+import type { CpuTimes } from '../core/monitoring/health-input.js';
 import { Listeners } from './listeners.js';
 import type { NodeHost } from './node-host.js';
 
 /** Sampling more often would account for a tenth of an idle node's CPU time. */
 const SAMPLE_INTERVAL_MS = 2000;
+
+const cpuTimes = (loopBusyMs: number, processMs: number): CpuTimes => {
+  const cores = machineCores();
+  const machineIdleMs = cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  return { loopBusyMs, processMs, machineIdleMs, cores, workersFitting: workersForCores(cores) };
+};
 
 export const systemHost: NodeHost = {
   ports: (deps) => new Listeners(deps),
@@ -20,15 +30,21 @@ export const systemHost: NodeHost = {
     const endMetrics = collectProcessMetrics(registry);
     const sampleDisk = diskSpace(registry, dir);
     let dueMs = monotonic();
+    let lastBusyMs = 0;
     let timer: ReturnType<typeof setTimeout>;
     const tick = () => {
       const nowMs = monotonic();
       sampleDisk();
       const { user, system } = process.cpuUsage();
+      const { active: loopBusyMs } = performance.eventLoopUtilization();
+      // Reading the times of all cores is too costly for an idle node.
+      const isBusy = loopBusyMs - lastBusyMs > SAMPLE_INTERVAL_MS / 2;
+      lastBusyMs = loopBusyMs;
       onSample({
         lateMs: Math.max(0, nowMs - dueMs),
         cpuSeconds: (user + system) / 1e6,
         memoryBytes: process.memoryUsage.rss(),
+        ...(isBusy && { cpu: cpuTimes(loopBusyMs, (user + system) / 1e3) }),
       });
       dueMs = nowMs + SAMPLE_INTERVAL_MS;
       timer = setTimeout(tick, SAMPLE_INTERVAL_MS).unref();

@@ -27,7 +27,7 @@ const rowsOf = (command: Command): string[] => {
       row(argument.required ? `<${argument.name()}>` : `[${argument.name()}]`, argument.description, undefined),
     ),
     ...command.options
-      .filter(({ long }) => !(takesSettings && SETTING_FLAGS.has(long!)))
+      .filter(({ long, hidden }) => !hidden && !(takesSettings && SETTING_FLAGS.has(long!)))
       .map(({ flags, description, defaultValue }) => row(flags, description, defaultValue)),
   ];
 };

@@ -65,7 +65,7 @@ export interface HttpPortOptions extends ListenerOptions, GateOptions {
 type Query = ReadonlyMap<string, string>;
 type NodePath = keyof typeof NODE_ROUTES;
 /** `caller` is undefined only on paths that need no token. */
-type Sender = (response: ServerResponse, query: Query, caller: Caller | undefined) => void;
+type Sender = (response: ServerResponse, query: Query, caller: Caller | undefined) => void | Promise<void>;
 
 const CONNECTIONS_MAX = 1024;
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -151,6 +151,19 @@ export class HttpPort implements Transport {
 
   listen(): Promise<ListenAddress> {
     return this.#listener.listen(this.#tcp);
+  }
+
+  /** Instead of {@link listen}, for a worker: its supervisor listens at `bound`. */
+  serveAt(bound: ListenAddress): ListenAddress {
+    this.#server.emit('listening');
+    return this.#listener.serveAt(bound);
+  }
+
+  /** Serves a connection that the supervisor has accepted. */
+  adopt(socket: Socket): void {
+    socket.allowHalfOpen = true;
+    if (this.#draining) socket.destroy();
+    else this.#listener.adopt(this.#tcp, socket);
   }
 
   async drain(timeoutMs: number): Promise<void> {
@@ -257,7 +270,7 @@ export class HttpPort implements Transport {
       '/': (response) => page.send(response.req, response),
       '/livez': (response, query) => sendLiveness(response, verbose(query)),
       '/readyz': (response, query, caller) => {
-        const { ready, reasons } = readiness.verdict();
+        const { ready, reasons } = readiness.nodeVerdict();
         // The reasons can name files and other nodes.
         sendReadiness(response, { ready, reasons: caller === undefined ? [] : reasons }, verbose(query));
       },
@@ -315,7 +328,7 @@ export class HttpPort implements Transport {
       if (!allows(WATCH_ROUTE, request, response)) return;
       void this.#watches.serve(response, search, caller!, this.#contextOf(caller!, request, WATCH_PATH));
     } else if (!isNodePath(path)) this.#sendNoRoute(response, path);
-    else if (allows(NODE_ROUTES[path], request, response)) this.#send(path, response, search, caller);
+    else if (allows(NODE_ROUTES[path], request, response)) void this.#send(path, response, search, caller);
   }
 
   #contextOf(caller: Caller, { method, headers }: IncomingMessage, route: string): RouteContext {
@@ -339,9 +352,9 @@ export class HttpPort implements Transport {
     } else sendHttpError(response, 404, 'NO_SUCH_PATH', `Unknown path ${path}; keys are at /kv/{key}`);
   }
 
-  #send(path: NodePath, response: ServerResponse, search: string, caller: Caller | undefined): void {
+  async #send(path: NodePath, response: ServerResponse, search: string, caller: Caller | undefined): Promise<void> {
     try {
-      this.#senders[path](response, parseQuery(search, NODE_ROUTES[path].GET), caller);
+      await this.#senders[path](response, parseQuery(search, NODE_ROUTES[path].GET), caller);
     } catch (error) {
       if (!(error instanceof NodeError)) this.#logger.error({ err: error }, 'A request failed');
       if (!response.headersSent) sendError(response, error);

@@ -1,6 +1,7 @@
 // The routes that describe the node: liveness, readiness, health, metrics and the cluster view.
 import type { ServerResponse } from 'node:http';
 import type { MetricsPage } from '../../core/access/caller.js';
+import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { KvNode } from '../../ports/kv.js';
 import type { Readiness, Verdict } from '../requests/readiness.js';
@@ -22,8 +23,8 @@ export const sendReadiness = (response: ServerResponse, { ready, reasons }: Verd
 
 /** The node's status as JSON. */
 export const healthReport = (node: KvNode, readiness: Readiness) => {
-  const status = node.status();
-  const { ready, reasons } = readiness.verdict();
+  const status = hostStatus(node.status());
+  const { ready, reasons } = readiness.nodeVerdict();
   return {
     status: ready ? 'ok' : 'unavailable',
     ready,
@@ -46,6 +47,7 @@ export const healthReport = (node: KvNode, readiness: Readiness) => {
     storage: status.storage,
     log: status.log,
     ...(status.lastBackupMs !== undefined && { lastBackupMs: status.lastBackupMs }),
+    ...(status.workers !== undefined && { workers: workerSummaries(status) }),
   };
 };
 
@@ -61,8 +63,8 @@ export const sendCluster = (response: ServerResponse, node: KvNode): void => {
   sendJson(response, 200, { clusterId: toHex(clusterId), ...cluster });
 };
 
-export const sendMetrics = (response: ServerResponse, page: MetricsPage): void => {
-  const { contentType, text } = page(response.req.headers.accept);
+export const sendMetrics = async (response: ServerResponse, page: MetricsPage): Promise<void> => {
+  const { contentType, text } = await page(response.req.headers.accept);
   response.appendHeader('vary', 'accept');
   sendText(response, 200, text, contentType);
 };

@@ -64,12 +64,28 @@ export class Listener {
 
   /** Makes `server` listen and returns the bound address. @throws ListenError */
   async listen(server: Server): Promise<ListenAddress> {
-    const { address, allowedHosts = [], allowedOrigins, logger, tls } = this.#options;
+    const { address, logger } = this.#options;
     const flag = `--${this.#name}-addr`;
     const bound = await listenOn(server, address, flag);
     server.on('error', (error) => logger.error({ err: error }, `Failed to accept a connection on ${flag}`));
+    return this.serveAt(bound);
+  }
+
+  /** Accepts the host names of the address at which this process or its supervisor listens. */
+  serveAt(bound: ListenAddress): ListenAddress {
+    const { address, allowedHosts = [], allowedOrigins, tls } = this.#options;
     this.hosts = new HostPolicy(bound.host, [...allowedHosts, address.host.toLowerCase()], allowedOrigins, tls?.covers);
     return bound;
+  }
+
+  /** Treats a connection that the supervisor has accepted like one of `server`, which counts only its own. */
+  adopt(server: Server, socket: Socket): void {
+    socket.setNoDelay(true);
+    if (this.sockets.size < server.maxConnections) server.emit('connection', socket);
+    else {
+      socket.destroy();
+      server.emit('drop');
+    }
   }
 
   /**
@@ -168,7 +184,8 @@ const listenError = (error: NodeJS.ErrnoException, address: ListenAddress, flag:
   }
 };
 
-const listenOn = (server: Server, address: ListenAddress, flag: string): Promise<ListenAddress> =>
+/** @throws ListenError */
+export const listenOn = (server: Server, address: ListenAddress, flag: string): Promise<ListenAddress> =>
   new Promise((resolve, reject) => {
     const failed = (error: NodeJS.ErrnoException) => reject(listenError(error, address, flag));
     server.once('error', failed);

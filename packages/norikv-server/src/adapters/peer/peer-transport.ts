@@ -2,6 +2,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import { type Lane, type PeerReceiver, type PeerTransport, RaftError } from 'nori-raft';
 import type { ConnectionDirection, PeerCertificates, PeerEvent, TcpTransportOptions } from 'nori-raft/tcp-transport';
 import { ERROR_TABLE, type ErrorCodeName, errorCodeName } from 'norikv-protocol';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { isApplicant, successorNumber } from '../../domain/cluster/incarnation.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
@@ -139,7 +140,9 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     this.#lastCall = Math.floor(options.random() * FIRST_CALL_IDS);
     this.#tcp = connect({
       ...rest,
-      ...(security && { tls: { ...security.credentials.current.tls, mode: security.mode, checkNodeName: 'exact' } }),
+      ...(security && {
+        tls: { ...security.credentials.current.tls, mode: security.mode, checkNodeName: 'exact', nameOf: hostOf },
+      }),
       acceptIncarnation: accepts,
       onEvent: (event) => {
         if (event.type === 'connected') this.#onConnected(this.#peer(event.peer), event);

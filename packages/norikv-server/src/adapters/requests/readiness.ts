@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Access } from '../../core/access/access.js';
+import { workerReasons } from '../../core/monitoring/host-status.js';
 import type { Credentials } from '../../ports/credentials.js';
 import type { KvNode } from '../../ports/kv.js';
 
@@ -52,6 +53,16 @@ export class Readiness {
     if (!ready) return { ready, reasons };
     const reason = this.#access?.unreadyReason;
     return { ready: reason === undefined, reasons: reason === undefined ? [] : [reason] };
+  }
+
+  /** Like {@link verdict}, which concerns only this process, for all workers of the node. */
+  nodeVerdict(): Verdict {
+    const own = this.verdict();
+    const { worker, workers } = this.#node.status();
+    if (worker === undefined || !own.ready) return own;
+    const others = workers!.filter(({ number }) => number !== worker);
+    const reasons = workers!.length === 0 ? ['The node is starting'] : workerReasons(others);
+    return { ready: reasons.length === 0, reasons };
   }
 
   /** Marks the node as not ready, permanently. */

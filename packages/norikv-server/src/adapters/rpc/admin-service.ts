@@ -8,7 +8,9 @@ import {
   GroupVerdict,
   ReplicaVerdict,
 } from 'norikv-protocol';
+import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
+import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
 import type { KvNode } from '../../ports/kv.js';
@@ -40,15 +42,17 @@ export const adminService = (
   node: KvNode,
   readiness: Readiness,
   drainSignal: AbortSignal,
+  flushOthers?: () => Promise<void>,
 ): ServiceImpl<typeof Admin> => ({
   status() {
-    const { storage, log, featureLevel, ...status } = node.status();
+    const { storage, log, featureLevel, ...status } = hostStatus(node.status());
     const self = node.cluster().nodes.find(({ nodeId }) => nodeId === status.nodeId);
     return {
       nodeId: status.nodeId,
       version: status.version,
       uptimeMs: BigInt(Math.floor(status.uptimeMs)),
-      ready: readiness.verdict().ready,
+      ready: readiness.nodeVerdict().ready,
+      ...(status.worker !== undefined && { worker: status.worker, workers: workerSummaries(status) }),
       clusterId: status.clusterId,
       shardCount: status.shardCount,
       activeShards: status.activeShards,
@@ -80,10 +84,14 @@ export const adminService = (
 
   async flush() {
     await node.flush();
+    await flushOthers?.();
     return {};
   },
 
   async decommission({ nodeId, cancel }) {
+    if (!isMainWorker(nodeId)) {
+      throw new NodeError('INVALID_ARGUMENT', 'That is a worker. To remove it, restart its node with fewer --workers.');
+    }
     return { ...(await node.decommission(nodeId, !cancel)) };
   },
 

@@ -40,6 +40,8 @@ export interface ClientPortOptions extends ListenerOptions, GateOptions {
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
   readonly limits?: Partial<ClientPortLimits>;
+  /** Flushes the node's other workers, if it has a supervisor. */
+  readonly flushOthers?: (() => Promise<void>) | undefined;
   /** Replaces `net.createServer` in simulations. */
   readonly createServer?: typeof net.createServer;
 }
@@ -162,6 +164,7 @@ export class ClientPort implements Transport {
       metrics,
       tracing,
       readiness,
+      flushOthers: options.flushOthers,
       logger,
       drainSignal,
       shutdownSignal,
@@ -181,6 +184,12 @@ export class ClientPort implements Transport {
     const address = await this.#listener.listen(this.#tcp);
     this.#scheduleSweep();
     return address;
+  }
+
+  /** Serves a connection that the supervisor has accepted. */
+  adopt(socket: net.Socket): void {
+    if (this.#draining) socket.destroy();
+    else this.#listener.adopt(this.#tcp, socket.setKeepAlive(true, TCP_KEEP_ALIVE_DELAY_MS));
   }
 
   async drain(timeoutMs: number): Promise<void> {

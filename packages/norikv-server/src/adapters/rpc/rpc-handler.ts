@@ -67,6 +67,7 @@ export interface RpcContext {
   readonly metrics: RequestMetrics;
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
+  readonly flushOthers?: (() => Promise<void>) | undefined;
   readonly logger: Logger;
   /** Aborted when the node begins to drain: ends the streams of cluster views and health. */
   readonly drainSignal: AbortSignal;
@@ -184,7 +185,7 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
     router.service(service, perCaller(service, build));
   addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }));
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
-  addGuarded(Admin, ({ node }) => adminService(node, readiness, drainSignal));
+  addGuarded(Admin, ({ node }) => adminService(node, readiness, drainSignal, context.flushOthers));
   addGuarded(Users, ({ users }) => usersService(users));
   addGuarded(Backup, ({ backup }) => backupHandlers(backup));
   router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));

@@ -1,6 +1,7 @@
 // The node's log: structured lines on stderr through pino, as JSON or text.
 import { type DestinationStream, destination, type LoggerOptions, pino, stdTimeFunctions } from 'pino';
 import type { LogFormat, LogLevel } from '../../config/node-config.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { escapeControls } from '../../domain/display-text.js';
 import type { Logger } from '../../ports/logger.js';
 import { traceFields } from './failed-traces.js';
@@ -9,6 +10,8 @@ export interface LoggerSettings {
   readonly level: LogLevel;
   readonly format: LogFormat;
   readonly nodeId: string;
+  /** Set in a worker of a node that has a supervisor. */
+  readonly worker?: number | undefined;
   /** Whether the output is a terminal, which decides the format `auto` and gets no control characters. */
   readonly terminal: boolean;
   /** Default: stderr, written synchronously so that no line is lost at exit. */
@@ -27,7 +30,7 @@ export const createLogger = (settings: LoggerSettings): Logger => {
   const { onLine } = settings;
   const options: LoggerOptions = {
     level: settings.level,
-    base: { node: settings.nodeId },
+    base: { node: hostOf(settings.nodeId), ...(settings.worker !== undefined && { worker: settings.worker }) },
     timestamp: stdTimeFunctions.isoTime,
     formatters: {
       level: (label) => ({ level: label }),

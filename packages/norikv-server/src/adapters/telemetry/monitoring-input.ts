@@ -1,6 +1,6 @@
 // Reads the input of the health checks, the sample history and the load reports from the node's own metrics.
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
-import { type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
+import { type CpuTimes, type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
 import type { LoadCounters } from '../../ports/load-reports.js';
 import type { ReportedLevel } from '../../ports/monitoring.js';
@@ -92,6 +92,7 @@ export interface ProcessSample {
   readonly lateMs: number;
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
+  readonly cpu?: CpuTimes;
 }
 
 const durationsOf = ({ bounds, series }: HistogramSnapshot, operations: readonly string[]): Durations => {

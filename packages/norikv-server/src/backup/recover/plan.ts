@@ -1,5 +1,6 @@
 // Decides from a survey which groups have lost their quorum, and where the data of each comes from. Performs no I/O.
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { UserTable } from '../../domain/users/user-table.js';
 import type { ClusterLayout, LogPosition, NodeSurvey, ReplicaSurvey } from '../../ports/backup.js';
 import type { Backup, BackupSummary } from '../repository/backup.js';
@@ -74,7 +75,7 @@ export const planRecovery = (
   if (hasMetaQuorum && groups.every(({ hasQuorum }) => hasQuorum)) {
     throw refuse(
       'No Raft group has lost its quorum, so the cluster needs no recovery and has lost no data. ' +
-        `Replace each lost node instead: start it with an empty data directory, or run norikv decommission ${lost[0]}.`,
+        `Replace each lost node instead: start it with an empty data directory, or run norikv decommission ${hostOf(lost[0]!)}.`,
     );
   }
   return {

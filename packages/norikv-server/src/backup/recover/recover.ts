@@ -24,7 +24,7 @@ import { copyLogs, copySnapshot } from '../take/copy.js';
 import { ReadSession } from '../take/read-session.js';
 import { isAbandoned } from './abandoned-backup.js';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from './plan.js';
-import { type ClusterSurvey, fencedOf, refuse, surveyCluster } from './survey.js';
+import { type ClusterSurvey, fencedOf, lostMembers, refuse, surveyCluster } from './survey.js';
 
 const ATTEMPTS_MAX = 5;
 /** About as long as an election takes. */
@@ -35,7 +35,7 @@ const STILL_FENCED =
 export interface RecoverOptions {
   readonly source: BackupSource;
   readonly writer: BackupWriter;
-  /** The members that are permanently lost. */
+  /** The nodes that are permanently lost, or single workers. */
   readonly lost: readonly string[];
   /** Leave out the groups of which no copy is left, instead of refusing. */
   readonly allowEmpty: boolean;
@@ -58,7 +58,8 @@ type Assignment = ReadonlyMap<GroupId, LogPosition>;
 type PlanOptions = Omit<RecoverOptions, 'writer'> & { readonly latest: Backup | undefined };
 
 const makePlan = async (survey: ClusterSurvey, options: PlanOptions): Promise<RecoveryPlan> => {
-  const { lost, latest, allowEmpty } = options;
+  const { latest, allowEmpty } = options;
+  const lost = lostMembers(survey, options.lost);
   const plan = (await isAbandoned(latest, survey, options))
     ? { ...planRecovery(survey, lost, undefined), abandoned: latest }
     : planRecovery(survey, lost, latest);
@@ -81,9 +82,9 @@ export const previewRecovery = async (options: PlanOptions): Promise<RecoveryPla
 
 /** Fences the survivors and stores their data. @throws BackupError, and the reason of `signal` */
 export const recover = async (options: RecoverOptions): Promise<Recovery> => {
-  const { source, writer, lost, clock, signal } = options;
+  const { source, writer, clock, signal } = options;
   await abortable(writer.fallBack(), signal);
-  const { survivors } = await abortable(previewRecovery({ ...options, latest: writer.latest }), signal);
+  const { survivors, lost } = await abortable(previewRecovery({ ...options, latest: writer.latest }), signal);
   try {
     await abortable(Promise.all(survivors.map((nodeId) => source.node(nodeId).setFence({ lost }))), signal);
     for (let attempt = 1; ; attempt++) {

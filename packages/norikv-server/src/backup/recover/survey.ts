@@ -1,5 +1,6 @@
 // Finds out which members respond, and checks that against the operator's list of lost ones.
 import { shown } from '../../config/text.js';
+import { hostOf, hostsOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
@@ -49,12 +50,21 @@ export const fencedOf = ({ survivors }: ClusterSurvey): string[] =>
 
 const byId = <T>(map: ReadonlyMap<string, T>): Map<string, T> => new Map([...map].sort(([a], [b]) => (a < b ? -1 : 1)));
 
+/** The members that the operator's names stand for. A node is lost with all its workers. */
+export const lostMembers = ({ survivors, failures }: ClusterSurvey, names: readonly string[]): string[] => {
+  const members = [...survivors.keys(), ...failures.keys()];
+  const workersOf = (name: string): string[] => members.filter((id) => id !== name && hostOf(id) === name);
+  return [...new Set(names.flatMap((name) => [name, ...workersOf(name)]))];
+};
+
 /** @throws BackupError `RECOVERY_REFUSED` unless exactly the members in `lost` are down */
 export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: readonly string[]): void => {
   const members = [...survivors.keys(), ...failures.keys()].sort();
   const unknown = lost.filter((nodeId) => !members.includes(nodeId));
   if (unknown.length > 0) {
-    throw refuse(`The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${members.join(', ')}.`);
+    throw refuse(
+      `The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${hostsOf(members).join(', ')}.`,
+    );
   }
   for (const nodeId of lost) {
     const advice = 'Remove it from --lost, or stop it permanently.';
@@ -76,7 +86,7 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
     const reasons = silent.map(([nodeId, { message }]) => `${nodeId}: ${asClause(message)}`);
     throw refuse(
       `Every member must respond or be named as lost (${reasons.join('; ')}). ` +
-        `Start each one that still has its data, or use --lost ${[...failures.keys()].join(',')}.`,
+        `Start each one that still has its data, or use --lost ${wholeHosts([...failures.keys()], members).join(',')}.`,
     );
   }
 };

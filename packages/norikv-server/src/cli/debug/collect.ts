@@ -2,6 +2,7 @@
 import { toJson } from '@bufbuild/protobuf';
 import { type ClusterView, NodeState, StatusResponseSchema } from 'norikv-protocol';
 import type { WebSocket } from 'ws';
+import { hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
 import { callAdmin, viewOf } from '../admin.js';
 import { wholeFrame } from '../cluster-frames.js';
 import { fetchText, isCredentialFailure, openSocket } from '../connection.js';
@@ -56,9 +57,10 @@ export const collectDiagnostics = async (session: SessionOptions): Promise<Clust
 
 const nodesOf = ({ nodes, stores }: ClusterView): NodeAddresses[] =>
   nodes
-    .filter(({ state }) => state !== NodeState.LEFT)
+    // Any worker responds for its node.
+    .filter(({ nodeId, state }) => (isMainWorker(nodeId) ? state !== NodeState.LEFT : state === NodeState.ALIVE))
     .map(({ nodeId, httpAddress }) => ({
-      name: nodeId,
+      name: hostOf(nodeId),
       rpc: stores.find((store) => store.nodeId === nodeId)?.address,
       http: httpAddress || undefined,
     }));

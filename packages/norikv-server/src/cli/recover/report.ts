@@ -2,6 +2,7 @@
 import { type GroupPlan, groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
 import type { Cancellation } from '../../backup/recover/recover.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
+import { hostOf, hostsOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { formatTime } from '../backup/time.js';
 import { formatTable, quoted } from '../output.js';
 import { formatBytes } from '../units.js';
@@ -65,10 +66,17 @@ const warningsOf = (plan: RecoveryPlan): string[] => {
   return warnings;
 };
 
+/** The plan's members as the operator knows them: by node, unless a node has lost only some of its workers. */
+export const nodeNames = ({ lost, survivors }: RecoveryPlan): Pick<RecoveryPlan, 'lost' | 'survivors'> => ({
+  lost: wholeHosts(lost, [...lost, ...survivors]),
+  survivors: hostsOf(survivors),
+});
+
 const describe = (plan: RecoveryPlan): string => {
-  const { layout, lost, survivors, groups, hasMetaQuorum, users, latest } = plan;
+  const { lost, survivors } = nodeNames(plan);
+  const { layout, groups, hasMetaQuorum, users, latest } = plan;
   const damaged = groups.filter(({ hasQuorum }) => !hasQuorum).length;
-  const userSource = users.nodeId === undefined ? `backup ${latest!.id}` : `node ${users.nodeId}`;
+  const userSource = users.nodeId === undefined ? `backup ${latest!.id}` : `node ${hostOf(users.nodeId)}`;
   return [
     `Cluster ${layout.clusterId}. Lost: ${lost.join(', ')}. Surviving: ${survivors.join(', ')}.`,
     `Quorum lost: ${damaged} of ${groups.length} Raft groups, ${hasMetaQuorum ? 'but not' : 'and'} the meta group.`,
@@ -82,10 +90,11 @@ const describe = (plan: RecoveryPlan): string => {
 
 /** @param command the command line that carries the plan out */
 export const describePlan = (plan: RecoveryPlan, command: string): string => {
-  const fenced = plan.fenced.join(', ');
+  const lost = nodeNames(plan).lost.join(', ');
+  const fenced = hostsOf(plan.fenced).join(', ');
   return [
     describe(plan),
-    `This is only the plan: nothing was changed. If you can bring back ${plan.lost.join(', ')} with the data, do that.`,
+    `This is only the plan: nothing was changed. If you can bring back ${lost} with the data, do that.`,
     'Otherwise this command stops all writes, and stores the surviving data as a backup for norikv restore:',
     `  ${command}`,
     ...(fenced === ''
@@ -96,14 +105,15 @@ export const describePlan = (plan: RecoveryPlan, command: string): string => {
 };
 
 export const restoreCommandOf = ({ layout }: RecoveryPlan, { id }: BackupSummary, destination: string): string =>
-  `norikv restore ${quoted(destination)} --at ${id} --replace --node-id ${layout.nodeId} --data-dir NEW_DIR`;
+  `norikv restore ${quoted(destination)} --at ${id} --replace --node-id ${hostOf(layout.nodeId)} --data-dir NEW_DIR`;
 
 export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, destination: string): string => {
-  const { nodeId } = plan.layout;
+  const nodeId = hostOf(plan.layout.nodeId);
+  const { lost, survivors } = nodeNames(plan);
   return [
     describe(plan),
     `Stored backup ${backup.id} (${formatBytes(backup.addedBytes)}). The survivors now refuse writes. To finish:`,
-    `1. Stop ${plan.survivors.join(', ')}, and make sure that ${plan.lost.join(', ')} cannot start again.`,
+    `1. Stop ${survivors.join(', ')}, and make sure that ${lost.join(', ')} cannot start again.`,
     '   Keep the old data directories until you have checked the restored cluster.',
     `2. On the machine of ${nodeId}, restore into a new, empty directory:`,
     `     ${restoreCommandOf(plan, backup, destination)}`,
@@ -117,8 +127,7 @@ export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, dest
 
 export const planJson = (plan: RecoveryPlan): Record<string, unknown> => ({
   clusterId: plan.layout.clusterId,
-  lost: plan.lost,
-  survivors: plan.survivors,
+  ...nodeNames(plan),
   fenced: plan.fenced,
   metaQuorum: plan.hasMetaQuorum,
   groups: plan.groups.map(({ group, hasQuorum, origin }) => ({

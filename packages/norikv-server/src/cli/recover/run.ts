@@ -20,7 +20,14 @@ import { quoted, writeJson, writeOut } from '../output.js';
 import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes } from '../units.js';
-import { describeCancellation, describePlan, describeRecovery, planJson, restoreCommandOf } from './report.js';
+import {
+  describeCancellation,
+  describePlan,
+  describeRecovery,
+  nodeNames,
+  planJson,
+  restoreCommandOf,
+} from './report.js';
 
 /** After a signal, the command waits this long for a destination that does not respond. */
 const STOP_TIMEOUT_MS = 8_000;
@@ -88,7 +95,7 @@ const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup
 
 const confirmingCommandOf = (plan: RecoveryPlan, store: ObjectStore, { connectionFlags }: RecoverRequest): string =>
   [
-    ...['norikv recover', quoted(store.location), '--lost', plan.lost.join(), ...connectionFlags],
+    ...['norikv recover', quoted(store.location), '--lost', quoted(nodeNames(plan).lost.join()), ...connectionFlags],
     ...(groupsFrom(plan, 'missing').length > 0 ? ['--allow-empty'] : []),
     '--yes',
   ].join(' ');

@@ -23,7 +23,9 @@ export interface EventFeed {
 }
 
 /** Renders the metrics in the format that an `Accept` header prefers. */
-export type MetricsPage = (accept: string | undefined) => { readonly contentType: string; readonly text: string };
+export type MetricsPage = (
+  accept: string | undefined,
+) => Promise<{ readonly contentType: string; readonly text: string }>;
 
 /** Everything that the client port and the HTTP port serve. */
 export interface Services {

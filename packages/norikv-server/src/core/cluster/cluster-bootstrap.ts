@@ -7,6 +7,7 @@ import {
   nextStep,
 } from '../../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { MEMBERS_MAX } from '../../domain/cluster/hosts.js';
 import { clusterOf, noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { type ResolvedSeed, silentSeeds } from '../../domain/cluster/seeds.js';
 import { StartupError } from '../../domain/startup-error.js';
@@ -38,6 +39,8 @@ export interface BootstrapDependencies {
   readonly mayBootstrap: boolean;
   /** The number of Raft groups of a new cluster. Undefined: one per shard. */
   readonly groups: number | undefined;
+  /** `groups` is a default, which yields to a higher one: the initial members may differ in their workers. */
+  readonly isGroupsDefault?: boolean;
   readonly newClusterId: () => string;
   /** @throws StartupError if the nodes at these gossip addresses could not reach this one */
   readonly checkReachable: (named: ReadonlySet<string>) => Promise<void>;
@@ -73,9 +76,11 @@ export class ClusterBootstrap {
   #lastLoggedMs: number;
   #joining: Promise<unknown> | undefined;
   #joinFailure: unknown;
+  #wantedGroups: number | undefined;
 
   constructor(deps: BootstrapDependencies) {
     this.#deps = deps;
+    this.#wantedGroups = deps.groups;
     this.#lastLoggedMs = deps.clock.monotonic();
   }
 
@@ -85,6 +90,8 @@ export class ClusterBootstrap {
     if (directory.membership === undefined) return this.#bootstrapAlone();
     const { identity } = identityStore;
     if (identity !== undefined && identity.phase !== 'accepted') return this.#rejoin(identity);
+    // It gossips only with its own workers.
+    if (this.#deps.join.length === 0) return this.#bootstrapAlone();
     if (identity?.phase === 'accepted') this.#announceAccepted(identity);
     for (;;) {
       const result = await this.#step();
@@ -184,8 +191,8 @@ export class ClusterBootstrap {
 
   /** The group count stored with an accepted proposal overrides the configured one. */
   get #groups(): Pick<Identity, 'groups'> {
-    const { identityStore, groups: wanted } = this.#deps;
-    const groups = identityStore.identity === undefined ? wanted : identityStore.identity.groups;
+    const { identity } = this.#deps.identityStore;
+    const groups = identity === undefined ? this.#wantedGroups : identity.groups;
     return groups === undefined ? {} : { groups };
   }
 
@@ -201,7 +208,7 @@ export class ClusterBootstrap {
     const { resolved, addresses } = await this.#resolveSeeds();
     const named = this.#aliveAt(addresses);
     this.#checkCompatible(named);
-    this.#checkGroups(named);
+    if (!this.#agreeOnGroups(named)) return undefined;
     const isNamed = addresses.has(directory.membership!.address);
     if (isNamed && mayBootstrap && initialMembers.length === 0 && expect < join.length) {
       throw new StartupError(
@@ -317,15 +324,25 @@ export class ClusterBootstrap {
     }
   }
 
-  /** All bootstrapping nodes must be configured with the same group count. */
-  #checkGroups(nodes: readonly SeenNode[]): void {
+  /** All bootstrapping nodes must have the same group count. False: wait for another node to raise its default. */
+  #agreeOnGroups(nodes: readonly SeenNode[]): boolean {
+    const { directory, identityStore, isGroupsDefault } = this.#deps;
     const groups = this.#groups.groups ?? SHARD_COUNT;
     const isBootstrapping = (phase: string) => phase === 'blank' || phase === 'accepted';
     const other = nodes.find(
       ({ descriptor }) => descriptor !== undefined && isBootstrapping(descriptor.phase) && descriptor.groups !== groups,
     );
-    if (other === undefined) return;
+    if (other === undefined) return true;
     const { nodeId, address, descriptor } = other;
+    if (isGroupsDefault && descriptor!.groups < groups) {
+      this.#logWait(`node ${nodeId} has ${descriptor!.groups} Raft groups, and this node ${groups}`);
+      return false;
+    }
+    if (isGroupsDefault && descriptor!.groups <= MEMBERS_MAX && identityStore.identity === undefined) {
+      this.#wantedGroups = descriptor!.groups;
+      directory.announce({ groups: descriptor!.groups });
+      return false;
+    }
     throw new StartupError(
       'BOOTSTRAP_REFUSED',
       `Node ${nodeId} at ${address} is configured for ${descriptor!.groups} Raft groups, ` +

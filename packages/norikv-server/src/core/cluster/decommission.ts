@@ -1,4 +1,5 @@
 import { asGroupId } from '../../domain/cluster/groups.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { successorNumber } from '../../domain/cluster/incarnation.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -26,8 +27,10 @@ export const decommission = async (
   throw new NodeError('INVALID_ARGUMENT', result.why);
 };
 
-/** The number of shards whose groups have a replica on a node. */
+/** The number of shards whose groups have a replica on a node, in any of its workers. */
 const shardsOn = (state: MetaState, nodeId: string): number =>
   state.groupOfShard.filter((group) =>
-    state.descriptorOf(asGroupId(group))!.replicas.some((replica) => replica.nodeId === nodeId),
+    state
+      .descriptorOf(asGroupId(group))!
+      .replicas.some((replica) => [replica.nodeId, hostOf(replica.nodeId)].includes(nodeId)),
   ).length;

@@ -1,6 +1,6 @@
 // The last step of a join: a node that has obtained its id (join-request.ts) and opened its log becomes a member.
-import type { MetaResult } from '../../domain/cluster/meta-state.js';
-import { StartupError } from '../../domain/startup-error.js';
+import type { MetaRefusal, MetaResult } from '../../domain/cluster/meta-state.js';
+import { StartupError, type StartupErrorCode } from '../../domain/startup-error.js';
 import type { IdentityStore } from '../../ports/identity.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaClient } from '../meta/meta-client.js';
@@ -8,6 +8,13 @@ import type { MetaGroup } from '../meta/meta-group.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
 const JOIN_TIMEOUT_MS = 5_000;
+
+const START_CODES: Readonly<Partial<Record<MetaRefusal, StartupErrorCode>>> = {
+  NODE_REMOVED: 'NODE_REMOVED',
+  TOO_OLD: 'PROTOCOL_MISMATCH',
+  // A further worker may be admitted later.
+  NODE_BUSY: 'BOOTSTRAP_REFUSED',
+};
 
 export interface JoinClusterDependencies {
   readonly clusterId: string;
@@ -43,4 +50,4 @@ export const joinCluster = async (deps: JoinClusterDependencies, signal: AbortSi
 
 /** The error of a node whose join or registration the meta group has refused. */
 export const refusedStart = ({ code, why }: MetaResult & { readonly ok: false }): StartupError =>
-  new StartupError(code === 'NODE_REMOVED' ? code : code === 'TOO_OLD' ? 'PROTOCOL_MISMATCH' : 'NODE_ID_KNOWN', why);
+  new StartupError(START_CODES[code] ?? 'NODE_ID_KNOWN', why);

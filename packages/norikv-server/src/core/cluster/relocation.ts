@@ -4,7 +4,9 @@
 // It may be a copy, so it stops using the stored addresses that `join` does not name. Gossip still finds every member
 // that a node of `join` knows. The ignored addresses are stored, because the next start is no longer a move.
 //
-// A name that stands for all nodes counts as naming this address, because DNS may add the record only later.
+// A name that stands for all nodes counts as naming this address, because DNS may add the record only later. A further
+// worker that has moved contacts only its main worker, and so follows that one's decision.
+import { isMainWorker } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hasSharedName, type SeedSettings } from '../../domain/cluster/seeds.js';
 import type { Logger } from '../../ports/logger.js';
@@ -34,7 +36,7 @@ export const hasMoved = ({ nodeId, state, address }: RelocationFacts): boolean =
 export const addressesToIgnore = (facts: RelocationFacts): readonly string[] => {
   const { nodeId, state, address, named, ignored } = facts;
   if (state === undefined || named === undefined) return [];
-  const isRelocated = hasMoved(facts) && (facts.hasSharedName || named.has(address));
+  const isRelocated = hasMoved(facts) && (facts.hasSharedName || named.has(address) || !isMainWorker(nodeId));
   return [...state.nodes.values()]
     .filter(({ id, gossip }) => id !== nodeId && gossip !== '' && !named.has(gossip))
     .map(({ gossip }) => gossip)
@@ -74,7 +76,7 @@ export const relocate = async (deps: RelocationDependencies): Promise<Relocation
     ignored: deps.ignored,
   };
   const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
-  if (isMoved && ignored.length > 0) {
+  if (isMoved && ignored.length > 0 && isMainWorker(nodeId)) {
     logger.warn(
       { ignored, join },
       'This node has a new address and may be a copy, so it contacts only the nodes in --join. ' +

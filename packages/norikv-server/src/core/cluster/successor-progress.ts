@@ -2,6 +2,7 @@ import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
+import { hasSurplus } from '../../domain/cluster/placement-plan.js';
 import type { GroupControl } from '../../ports/group-control.js';
 
 /**
@@ -26,7 +27,8 @@ export const votesWhereNeeded = (
     if (replica === undefined) return true;
     // The youngest replica of a group with one too many was added by a move, and replaces no lost voter.
     const isYoungest = replicas.every(({ replicaId }) => replicaId <= replica.replicaId);
-    if (isYoungest && replicas.length > state.settings!.replicationFactor) return true;
+    const members = replicas.map((each) => each.nodeId);
+    if (isYoungest && hasSurplus(members, state.settings!.replicationFactor)) return true;
     return votersOf(group).includes(replica.replicaId);
   });
 };

@@ -7,8 +7,10 @@ import { describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
+import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { securityConditions } from './security-checks.js';
+import { workerConditions } from './worker-checks.js';
 import { zoneConditions } from './zone-checks.js';
 
 type Check = (now: HealthInput, before: HealthInput) => readonly Condition[];
@@ -38,7 +40,7 @@ const size = (bytes: number): string =>
   bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
 
 const nodesDown: Check = ({ nodes, replaceAfterMs }) =>
-  nodes
+  hostMembers(nodes)
     .filter(({ state }) => state !== 'alive')
     .map(({ nodeId, state }) => ({
       code: 'NODE_AWAY',
@@ -206,7 +208,7 @@ const eventLoopBlocked: Check = ({ measures: { lateMs } }) => {
       message: `The event loop of this node was blocked for ${Math.round(lateMs)} ms.`,
       advice:
         'The node is CPU-bound or was paused by its host. ' +
-        'Check for competing processes and very large requests, or add nodes.',
+        'Check for competing processes and very large requests, raise --workers if cores are idle, or add nodes.',
     },
   ];
 };
@@ -304,11 +306,11 @@ const integrityProblems: Check = ({ integrity, atMs }) =>
 
 const backupProblems: Check = ({ backup }) => (backup === undefined ? NONE : backupConditions(backup));
 
-const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(nodes, replication.zonesAtRisk);
+const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(hostMembers(nodes), replication.zonesAtRisk);
 
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
-  ...[integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall],
+  ...[integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
 ];
 

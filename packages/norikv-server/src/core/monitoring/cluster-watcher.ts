@@ -1,8 +1,10 @@
 import type { Clock } from 'nori-io';
+import { hostOf, hostsOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type {
   ClusterGroup,
+  ClusterMember,
   ClusterNode,
   ClusterReport,
   ClusterWatch,
@@ -10,6 +12,8 @@ import type {
   NodeReport,
 } from '../../ports/monitoring.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
+import { combineReports } from './host-report.js';
+import { hostMembers } from './host-status.js';
 import { mergeProblems } from './merge.js';
 import { groupsOf } from './replication.js';
 import { stopObstacles } from './stop-safety.js';
@@ -111,21 +115,25 @@ export class ClusterWatcher implements ClusterWatch {
       this.#poll(cluster);
     }
     const obstacles = this.#stopObstacles(cluster, nowMs);
-    const nodes = cluster.nodes.map(
-      (node): ClusterNode => ({
-        ...node,
-        report: this.#reportOf(node.nodeId, from, nowMs),
-        stopObstacles: obstacles.get(node.nodeId),
-      }),
-    );
+    const nodes = hostMembers(cluster.nodes).map((host): ClusterNode => {
+      const members = cluster.nodes.filter((member) => hostOf(member.nodeId) === host.nodeId);
+      return { ...host, ...this.#hostReportOf(members, from, nowMs), stopObstacles: obstacles.get(host.nodeId) };
+    });
+    const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
+    const groups = this.groupsOf(cluster).map((group) => ({
+      ...group,
+      leader: hostAt[group.leader] ?? -1,
+      // A node counts once while a replica moves between its workers.
+      replicas: group.replicas.map((at) => hostAt[at] ?? -1).filter((at, i, all) => at < 0 || all.indexOf(at) === i),
+    }));
     const report = {
       atMs: clock.now(),
-      nodeId,
+      nodeId: hostOf(nodeId),
       clusterId: toHex(cluster.clusterId),
       epoch: cluster.epoch,
       replicationFactor: cluster.replicationFactor,
       nodes,
-      groups: this.groupsOf(cluster),
+      groups,
       problems: mergeProblems(new Map(nodes.map((node) => [node.nodeId, node.report?.problems ?? []]))),
     };
     return { next: this.#position, report };
@@ -156,7 +164,7 @@ export class ClusterWatcher implements ClusterWatch {
     }));
     // The node is starting, and does not know the placement yet.
     if (groups.length === 0) return new Map();
-    return new Map(Array.from(reports.keys(), (id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
+    return new Map(hostsOf(reports.keys()).map((id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
   }
 
   #newestMs(nodeId: string): number {
@@ -205,14 +213,47 @@ export class ClusterWatcher implements ClusterWatch {
     for (const [id, { incident }] of known.incidents) if (incident.lastMs < oldestMs) known.incidents.delete(id);
   }
 
+  #hostReportOf(
+    members: readonly ClusterMember[],
+    from: number,
+    nowMs: number,
+  ): Pick<ClusterNode, 'report' | 'workers'> {
+    if (members.length === 1) return { report: this.#reportOf(members[0]!.nodeId, from, nowMs) };
+    const workers = members
+      .map(({ nodeId, state, leaving }) => {
+        const report = this.#cachedReportOf(nodeId, from, nowMs);
+        return { nodeId, number: workerNumberOf(nodeId), state, leaving, report };
+      })
+      .sort((a, b) => a.number - b.number);
+    const responding = workers.flatMap(({ nodeId, number, report }) =>
+      report ? [{ nodeId, number, report, rows: this.#known.get(nodeId)!.history.map(({ row }) => row) }] : [],
+    );
+    const silent = workers.flatMap(({ number, report }) => (report ? [] : number));
+    const [first] = responding;
+    return {
+      report: first && this.#localized(first.nodeId, combineReports(responding, silent), nowMs),
+      workers: workers.map(({ number, state, leaving, report }) => {
+        return { number, state, leaving, report: report && { ready: report.ready, latest: report.latest } };
+      }),
+    };
+  }
+
   #reportOf(nodeId: string, from: number, nowMs: number): NodeReport | undefined {
+    const report = this.#cachedReportOf(nodeId, from, nowMs);
+    return report && this.#localized(nodeId, report, nowMs);
+  }
+
+  #localized(nodeId: string, report: NodeReport, nowMs: number): NodeReport {
+    return toLocalClock(report, this.#node.clock.now() - (nowMs - this.#known.get(nodeId)!.respondedMs));
+  }
+
+  #cachedReportOf(nodeId: string, from: number, nowMs: number): NodeReport | undefined {
     const known = this.#known.get(nodeId);
     if (known === undefined || nowMs - known.respondedMs > SILENT_MS) return undefined;
-    const report = {
+    return {
       ...known.report,
       history: known.history.flatMap(({ position, row }) => (position > from ? [row] : [])),
       incidents: [...known.incidents.values()].flatMap(({ position, incident }) => (position > from ? [incident] : [])),
     };
-    return toLocalClock(report, this.#node.clock.now() - (nowMs - known.respondedMs));
   }
 }

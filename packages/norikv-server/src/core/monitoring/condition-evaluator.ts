@@ -2,6 +2,7 @@ import type { Problem } from '../../ports/monitoring.js';
 import { detectConditions } from './checks.js';
 import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
+import { hostMembers } from './host-status.js';
 
 /** Checks compare the current input with the one this long ago, or with the oldest available. */
 const WINDOW_MS = 10_000;
@@ -64,7 +65,7 @@ export class ConditionEvaluator {
 
   #flapping({ monotonicMs: atMs, nodes }: HealthInput): Condition[] {
     const away = new Set(
-      nodes.flatMap(({ nodeId, state }) => (state === 'dead' || state === 'suspect' ? [nodeId] : [])),
+      hostMembers(nodes).flatMap(({ nodeId, state }) => (state === 'dead' || state === 'suspect' ? [nodeId] : [])),
     );
     for (const nodeId of away) {
       if (this.#away.has(nodeId)) continue;

@@ -3,6 +3,7 @@ import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
+import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ReplicationHealth } from './replication.js';
 
@@ -46,6 +47,18 @@ export interface SecurityHealth {
   readonly modes: ReadonlyMap<string, ReportedModes>;
 }
 
+/** CPU times since an arbitrary start. */
+export interface CpuTimes {
+  readonly loopBusyMs: number;
+  /** Of all threads of this process. */
+  readonly processMs: number;
+  /** Of all cores of the machine together. */
+  readonly machineIdleMs: number;
+  /** The cores that the node may use, and the number of workers for them. */
+  readonly cores: number;
+  readonly workersFitting: number;
+}
+
 /** One sample of everything that the health checks read. */
 export interface HealthInput {
   /** Milliseconds since the epoch. It can jump; durations are measured with `monotonicMs`. */
@@ -71,4 +84,9 @@ export interface HealthInput {
   readonly integrity?: IntegrityStatus | undefined;
   /** Undefined while the node starts. */
   readonly backup?: BackupStatus | undefined;
+  /** The number of data groups. */
+  readonly groupCount?: number | undefined;
+  /** Undefined unless the node has a supervisor. */
+  readonly workers?: readonly WorkerInfo[] | undefined;
+  readonly cpu?: CpuTimes | undefined;
 }

@@ -84,9 +84,11 @@ export class MergedEvents {
     for (const { nodeId, incident } of [...this.#entries.values()].sort((a, b) => a.incident.atMs - b.incident.atMs)) {
       const at = latest.get(incident.message);
       const before = at === undefined ? undefined : entries[at]!;
-      if (before !== undefined && !before.nodeIds.includes(nodeId) && incident.atMs - before.atMs < SAME_EVENT_MS) {
+      // Further workers have negative IDs, and repeat what their main worker saw.
+      const isWitness = !before?.nodeIds.includes(nodeId) || incident.id < 0 || before.id < 0;
+      if (before !== undefined && isWitness && incident.atMs - before.atMs < SAME_EVENT_MS) {
         const lastMs = Math.max(before.lastMs, incident.lastMs);
-        entries[at!] = { ...before, lastMs, nodeIds: [...before.nodeIds, nodeId].sort() };
+        entries[at!] = { ...before, lastMs, nodeIds: [...new Set([...before.nodeIds, nodeId])].sort() };
       } else latest.set(incident.message, entries.push({ ...incident, nodeIds: [nodeId] }) - 1);
     }
     return entries.reverse();

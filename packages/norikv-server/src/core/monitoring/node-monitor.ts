@@ -1,9 +1,11 @@
 import type { VizEvent } from 'nori-observe';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import type { ClusterSnapshot, NodeStatus } from '../../ports/kv.js';
 import type { NodeReport } from '../../ports/monitoring.js';
 import { ConditionEvaluator } from './condition-evaluator.js';
 import { EventHistory } from './event-history.js';
 import type { HealthInput } from './health-input.js';
+import { hostMembers } from './host-status.js';
 import type { Totals } from './sample-history.js';
 import { SampleHistory } from './sample-history.js';
 
@@ -67,9 +69,10 @@ export class NodeMonitor {
    */
   report(status: NodeStatus, { nodes }: Pick<ClusterSnapshot, 'nodes'>, atMs: number, sinceMs: number): NodeReport {
     const { nodeId, uptimeMs, ready, reasons, problems, storage, log } = status;
+    const others = hostMembers(nodes).filter((node) => node.nodeId !== hostOf(nodeId));
     return {
       ...{ atMs, uptimeMs, ready, reasons, problems, storage, log },
-      sees: Object.fromEntries(nodes.flatMap((node) => (node.nodeId === nodeId ? [] : [[node.nodeId, node.state]]))),
+      sees: Object.fromEntries(others.map((node) => [node.nodeId, node.state])),
       hotShards: this.#hotShards,
       latest: this.#samples.latest,
       history: this.#samples.history(sinceMs),

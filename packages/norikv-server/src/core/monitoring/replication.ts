@@ -1,5 +1,6 @@
 // Derives each Raft group's leader and replicas from the per-shard cluster view, and finds the groups at risk.
 
+import { countHosts } from '../../domain/cluster/hosts.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { ClusterGroup } from '../../ports/monitoring.js';
 import { type ZoneRisk, zoneRisks } from './zone-checks.js';
@@ -51,7 +52,10 @@ export const replicationHealth = (
   { nodes, replicationFactor }: Pick<ClusterSnapshot, 'nodes' | 'replicationFactor'>,
   groups: readonly ClusterGroup[],
 ): ReplicationHealth => {
-  const wanted = Math.min(replicationFactor, nodes.filter(({ leaving }) => !leaving).length);
+  const wanted = Math.min(
+    replicationFactor,
+    countHosts(nodes.flatMap(({ nodeId, leaving }) => (leaving ? [] : nodeId))),
+  );
   const unavailable = groups.filter(({ leader }) => leader < 0);
   const underReplicated = groups.filter(
     ({ leader, replicas }) => leader >= 0 && liveReplicas(nodes, replicas) < wanted,

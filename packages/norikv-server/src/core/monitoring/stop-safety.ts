@@ -1,4 +1,5 @@
 // Decides whether every Raft group keeps a caught-up majority without one node, for the CLI and the dashboard.
+import { hostOf, onHostOf } from '../../domain/cluster/hosts.js';
 import type { ClusterMember, Problem } from '../../ports/monitoring.js';
 import { withNodeId } from './merge.js';
 
@@ -8,7 +9,7 @@ interface Placement {
   readonly groups: readonly { readonly shards: number; readonly replicas: readonly string[] }[];
 }
 
-interface MemberStatus {
+export interface MemberStatus {
   readonly ready: boolean;
   readonly problems: readonly Pick<Problem, 'code' | 'message'>[];
 }
@@ -16,12 +17,13 @@ interface MemberStatus {
 /** The status of each member; undefined if it did not respond. */
 export type MemberStatuses = ReadonlyMap<string, MemberStatus | undefined>;
 
-/** Why stopping the node would make data unavailable, as sentences. Empty: it is safe to stop. */
+/** Why stopping the node with all its workers would make data unavailable, as sentences. Empty: it is safe to stop. */
 export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId: string): string[] => {
   const isReady = (id: string): boolean => statuses.get(id)?.ready === true;
+  const stops = (id: string): boolean => hostOf(id) === nodeId;
   const atRisk = view.groups.filter(
     ({ replicas }) =>
-      replicas.includes(nodeId) && 2 * replicas.filter((id) => id !== nodeId && isReady(id)).length <= replicas.length,
+      replicas.some(stops) && 2 * replicas.filter((id) => !stops(id) && isReady(id)).length <= replicas.length,
   );
   const obstacles: string[] = [];
   if (atRisk.length > 0) {
@@ -29,20 +31,21 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
       `${shardCount(atRisk)} of ${shardCount(view.groups)} shards would have no majority of ready replicas.`,
     );
     for (const id of new Set(atRisk.flatMap(({ replicas }) => replicas).sort())) {
-      if (id === nodeId || isReady(id)) continue;
-      obstacles.push(`Node ${id} ${statuses.get(id) === undefined ? 'does not respond' : 'is not ready'}.`);
+      if (stops(id) || isReady(id)) continue;
+      const isSilent = onHostOf(id, statuses.keys()).every((each) => statuses.get(each) === undefined);
+      obstacles.push(`Node ${hostOf(id)} ${isSilent ? 'does not respond' : 'is not ready'}.`);
     }
-    return obstacles;
+    return [...new Set(obstacles)];
   }
   // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
-  if (!isReady(nodeId)) return obstacles;
+  if (!view.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
   obstacles.push(...metaObstacles(view, nodeId, isReady));
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(withNodeId(message, id));
+      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(withNodeId(message, hostOf(id)));
     }
   }
-  return obstacles;
+  return [...new Set(obstacles)];
 };
 
 const metaObstacles = ({ nodes }: Placement, nodeId: string, isReady: (id: string) => boolean): string[] => {

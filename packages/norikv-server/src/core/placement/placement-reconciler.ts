@@ -170,7 +170,7 @@ export class PlacementReconciler extends PeriodicTask {
     const { nodes, leavingNodes, settings } = this.#deps.state();
     const isUsable = (id: string): boolean =>
       !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#downtime.downtimeMs(id) === undefined;
-    return [...nodes.keys()].filter(isUsable).length >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
+    return countHosts([...nodes.keys()].filter(isUsable)) >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
   }
 
   /** Gives each local replica the nodes of its peers and its preferred leader. */

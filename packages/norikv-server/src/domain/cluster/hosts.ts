@@ -5,6 +5,9 @@
 
 const SEPARATOR = '~';
 
+/** No further worker joins a cluster of this size. Every member has four connections to every other. */
+export const MEMBERS_MAX = 72;
+
 export const hostOf = (memberId: string): string => {
   const at = memberId.indexOf(SEPARATOR);
   return at < 0 ? memberId : memberId.slice(0, at);
@@ -23,3 +26,16 @@ export const onHostOf = (memberId: string, memberIds: Iterable<string>): string[
 /** Those of `memberIds` that share their host with another of them. */
 export const sharingHosts = (memberIds: readonly string[]): string[] =>
   memberIds.filter((id) => onHostOf(id, memberIds).length > 1);
+
+export const memberIdOf = (host: string, worker: number): string =>
+  worker === 0 ? host : `${host}${SEPARATOR}${worker}`;
+
+/** The hosts of these members, each once, in the order of their first member. */
+export const hostsOf = (memberIds: Iterable<string>): string[] => [...new Set(Array.from(memberIds, hostOf))];
+
+/** Names each host all of whose `members` are among `memberIds`, and the other workers one by one. */
+export const wholeHosts = (memberIds: readonly string[], members: readonly string[]): string[] => [
+  ...new Set(
+    memberIds.map((id) => (onHostOf(id, members).every((each) => memberIds.includes(each)) ? hostOf(id) : id)),
+  ),
+];

@@ -5,7 +5,7 @@ import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
-import { countHosts, hostOf, isMainWorker, onHostOf } from './hosts.js';
+import { countHosts, hostOf, isMainWorker, MEMBERS_MAX, onHostOf } from './hosts.js';
 import { isApplicant, logOf, mayFollow, successorNumber, withSuccessorNumber } from './incarnation.js';
 import { initialLayout } from './layout.js';
 import {
@@ -267,7 +267,9 @@ export class MetaState {
     const host = hostOf(id);
     if (host === id) return undefined;
     if (!this.#nodes.has(host)) return this.#unknownNode(host);
-    return this.#leaving.has(host) ? refuse('NODE_BUSY', `Node ${host} is being decommissioned.`) : undefined;
+    if (this.#leaving.has(host)) return refuse('NODE_BUSY', `Node ${host} is being decommissioned.`);
+    const isFull = !this.#nodes.has(id) && this.#nodes.size >= MEMBERS_MAX;
+    return isFull ? refuse('NODE_BUSY', `A cluster has at most ${MEMBERS_MAX} workers.`) : undefined;
   }
 
   /** The former member's replicas leave the placement at once. Their groups' leaders then remove them as strays. */

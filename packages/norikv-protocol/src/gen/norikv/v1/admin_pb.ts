@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IrkDCg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IoMECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiuAEKDFdvcmtlclN0YXR1cxIOCgZudW1iZXIYASABKA0SDQoFc3RhdGUYAiABKAkSDQoFcmVhZHkYAyABKAgSDwoHc3VycGx1cxgEIAEoCBIOCgZkZXRhaWwYBSABKAkSCwoDcGlkGAYgASgNEhAKCHJlc3RhcnRzGAcgASgNEg8KB2FkZHJlc3MYCCABKAkSFQoNYWN0aXZlX2dyb3VwcxgJIAEoDRISCgpsZWRfZ3JvdXBzGAogASgNInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -126,6 +126,21 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: norikv.v1.FeatureLevelStatus feature_level = 16;
    */
   featureLevel?: FeatureLevelStatus | undefined;
+
+  /**
+   * The number of the worker that serves this connection. Absent if the node is a single process. The other fields
+   * describe the whole node.
+   *
+   * @generated from field: optional uint32 worker = 17;
+   */
+  worker?: number | undefined;
+
+  /**
+   * By ascending number. Empty if the node is a single process.
+   *
+   * @generated from field: repeated norikv.v1.WorkerStatus workers = 18;
+   */
+  workers: WorkerStatus[];
 };
 
 /**
@@ -134,6 +149,80 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 1);
+
+/**
+ * One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
+ *
+ * @generated from message norikv.v1.WorkerStatus
+ */
+export type WorkerStatus = Message<"norikv.v1.WorkerStatus"> & {
+  /**
+   * @generated from field: uint32 number = 1;
+   */
+  number: number;
+
+  /**
+   * pending, waiting (the cluster does not admit it), starting, running, unresponsive, restarting or failed.
+   *
+   * @generated from field: string state = 2;
+   */
+  state: string;
+
+  /**
+   * @generated from field: bool ready = 3;
+   */
+  ready: boolean;
+
+  /**
+   * The node has fewer workers now, so this one hands over its replicas.
+   *
+   * @generated from field: bool surplus = 4;
+   */
+  surplus: boolean;
+
+  /**
+   * Why it is waiting, or why it last exited.
+   *
+   * @generated from field: string detail = 5;
+   */
+  detail: string;
+
+  /**
+   * 0 without a process.
+   *
+   * @generated from field: uint32 pid = 6;
+   */
+  pid: number;
+
+  /**
+   * @generated from field: uint32 restarts = 7;
+   */
+  restarts: number;
+
+  /**
+   * host:port of its own client port.
+   *
+   * @generated from field: string address = 8;
+   */
+  address: string;
+
+  /**
+   * @generated from field: uint32 active_groups = 9;
+   */
+  activeGroups: number;
+
+  /**
+   * @generated from field: uint32 led_groups = 10;
+   */
+  ledGroups: number;
+};
+
+/**
+ * Describes the message norikv.v1.WorkerStatus.
+ * Use `create(WorkerStatusSchema)` to create a new message.
+ */
+export const WorkerStatusSchema: GenMessage<WorkerStatus> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 2);
 
 /**
  * @generated from message norikv.v1.FeatureLevelStatus
@@ -180,7 +269,7 @@ export type FeatureLevelStatus = Message<"norikv.v1.FeatureLevelStatus"> & {
  * Use `create(FeatureLevelStatusSchema)` to create a new message.
  */
 export const FeatureLevelStatusSchema: GenMessage<FeatureLevelStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 2);
+  messageDesc(file_norikv_v1_admin, 3);
 
 /**
  * @generated from message norikv.v1.Problem
@@ -223,7 +312,7 @@ export type Problem = Message<"norikv.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 3);
+  messageDesc(file_norikv_v1_admin, 4);
 
 /**
  * @generated from message norikv.v1.StorageStatus
@@ -288,7 +377,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
  * Use `create(StorageStatusSchema)` to create a new message.
  */
 export const StorageStatusSchema: GenMessage<StorageStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 4);
+  messageDesc(file_norikv_v1_admin, 5);
 
 /**
  * @generated from message norikv.v1.LogStatus
@@ -310,7 +399,7 @@ export type LogStatus = Message<"norikv.v1.LogStatus"> & {
  * Use `create(LogStatusSchema)` to create a new message.
  */
 export const LogStatusSchema: GenMessage<LogStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 5);
+  messageDesc(file_norikv_v1_admin, 6);
 
 /**
  * @generated from message norikv.v1.FlushRequest
@@ -323,7 +412,7 @@ export type FlushRequest = Message<"norikv.v1.FlushRequest"> & {
  * Use `create(FlushRequestSchema)` to create a new message.
  */
 export const FlushRequestSchema: GenMessage<FlushRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 6);
+  messageDesc(file_norikv_v1_admin, 7);
 
 /**
  * @generated from message norikv.v1.FlushResponse
@@ -336,7 +425,7 @@ export type FlushResponse = Message<"norikv.v1.FlushResponse"> & {
  * Use `create(FlushResponseSchema)` to create a new message.
  */
 export const FlushResponseSchema: GenMessage<FlushResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 7);
+  messageDesc(file_norikv_v1_admin, 8);
 
 /**
  * @generated from message norikv.v1.DecommissionRequest
@@ -360,7 +449,7 @@ export type DecommissionRequest = Message<"norikv.v1.DecommissionRequest"> & {
  * Use `create(DecommissionRequestSchema)` to create a new message.
  */
 export const DecommissionRequestSchema: GenMessage<DecommissionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 8);
+  messageDesc(file_norikv_v1_admin, 9);
 
 /**
  * @generated from message norikv.v1.DecommissionResponse
@@ -386,7 +475,7 @@ export type DecommissionResponse = Message<"norikv.v1.DecommissionResponse"> & {
  * Use `create(DecommissionResponseSchema)` to create a new message.
  */
 export const DecommissionResponseSchema: GenMessage<DecommissionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 9);
+  messageDesc(file_norikv_v1_admin, 10);
 
 /**
  * @generated from message norikv.v1.CheckRequest
@@ -419,7 +508,7 @@ export type CheckRequest = Message<"norikv.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 10);
+  messageDesc(file_norikv_v1_admin, 11);
 
 /**
  * @generated from message norikv.v1.CheckResponse
@@ -454,7 +543,7 @@ export type CheckResponse = Message<"norikv.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 11);
+  messageDesc(file_norikv_v1_admin, 12);
 
 /**
  * @generated from message norikv.v1.CheckPlan
@@ -473,7 +562,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
  * Use `create(CheckPlanSchema)` to create a new message.
  */
 export const CheckPlanSchema: GenMessage<CheckPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 12);
+  messageDesc(file_norikv_v1_admin, 13);
 
 /**
  * @generated from message norikv.v1.CheckProgress
@@ -504,7 +593,7 @@ export type CheckProgress = Message<"norikv.v1.CheckProgress"> & {
  * Use `create(CheckProgressSchema)` to create a new message.
  */
 export const CheckProgressSchema: GenMessage<CheckProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 13);
+  messageDesc(file_norikv_v1_admin, 14);
 
 /**
  * @generated from message norikv.v1.GroupCheck
@@ -538,7 +627,7 @@ export type GroupCheck = Message<"norikv.v1.GroupCheck"> & {
  * Use `create(GroupCheckSchema)` to create a new message.
  */
 export const GroupCheckSchema: GenMessage<GroupCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 14);
+  messageDesc(file_norikv_v1_admin, 15);
 
 /**
  * @generated from message norikv.v1.ReplicaCheck
@@ -593,7 +682,7 @@ export type ReplicaCheck = Message<"norikv.v1.ReplicaCheck"> & {
  * Use `create(ReplicaCheckSchema)` to create a new message.
  */
 export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 15);
+  messageDesc(file_norikv_v1_admin, 16);
 
 /**
  * @generated from enum norikv.v1.GroupVerdict

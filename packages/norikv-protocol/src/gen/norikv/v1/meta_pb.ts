@@ -146,6 +146,8 @@ export const ClusterViewSchema: GenMessage<ClusterView> = /*@__PURE__*/
   messageDesc(file_norikv_v1_meta, 2);
 
 /**
+ * A member. A node with several workers has one for each: worker 0 has the node's ID, and worker 3 of "n1" has "n1~3".
+ *
  * @generated from message norikv.v1.NodeView
  */
 export type NodeView = Message<"norikv.v1.NodeView"> & {

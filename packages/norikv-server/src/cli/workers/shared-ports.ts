@@ -1,0 +1,90 @@
+// The supervisor's sockets: it listens on the node's client and HTTP ports, and checks those of the workers.
+import { createSocket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
+import { createServer, type Server } from 'node:net';
+import { listenOn } from '../../adapters/net/listener.js';
+import type { PortName } from '../../adapters/net/tls-reporter.js';
+import type { Address } from '../../config/address.js';
+import type { NodeConfig } from '../../config/node-config.js';
+import { workerAddresses } from '../../config/workers.js';
+import type { Logger } from '../../ports/logger.js';
+import type { ListenAddress } from '../../ports/transport.js';
+import { CommandFailure } from '../failure.js';
+import type { WorkerProcess } from './worker-process.js';
+
+/** Like the backlog of a listening socket. */
+const BACKLOG_MAX = 1024;
+
+/** Accepts connections without reading them, and hands them to the workers in turn. */
+export class SharedPorts {
+  readonly #servers: Server[] = [];
+  readonly #candidates: () => readonly WorkerProcess[];
+  readonly #logger: Logger;
+
+  /** @param candidates the workers that should get new connections */
+  constructor(candidates: () => readonly WorkerProcess[], logger: Logger) {
+    this.#candidates = candidates;
+    this.#logger = logger;
+  }
+
+  /** @throws ListenError */
+  async listen(port: PortName, address: Address): Promise<ListenAddress> {
+    let turn = 0;
+    const server = createServer({ pauseOnConnect: true }, (socket) => {
+      socket.on('error', () => socket.destroy());
+      const candidates = this.#candidates();
+      const backlog = Math.min(...candidates.map((worker) => worker.backlog));
+      const free = candidates.filter((worker) => worker.backlog === backlog);
+      if (backlog < BACKLOG_MAX) free[turn++ % free.length]!.hand(port, socket);
+      else socket.destroy();
+    });
+    this.#servers.push(server);
+    const bound = await listenOn(server, address, `--${port}-addr`);
+    server.on('error', (err) => this.#logger.error({ err }, `Failed to accept a connection on --${port}-addr`));
+    return bound;
+  }
+
+  close(): void {
+    for (const server of this.#servers.splice(0)) server.close(() => {});
+  }
+}
+
+const tryTcp = ({ host, port }: Address): Promise<void> =>
+  new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy()).once('error', reject);
+    server.listen({ host, port }, () => server.close(() => resolve()));
+  });
+
+const tryUdp = async ({ host, port }: Address): Promise<void> => {
+  const { address, family } = await lookup(host);
+  const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+  await new Promise<void>((resolve, reject) => socket.once('error', reject).bind(port, address, resolve)).finally(
+    () => new Promise<void>((resolve) => socket.close(resolve)),
+  );
+};
+
+/** Fails now, instead of when a worker starts, which may be much later. @throws CommandFailure */
+export const checkWorkerPorts = async (config: NodeConfig, workers: readonly number[]): Promise<void> => {
+  for (const worker of workers) {
+    const { rpcAddr, peerAddr, gossipAddr } = workerAddresses(config, worker);
+    for (const address of worker === 0 ? [rpcAddr] : [rpcAddr, peerAddr, gossipAddr]) {
+      try {
+        await tryTcp(address);
+        if (address === gossipAddr) await tryUdp(address);
+      } catch (error) {
+        const { code } = error as NodeJS.ErrnoException;
+        // A wrong host is reported by the main worker, with the right setting.
+        if (code !== 'EADDRINUSE' && code !== 'EACCES') continue;
+        const [failure, why] =
+          code === 'EACCES'
+            ? ['SERVER_ADDRESS_NOT_ALLOWED', 'needs privileges']
+            : ['SERVER_PORT_IN_USE', 'is in use by another process'];
+        throw new CommandFailure(
+          failure,
+          `Port ${address.port} on ${address.host}, which worker ${worker} needs, ${why}; ` +
+            'choose a free range with --worker-ports LOW-HIGH',
+        );
+      }
+    }
+  }
+};

@@ -1,0 +1,267 @@
+import { workerDir } from '../../adapters/storage/worker-dirs.js';
+import type { LoadedConfig } from '../../config/load.js';
+import { machineMemory } from '../../config/machine-memory.js';
+import { workerConfig } from '../../config/workers.js';
+import { isWorkerReady } from '../../core/monitoring/host-status.js';
+import type { Logger } from '../../ports/logger.js';
+import type { ListenAddress } from '../../ports/transport.js';
+import type { WorkerAdmission, WorkerInfo } from '../../ports/workers.js';
+import { CommandFailure, EXIT, type ExitCode } from '../failure.js';
+import { threadPoolSize } from '../thread-pool.js';
+import { REPORT_INTERVAL_MS, type Task, type TaskResult } from './messages.js';
+import { checkWorkerPorts, SharedPorts } from './shared-ports.js';
+import { type WorkerExit, WorkerProcess } from './worker-process.js';
+import { WorkerSlot } from './worker-slot.js';
+
+/** A scrape omits a worker that takes longer. */
+const METRICS_TIMEOUT_MS = 3_000;
+/** How long after the main worker's start the node waits to learn whether the cluster admits new workers. */
+const ADMISSION_TIMEOUT_MS = 5_000;
+/** Beyond the drain timeout: how long a worker may take to transfer its leaderships, and to exit. */
+const STOP_GRACE_MS = { drain: 2_000, exit: 20_000 };
+
+export interface SupervisorOptions {
+  readonly loaded: LoadedConfig;
+  readonly dataDir: string;
+  /** The further workers that have a directory. */
+  readonly stored: readonly number[];
+  readonly logger: Logger;
+}
+
+export interface NodeAddresses {
+  readonly rpc: ListenAddress;
+  readonly http: ListenAddress;
+}
+
+/**
+ * Runs the workers of one node, each in its own process. It holds no data and takes no part in the cluster.
+ *
+ * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker (`SharedPorts`).
+ * 2. It starts the main worker, which locks the data directory and bootstraps or joins the cluster.
+ * 3. It starts the workers that are members, and new ones once the main worker reports that the cluster admits them.
+ * 4. It tells each worker the state of all, so that any of them can respond for the node.
+ * 5. It restarts a worker that exits, with backoff, unless the exit code says that this would not help.
+ *
+ * Invariants:
+ * - A directory with data is deleted only after the meta group has refused its own worker as removed. A meta state
+ *   that merely lacks the worker might be outdated.
+ * - No worker outlives the supervisor, and the node does not outlive a main worker that stays down.
+ */
+export class Supervisor {
+  /** Resolves when the main worker has failed for good. The caller must then stop the node. */
+  readonly failed: Promise<CommandFailure>;
+  /** Resolves when every worker that can serve has started. */
+  readonly started: Promise<void>;
+  readonly #options: SupervisorOptions;
+  readonly #ports: SharedPorts;
+  /** By ascending number. */
+  #slots: WorkerSlot[];
+  /** The number of workers among which the node's resources are divided. */
+  readonly #sharers: number;
+  #httpAddress!: ListenAddress;
+  #timer: NodeJS.Timeout | undefined;
+  #mainStartedMs: number | undefined;
+  /** The last that the main worker has reported. It stays while that worker restarts. */
+  #admission: WorkerAdmission | undefined;
+  #broadcastEssence = '';
+  #isStopping = false;
+  #onChange: () => void = () => {};
+  #fail!: (failure: CommandFailure) => void;
+
+  constructor(options: SupervisorOptions) {
+    const { loaded, dataDir, stored, logger } = options;
+    this.#options = options;
+    const numbers = new Set([...new Array(loaded.config.workers).keys(), ...stored]);
+    this.#slots = Array.from(numbers, (number) => new WorkerSlot(number, workerDir(dataDir, number)));
+    this.#sharers = numbers.size;
+    this.#ports = new SharedPorts(() => this.#candidates(), logger);
+    this.failed = new Promise((resolve) => {
+      this.#fail = resolve;
+    });
+    this.started = this.#until(() => this.#hasStarted());
+  }
+
+  /** Opens the ports and starts the main worker. @throws ListenError, CommandFailure */
+  async open(): Promise<NodeAddresses> {
+    const { config } = this.#options.loaded;
+    const rpc = await this.#ports.listen('rpc', config.rpcAddr);
+    const http = await this.#ports.listen('http', config.httpAddr);
+    this.#httpAddress = http;
+    await checkWorkerPorts(
+      config,
+      this.#slots.map(({ number }) => number),
+    );
+    await Promise.all(this.#slots.map((slot) => slot.inspect()));
+    this.#timer = setInterval(() => this.#reconcile(true), REPORT_INTERVAL_MS);
+    this.#reconcile();
+    return { rpc, http };
+  }
+
+  /** Stops all workers at once, so that none takes over a leadership from another. @throws CommandFailure */
+  async stop(signal: NodeJS.Signals): Promise<void> {
+    this.#isStopping = true;
+    this.#ports.close();
+    const processes = this.#processes;
+    const { drainTimeoutMs } = this.#options.loaded.config;
+    const release = (): void => {
+      for (const process of processes) process.send({ type: 'all-drained' });
+    };
+    const killAll = (): void => {
+      for (const process of processes) process.kill();
+    };
+    const timers = [
+      setTimeout(release, drainTimeoutMs + STOP_GRACE_MS.drain),
+      setTimeout(killAll, drainTimeoutMs + STOP_GRACE_MS.exit),
+    ];
+    const served = processes.filter(({ isStarted }) => isStarted);
+    for (const process of processes) process.stop(signal);
+    void this.#until(() => this.#processes.every(({ isDrained, isStarted }) => isDrained || !isStarted)).then(release);
+    const exits = await Promise.all(processes.map(({ exited }) => exited));
+    for (const timer of [...timers, this.#timer]) clearTimeout(timer);
+    const failed = exits.find(({ status }, at) => status !== EXIT.done && served.includes(processes[at]!));
+    if (failed !== undefined) throw failureOf(failed);
+  }
+
+  get #processes(): WorkerProcess[] {
+    return this.#slots.flatMap(({ process }) => process ?? []);
+  }
+
+  get #main(): WorkerSlot {
+    return this.#slots[0]!;
+  }
+
+  get #wanted(): number {
+    return this.#admission?.wanted ?? this.#options.loaded.config.workers!;
+  }
+
+  #describe(): WorkerInfo[] {
+    return this.#slots
+      .map((slot) => slot.describe(this.#wanted, this.#admission))
+      .filter(({ isSurplus, state }) => !isSurplus || (state !== 'pending' && state !== 'waiting'));
+  }
+
+  /** The workers that are ready and stay, or else those that can at least say why the node is not ready. */
+  #candidates(): WorkerProcess[] {
+    const listening = this.#describe().filter(({ report }) => report !== undefined);
+    const ready = listening.filter(isWorkerReady);
+    const best = [ready.filter(({ isSurplus }) => !isSurplus), ready].find(({ length }) => length > 0) ?? listening;
+    return best.map(({ number }) => this.#slots.find((slot) => slot.number === number)!.process!);
+  }
+
+  #hasStarted(): boolean {
+    if (this.#mainStartedMs === undefined) return false;
+    const isUndecided = this.#admission === undefined && performance.now() - this.#mainStartedMs > ADMISSION_TIMEOUT_MS;
+    return this.#describe().every(
+      ({ state, isNeeded }) => !isNeeded || (state === 'pending' ? isUndecided : state !== 'starting'),
+    );
+  }
+
+  /** Resolves at the first change after which the condition holds. It replaces an earlier wait. */
+  #until(isMet: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onChange = () => isMet() && resolve();
+      this.#onChange();
+    });
+  }
+
+  /** Starts and clears the workers that are due, and tells all workers of a change. */
+  #reconcile(isPeriodic = false): void {
+    const { report, isStarted } = this.#main.process ?? {};
+    if (isStarted) this.#mainStartedMs ??= performance.now();
+    this.#admission = report?.admission ?? this.#admission;
+    if (!this.#isStopping && this.#main.isDue) this.#launch(this.#main, '');
+    // Only a main worker that belongs to a cluster is known to hold the directory's lock.
+    if (!this.#isStopping && report?.gossipAddress) this.#reconcileFurther(report.gossipAddress, report.admission);
+    const workers = this.#describe();
+    const essence = JSON.stringify(workers.map((worker) => [worker.state, worker.isNeeded, isWorkerReady(worker)]));
+    if (isPeriodic || essence !== this.#broadcastEssence) {
+      // Messages for a frozen worker would pile up.
+      for (const process of this.#processes) if (!process.isSilent) process.send({ type: 'workers', workers });
+    }
+    this.#broadcastEssence = essence;
+    this.#onChange();
+  }
+
+  #reconcileFurther(mainGossipAddress: string, admission: WorkerAdmission | undefined): void {
+    const isMember = ({ number }: WorkerSlot): boolean => admission?.members.includes(number) ?? false;
+    const joining = this.#slots.filter((slot) => slot.process !== undefined && !isMember(slot)).length;
+    let room = (admission?.room ?? 0) - joining;
+    for (const slot of this.#slots.slice(1)) {
+      if (!slot.isDue) continue;
+      if (slot.hasJoined) this.#launch(slot, mainGossipAddress);
+      else if (admission === undefined) continue;
+      else if (slot.number < admission.wanted) {
+        if (isMember(slot) || room-- > 0) this.#launch(slot, mainGossipAddress);
+      } else if (slot.number >= this.#options.loaded.config.workers! && !isMember(slot)) void this.#clear(slot);
+    }
+  }
+
+  #launch(slot: WorkerSlot, mainGossipAddress: string): void {
+    const { config, givenSizes } = this.#options.loaded;
+    const { number, dataDir } = slot;
+    const placement = { number, dataDir, sharers: this.#sharers, mainGossipAddress, givenSizes };
+    const start = {
+      config: workerConfig(config, { ...placement, machine: machineMemory() }),
+      httpAddress: this.#httpAddress,
+    };
+    if (slot.lastExit !== undefined) slot.restarts++;
+    else if (number > 0) void slot.deleteRemains().catch(() => {});
+    const worker: WorkerProcess = new WorkerProcess(start, threadPoolSize(process.env, this.#sharers), {
+      onChange: () => {
+        slot.hasJoined ||= worker.isStarted;
+        this.#reconcile();
+      },
+      gather: (task) => this.#gather(task, slot),
+    });
+    slot.process = worker;
+    void worker.exited.then((exit) => this.#onExit(slot, exit));
+  }
+
+  async #onExit(slot: WorkerSlot, exit: WorkerExit): Promise<void> {
+    const { logger } = this.#options;
+    const { number: worker } = slot;
+    const delayMs = slot.recordExit(exit);
+    if (this.#isStopping) this.#reconcile();
+    else if (worker === 0 && (delayMs === undefined || this.#mainStartedMs === undefined || isFatal(exit))) {
+      this.#isStopping = true;
+      this.#fail(failureOf(exit));
+    } else if (exit.code === 'NODE_REMOVED') await this.#clear(slot);
+    else {
+      const next = delayMs === undefined ? 'It stays down' : `It restarts in ${delayMs} ms`;
+      logger.error({ worker, code: exit.code, reason: exit.message }, `Worker ${worker} has exited. ${next}`);
+      if (isFatal(exit)) this.#fail(failureOf(exit));
+      // It may have joined since its last report.
+      await slot.inspect();
+      if (delayMs !== undefined) setTimeout(() => this.#reconcile(), delayMs + 1).unref();
+      this.#reconcile();
+    }
+  }
+
+  async #clear(slot: WorkerSlot): Promise<void> {
+    const { loaded, logger } = this.#options;
+    const { number: worker, hasJoined } = slot;
+    await slot.clear();
+    if (slot.lastExit !== undefined) logger.error({ worker }, slot.lastExit.message);
+    else {
+      if (hasJoined) logger.info({ worker }, `Worker ${worker} has left the cluster. Deleted ${slot.dataDir}`);
+      if (worker >= loaded.config.workers!) this.#slots = this.#slots.filter((each) => each !== slot);
+    }
+    this.#reconcile();
+  }
+
+  /** A flush concerns every other worker that is a member, also one that is down. */
+  async #gather(task: Task, asking: WorkerSlot): Promise<ReadonlyMap<number, TaskResult>> {
+    const slots = this.#slots.filter((slot) => task === 'metrics' || (slot !== asking && slot.hasJoined));
+    const run = async ({ number, process }: WorkerSlot): Promise<[number, TaskResult]> => [
+      number,
+      (await process?.run(task, task === 'metrics' ? METRICS_TIMEOUT_MS : undefined)) ?? { error: 'It is down.' },
+    ];
+    return new Map(await Promise.all(slots.map(run)));
+  }
+}
+
+/** Only a restart of the whole node brings its processes to one version. */
+const isFatal = ({ code }: WorkerExit): boolean => code === 'VERSION_CHANGED';
+
+const failureOf = ({ code, message, status }: WorkerExit): CommandFailure =>
+  new CommandFailure(code, message, (status || EXIT.failed) as ExitCode);

@@ -1,0 +1,113 @@
+import { rename, rm } from 'node:fs/promises';
+import { nodeFileSystem } from 'nori-io';
+import { readIdentity } from '../../adapters/storage/data-dir.js';
+import type { WorkerAdmission, WorkerInfo, WorkerState } from '../../ports/workers.js';
+import { EXIT } from '../failure.js';
+import type { WorkerExit, WorkerProcess } from './worker-process.js';
+
+const RESTART_DELAY_MS = { first: 250, max: 30_000 };
+/** After a run of this length, the delay starts over. */
+const STABLE_MS = 60_000;
+
+/** One worker of a node, across the runs of its process. */
+export class WorkerSlot {
+  readonly number: number;
+  readonly dataDir: string;
+  process: WorkerProcess | undefined;
+  /** Whether its directory belongs to a member. Without that, it starts only if the cluster would admit it. */
+  hasJoined = false;
+  /** Whether its directory is being deleted. */
+  isClearing = false;
+  lastExit: WorkerExit | undefined;
+  restarts = 0;
+  #isFailed = false;
+  #dueMs = 0;
+  #delayMs = RESTART_DELAY_MS.first;
+
+  constructor(number: number, dataDir: string) {
+    this.number = number;
+    this.dataDir = dataDir;
+  }
+
+  /** Reads what the directory holds. A damaged one counts as joined, so that the worker reports the damage. */
+  async inspect(): Promise<void> {
+    this.hasJoined = await readIdentity(nodeFileSystem, this.dataDir).then(
+      (identity) => identity !== undefined && identity.phase !== 'joining',
+      () => true,
+    );
+  }
+
+  get isDue(): boolean {
+    return this.process === undefined && !this.isClearing && !this.#isFailed && performance.now() >= this.#dueMs;
+  }
+
+  /** @returns the delay until the next start, or undefined if the worker stays down */
+  recordExit(exit: WorkerExit): number | undefined {
+    if (performance.now() - this.process!.startedMs >= STABLE_MS) this.#delayMs = RESTART_DELAY_MS.first;
+    this.process = undefined;
+    this.lastExit = exit;
+    this.#isFailed = exit.status === EXIT.needsHelp || exit.status === EXIT.usage;
+    if (this.#isFailed) return undefined;
+    const delayMs = this.#delayMs;
+    this.#dueMs = performance.now() + delayMs;
+    this.#delayMs = Math.min(2 * delayMs, RESTART_DELAY_MS.max);
+    return delayMs;
+  }
+
+  /** Deletes the directory of a worker that is no member. */
+  async clear(): Promise<void> {
+    this.isClearing = true;
+    try {
+      // A crash must not leave a part of the directory under its name.
+      await this.deleteRemains();
+      await rename(this.dataDir, this.#remains).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error;
+      });
+      await this.deleteRemains();
+      this.hasJoined = this.#isFailed = false;
+      this.lastExit = undefined;
+    } catch (error) {
+      this.#isFailed = true;
+      const message = `${this.dataDir} is no longer needed, but cannot be deleted: ${(error as Error).message}`;
+      this.lastExit = { status: EXIT.needsHelp, code: 'DATA_DIR_NOT_WRITABLE', message };
+    } finally {
+      this.isClearing = false;
+    }
+  }
+
+  /** Completes a deletion that was interrupted. */
+  deleteRemains(): Promise<void> {
+    return rm(this.#remains, { recursive: true, force: true });
+  }
+
+  get #remains(): string {
+    return `${this.dataDir}.removed`;
+  }
+
+  describe(wanted: number, admission: WorkerAdmission | undefined): WorkerInfo {
+    const { number, process, restarts } = this;
+    const isMember = admission?.members.includes(number) ?? this.hasJoined;
+    const state = this.#stateOf(isMember ? '' : (admission?.obstacle ?? ''));
+    const isSurplus = number >= wanted;
+    const isExpected = !isSurplus && (isMember || !admission?.obstacle);
+    return {
+      ...{ number, state, isSurplus, restarts },
+      isNeeded: isExpected || (isMember && this.hasJoined),
+      detail: state === 'waiting' ? admission!.obstacle : (this.lastExit?.message ?? ''),
+      pid: process?.pid ?? 0,
+      report: state === 'starting' || state === 'running' ? process?.report : undefined,
+    };
+  }
+
+  #stateOf(obstacle: string): WorkerState {
+    const { process } = this;
+    if (process === undefined) {
+      if (this.#isFailed && !this.isClearing) return 'failed';
+      if (obstacle !== '' && !this.hasJoined) return 'waiting';
+      return this.lastExit === undefined || this.isClearing ? 'pending' : 'restarting';
+    }
+    // A start replays the log without a pause.
+    if (!process.isStarted) return 'starting';
+    return process.isSilent ? 'unresponsive' : 'running';
+  }
+}

@@ -1,0 +1,136 @@
+// Combines what the workers of a node report about themselves into the status of the node.
+import { hostOf } from '../../domain/cluster/hosts.js';
+import type { NodeStatus } from '../../ports/kv.js';
+import type { ClusterMember, Problem } from '../../ports/monitoring.js';
+import type { StorageStats } from '../../ports/storage.js';
+import type { WorkerInfo } from '../../ports/workers.js';
+
+export const sumOf = <T>(items: readonly T[], numberOf: (item: T) => number): number =>
+  items.reduce((sum, item) => sum + numberOf(item), 0);
+
+const sumByIndex = (lists: readonly (readonly number[])[]): number[] =>
+  Array.from({ length: Math.max(...lists.map(({ length }) => length)) }, (_, at) =>
+    sumOf(lists, (list) => list[at] ?? 0),
+  );
+
+/** The disk space and memory of several workers together. */
+export const combineStorage = (
+  parts: readonly Pick<NodeStatus, 'storage' | 'log'>[],
+): Pick<NodeStatus, 'storage' | 'log'> => {
+  const total = (numberOf: (storage: StorageStats) => number | undefined): number =>
+    sumOf(parts, ({ storage }) => numberOf(storage) ?? 0);
+  return {
+    storage: {
+      memtableBytes: total(({ memtableBytes }) => memtableBytes),
+      memtables: total(({ memtables }) => memtables),
+      tableBytes: total(({ tableBytes }) => tableBytes),
+      levelTables: sumByIndex(parts.map(({ storage }) => storage.levelTables)),
+      levelBytes: sumByIndex(parts.map(({ storage }) => storage.levelBytes)),
+      blockCacheBytes: total(({ blockCacheBytes }) => blockCacheBytes),
+      keyFiles: {
+        count: total(({ keyFiles }) => keyFiles?.count),
+        bytes: total(({ keyFiles }) => keyFiles?.bytes),
+        memoryBytes: total(({ keyFiles }) => keyFiles?.memoryBytes),
+      },
+    },
+    log: { segments: sumOf(parts, ({ log }) => log.segments), bytes: sumOf(parts, ({ log }) => log.bytes) },
+  };
+};
+
+/** Lists each problem once. One that only some workers have with the same words names its worker. */
+export const combineProblems = (byWorker: ReadonlyMap<number, readonly Problem[]>): Problem[] => {
+  const lists = [...byWorker.values()];
+  const combined = new Map<string, Problem>();
+  for (const [worker, problems] of byWorker) {
+    for (const problem of problems) {
+      const isOfNode =
+        problem.code.startsWith('WORKER') ||
+        lists.every((list) => list.some(({ message }) => message === problem.message));
+      const message = isOfNode
+        ? problem.message
+        : problem.message.replace(/([Tt])his node/, (_, t) => `${t === 'T' ? 'W' : 'w'}orker ${worker} of this node`);
+      const { isCritical, sinceMs } = combined.get(message) ?? problem;
+      combined.set(message, {
+        ...problem,
+        message,
+        isCritical: isCritical || problem.isCritical,
+        sinceMs: Math.min(sinceMs, problem.sinceMs),
+      });
+    }
+  }
+  return [...combined.values()].sort((a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs);
+};
+
+export const isWorkerReady = ({ state, report }: WorkerInfo): boolean =>
+  state === 'running' && report?.status.ready === true;
+
+/** Why the node is not ready on account of these workers. */
+export const workerReasons = (workers: readonly WorkerInfo[]): string[] =>
+  workers
+    .filter((worker) => worker.isNeeded && !isWorkerReady(worker))
+    .map(({ number, state, detail, report }) => {
+      if (state === 'running') return `Worker ${number}: ${report?.status.reasons[0] ?? 'It is not ready'}`;
+      if (state === 'pending' || state === 'starting') return `Worker ${number} is starting`;
+      return state === 'unresponsive' ? `Worker ${number} does not respond` : `Worker ${number} has exited: ${detail}`;
+    });
+
+/** The status of the node, given that of one of its workers. Readiness is left to `Readiness`. */
+export const hostStatus = (own: NodeStatus): NodeStatus => {
+  if (own.workers === undefined) return own;
+  const statuses = new Map(own.workers.flatMap(({ number, report }) => (report ? [[number, report.status]] : [])));
+  const all = [...statuses.set(own.worker!, own).values()];
+  const backupTimes = all.flatMap(({ lastBackupMs }) => lastBackupMs ?? []);
+  return {
+    ...own,
+    ...combineStorage(all),
+    nodeId: hostOf(own.nodeId),
+    uptimeMs: Math.max(...all.map(({ uptimeMs }) => uptimeMs)),
+    problems: combineProblems(new Map(Array.from(statuses, ([number, { problems }]) => [number, problems]))),
+    // Two workers have the same group while it moves between them.
+    activeShards: Math.min(
+      own.shardCount,
+      sumOf(all, ({ activeShards }) => activeShards),
+    ),
+    activeGroups: Math.min(
+      own.groupCount,
+      sumOf(all, ({ activeGroups }) => activeGroups),
+    ),
+    lastBackupMs: backupTimes.length === 0 ? undefined : Math.max(...backupTimes),
+  };
+};
+
+/** One entry for each node, which is alive while one of its workers is. */
+export const hostMembers = <Member extends ClusterMember>(members: readonly Member[]): Member[] => {
+  const hosts = new Map<string, Member>();
+  for (const member of members) {
+    const main = hosts.get(hostOf(member.nodeId));
+    if (main === undefined) hosts.set(hostOf(member.nodeId), { ...member, nodeId: hostOf(member.nodeId) });
+    else if (member.nodeId === main.nodeId) {
+      hosts.set(main.nodeId, { ...member, state: main.state === 'alive' ? 'alive' : member.state });
+    } else if (member.state === 'alive') hosts.set(main.nodeId, { ...main, state: 'alive' });
+  }
+  return [...hosts.values()];
+};
+
+/** A worker, as `/health` and `Admin.Status` list it. */
+export interface WorkerSummary extends Pick<WorkerInfo, 'number' | 'pid' | 'restarts' | 'detail'> {
+  readonly state: string;
+  readonly ready: boolean;
+  readonly surplus: boolean;
+  readonly address: string;
+  readonly activeGroups: number;
+  readonly ledGroups: number;
+}
+
+export const workerSummaries = ({ workers = [] }: Pick<NodeStatus, 'workers'>): WorkerSummary[] =>
+  workers.map((worker) => {
+    const { number, pid, restarts, detail, state, isSurplus, report } = worker;
+    return {
+      ...{ number, state, pid, restarts, detail },
+      ready: isWorkerReady(worker),
+      surplus: isSurplus,
+      address: report?.rpcAddress ?? '',
+      activeGroups: report?.status.activeGroups ?? 0,
+      ledGroups: report?.leads ?? 0,
+    };
+  });

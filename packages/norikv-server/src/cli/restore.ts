@@ -135,7 +135,7 @@ const sourceOf = ({ resolved }: LoadedConfig, key: string): SettingSource['kind'
  * so it is rarely a choice, and it makes a cluster much slower to replicate.
  */
 const groupCountOf = (backup: Backup, loaded: LoadedConfig): number =>
-  sourceOf(loaded, 'replication-groups') === 'default' && backup.groupCount !== SHARD_COUNT
+  loaded.config.hasDefaultGroups && backup.groupCount !== SHARD_COUNT
     ? backup.groupCount
     : loaded.config.replicationGroups!;
 

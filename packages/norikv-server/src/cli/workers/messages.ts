@@ -39,6 +39,8 @@ export type ToSupervisor =
   | { readonly type: 'report'; readonly report: WorkerReport; readonly isStarted: boolean }
   | { readonly type: 'gather'; readonly id: number; readonly task: Task }
   | { readonly type: 'result'; readonly id: number; readonly result: TaskResult }
+  /** The response to each `connection`. */
+  | { readonly type: 'adopted' }
   | { readonly type: 'drained' }
   /** The worker exits next. */
   | { readonly type: 'failure'; readonly code: string; readonly message: string };

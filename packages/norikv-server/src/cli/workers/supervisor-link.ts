@@ -122,6 +122,7 @@ export class SupervisorLink implements WorkerLink {
         this.#heardMs = performance.now();
         return;
       case 'connection':
+        void send({ type: 'adopted' });
         if (socket !== undefined) this.#local!.adopt(message.port, socket);
         return;
       case 'run':

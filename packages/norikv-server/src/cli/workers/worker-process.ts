@@ -41,8 +41,8 @@ export class WorkerProcess {
   readonly #start: WorkerStart;
   readonly #events: WorkerProcessEvents;
   readonly #running = new Map<number, (result: TaskResult) => void>();
-  /** The connections that wait for the channel, which carries one at a time. */
-  readonly #handing = new Set<Socket>();
+  /** The connections that the worker has not confirmed, oldest first. */
+  readonly #handing: Socket[] = [];
   #heardMs = this.startedMs;
   #isListening = false;
   #failure: Omit<WorkerExit, 'status'> | undefined;
@@ -84,7 +84,7 @@ export class WorkerProcess {
 
   /** The number of connections that the worker has not taken yet. */
   get backlog(): number {
-    return this.#handing.size;
+    return this.#handing.length;
   }
 
   /** Drops the message if the worker does not listen yet, or is gone. */
@@ -92,12 +92,10 @@ export class WorkerProcess {
     if (this.#isListening) this.#child.send(message, () => {});
   }
 
+  /** Keeps the socket until the worker has it. Node.js would leave it open forever if the worker died before that. */
   hand(port: PortName, socket: Socket): void {
-    this.#handing.add(socket);
-    this.#child.send({ type: 'connection', port } satisfies ToWorker, socket, (error) => {
-      this.#handing.delete(socket);
-      if (error !== null) socket.destroy();
-    });
+    this.#handing.push(socket);
+    this.#child.send({ type: 'connection', port } satisfies ToWorker, socket, { keepOpen: true }, () => {});
   }
 
   /** @param timeoutMs undefined: wait for as long as the worker reports */
@@ -144,6 +142,9 @@ export class WorkerProcess {
         void this.#events
           .gather(message.task)
           .then((results) => this.send({ type: 'gathered', id: message.id, results }));
+        return;
+      case 'adopted':
+        this.#handing.shift()?.destroy();
         return;
       case 'result':
         this.#running.get(message.id)?.(message.result);

@@ -297,6 +297,14 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       expect(b.transport.counters.connects).toBe(0);
     });
 
+    test('nameOf lets nodes share a certificate, but not take that of another', async () => {
+      const checking = () => new TestNode('b', { tls: { ...certificates.b, nameOf: (id) => id.split('~')[0] } });
+      await connect(new TestNode('a~1', { tls: certificates.a }), checking());
+      const impostor = new TestNode('c~1', { tls: certificates.a });
+      await meet(impostor, checking());
+      await expectOutcome(impostor, 'out', { type: 'refused', by: 'peer', tlsProblem: 'misnamed' });
+    });
+
     test('exact: an ID that looks like an IP address is a DNS name', async () => {
       await connect(...pair('10.0.0.1', 'numeric', 'exact'));
     });

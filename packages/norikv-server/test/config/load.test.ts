@@ -14,6 +14,7 @@ const load = ({ flags = {}, env = {}, yaml }: Given): Promise<LoadedConfig> =>
   loadConfig({
     flags: yaml === undefined ? flags : { ...flags, config: 'norikv.yaml' },
     env,
+    memory: { usableBytes: 16 * 2 ** 30, isLimited: false },
     readText: async () => yaml ?? '',
   });
 
@@ -53,7 +54,10 @@ const samples = (setting: Setting): [string, string, string] => {
       return ['https://a.example', 'http://localhost:3000', 'https://a.example:8443,tauri://localhost'];
     case 'memory':
       return ['500 MiB', '600 MiB', '700 MiB'];
+    case 'port-range':
+      return ['9000-9002', '9000-9005', '10000-65535'];
     case 'integer':
+      if (setting.key === 'workers') return ['2', '3', '4'];
       if (setting.key === 'expect') return ['1', '1', '1'];
       if (setting.kind.max < 13) return ['1', '2', '3'];
       return setting.kind.min > 11 ? ['111', '112', '113'] : ['11', '12', '13'];

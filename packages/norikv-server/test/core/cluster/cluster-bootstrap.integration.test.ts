@@ -78,14 +78,15 @@ const start = async (
   const [nodeId, fs, stopping] = [`n${number}`, new MemoryFileSystem(), new AbortController()];
   const dataDir = await openDataDir({ fs, dir: '/data', nodeId, nowMs: 0 });
   if (identity !== undefined) await dataDir.saveIdentity(identity);
-  const membership = settings.join?.length === 0 ? undefined : await gossip(number, BLANK);
+  const descriptor = { ...BLANK, groups: settings.groups ?? BLANK.groups };
+  const membership = settings.join?.length === 0 ? undefined : await gossip(number, descriptor);
   let logged = '';
   const result = new ClusterBootstrap({
     clock,
     logger: { ...silentLogger, info: (_, message) => void (logged = message) },
     dataDir: '/data',
     identityStore: dataDir,
-    directory: new ClusterDirectory({ nodeId, descriptor: BLANK, membership }),
+    directory: new ClusterDirectory({ nodeId, descriptor, membership }),
     ...{ join: [`all.test:${port}`], expect: 3, initialMembers: [], mayBootstrap: true },
     ...{ storedAddresses: [], isSettledMember: false, groups: undefined },
     newClusterId: () => randomBytes(16).toString('hex'),
@@ -120,6 +121,13 @@ describe.skipIf(platform() !== 'linux')('nodes with one name in --join', { timeo
     const [first, ...others] = await resultsOf(nodes);
     expect(first).toMatchObject({ initialMembers: ['n1', 'n2', 'n3'], isJoining: false });
     expect(others).toEqual([first, first]);
+  });
+
+  test('take the highest of their default group counts', async () => {
+    publish(1, 2, 3);
+    const nodes = await Promise.all([24, 36, 30].map((groups, at) => start(at + 1, { groups, isGroupsDefault: true })));
+    await resultsOf(nodes);
+    expect(nodes.map(({ dataDir }) => dataDir.identity.groups)).toEqual([36, 36, 36]);
   });
 
   test('wait for a slow member, and then join it', async () => {

@@ -1,13 +1,13 @@
 #!/bin/sh
 # Builds, then runs a benchmark: `npm run bench -- [TABLE] [--quick] …`, `… ycsb …`, `… security …`, `… backup …`,
-# `… repair …`, `… sdks …`, `… transactions …`, `… coordination …`, `… writes …`, `… duel …`, `… alternate …` or
-# `… raft-duel …`. See bench/README.md.
+# `… repair …`, `… sdks …`, `… transactions …`, `… coordination …`, `… writes …`, `… workers …`, `… duel …`,
+# `… alternate …` or `… raft-duel …`. See bench/README.md.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh --no-declarations
 
 case "${1-}" in
-  ycsb | security | backup | repair | sdks | transactions | coordination | writes | duel | alternate | raft-duel)
+  ycsb | security | backup | repair | sdks | transactions | coordination | writes | workers | duel | alternate | raft-duel)
     command=$1
     shift
     exec node "bench/src/$command.mjs" "$@"

@@ -1,5 +1,5 @@
 // Reads CPU time and memory usage of a process from /proc. Without /proc, the values are NaN.
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 /** USER_HZ, the unit of CPU time in /proc. It is 100 on every Linux that Node supports. */
 const TICKS_PER_S = 100;
@@ -19,6 +19,15 @@ export const cpuSecondsOf = (pid) => {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_S;
 };
+
+/** Cumulative CPU time of the main thread, which runs the event loop, in seconds. */
+export const loopSecondsOf = (pid) => Number.parseInt(read(`/proc/${pid}/task/${pid}/schedstat`), 10) / 1e9;
+
+/** The processes that a process has started. */
+export const childrenOf = (pid) =>
+  readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name) && read(`/proc/${name}/status`).includes(`\nPPid:\t${pid}\n`))
+    .map(Number);
 
 /** Peak resident memory, in MiB. */
 export const peakResidentMibOf = (pid) =>

@@ -16,6 +16,8 @@ const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
 /** Leadership counts as balanced when the numbers of shards that the nodes lead differ by at most this. */
 const UNEVEN_MAX = 32;
+/** The workers may not divide the groups, so they may differ by one. */
+const GROUP_SHARDS_MAX = 45;
 const ANSWER_TIMEOUT_MS = 5000;
 const READY_TIMEOUT_MS = 300_000;
 const READY_POLL_MS = 200;
@@ -87,7 +89,7 @@ class NoriCluster {
   }
 
   /** Waits until all nodes are alive and the leaders are spread or gathered, so that no transfer disturbs the load. */
-  async settle() {
+  async settle(workers = 1) {
     if (this.servers.length === 1) return;
     await until('the leaders have settled', this.servers, async () => {
       const views = await Promise.all(this.https.map((http) => this.#getJson(http, '/meta/cluster')));
@@ -95,10 +97,12 @@ class NoriCluster {
         const led = ledBy(view);
         return (
           view.epoch === views[0].epoch &&
-          view.nodes.length === this.servers.length &&
+          view.nodes.length === this.servers.length * workers &&
+          view.replicaCounts.every((count) => count === view.replicationFactor) &&
           view.nodes.every(({ state }) => state === 'alive') &&
           led.reduce((sum, n) => sum + n, 0) === view.shardCount &&
-          (Math.max(...led) - Math.min(...led) <= UNEVEN_MAX || led.includes(view.shardCount))
+          (Math.max(...led) - Math.min(...led) <= (workers === 1 ? UNEVEN_MAX : GROUP_SHARDS_MAX) ||
+            led.includes(view.shardCount))
         );
       });
     });
@@ -174,6 +178,7 @@ class NoriCluster {
  * @param flags further flags for `norikv start`, or a function that returns them for a node name
  * @param env further environment variables
  * @param access `{ ca, token }` for the HTTP ports of a secured cluster
+ * @param workers of each node, as `flags` set them
  */
 export const openNori = async ({
   nodes,
@@ -184,12 +189,13 @@ export const openNori = async ({
   flags = [],
   env = {},
   access = {},
+  workers = 1,
 }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
   const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
   const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, access);
-  await cluster.settle();
+  await cluster.settle(workers);
   return cluster;
 };
 

@@ -5,9 +5,10 @@
 // that a node of `join` knows. The ignored addresses are stored, because the next start is no longer a move.
 //
 // A name that stands for all nodes counts as naming this address, because DNS may add the record only later. A further
-// worker that has moved contacts only its main worker, and so follows that one's decision.
-import { isMainWorker } from '../../domain/cluster/hosts.js';
-import type { MetaState } from '../../domain/cluster/meta-state.js';
+// worker that has moved contacts only its main worker, and so follows that one's decision. A main worker that has moved
+// waits for its own workers to contact it.
+import { hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
+import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
 import { hasSharedName, type SeedSettings } from '../../domain/cluster/seeds.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership } from '../../ports/membership.js';
@@ -35,12 +36,16 @@ export const hasMoved = ({ nodeId, state, address }: RelocationFacts): boolean =
 /** The stored gossip addresses of the members that this node must not contact on its own. */
 export const addressesToIgnore = (facts: RelocationFacts): readonly string[] => {
   const { nodeId, state, address, named, ignored } = facts;
-  if (state === undefined || named === undefined) return [];
-  const isRelocated = hasMoved(facts) && (facts.hasSharedName || named.has(address) || !isMainWorker(nodeId));
+  if (state === undefined) return [];
+  const isMoved = hasMoved(facts);
+  const isRelocated = isMoved && (facts.hasSharedName || named?.has(address) || !isMainWorker(nodeId));
+  const isIgnored = ({ id, gossip }: MetaNode): boolean =>
+    hostOf(id) === nodeId
+      ? isMoved || ignored.includes(gossip)
+      : named !== undefined && (isRelocated || ignored.includes(gossip));
   return [...state.nodes.values()]
-    .filter(({ id, gossip }) => id !== nodeId && gossip !== '' && !named.has(gossip))
-    .map(({ gossip }) => gossip)
-    .filter((gossip) => isRelocated || ignored.includes(gossip));
+    .filter((node) => node.id !== nodeId && node.gossip !== '' && !named?.has(node.gossip) && isIgnored(node))
+    .map(({ gossip }) => gossip);
 };
 
 export interface RelocationDependencies {
@@ -76,7 +81,8 @@ export const relocate = async (deps: RelocationDependencies): Promise<Relocation
     ignored: deps.ignored,
   };
   const [isMoved, ignored] = [hasMoved(facts), addressesToIgnore(facts)];
-  if (isMoved && ignored.length > 0 && isMainWorker(nodeId)) {
+  const ignoresNode = [...state.nodes.values()].some(({ id, gossip }) => isMainWorker(id) && ignored.includes(gossip));
+  if (isMoved && ignoresNode && isMainWorker(nodeId)) {
     logger.warn(
       { ignored, join },
       'This node has a new address and may be a copy, so it contacts only the nodes in --join. ' +

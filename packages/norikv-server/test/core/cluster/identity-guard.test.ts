@@ -172,3 +172,14 @@ test('a moved node ignores the stored addresses while its shared name does not r
   const facts = { nodeId: 'n1', state, address: 'new:1', named: new Set<string>(), ignored: [] };
   expect(addressesToIgnore({ ...facts, hasSharedName: true })).toEqual(['n2:1', 'n3:1']);
 });
+
+test('the workers of a copy contact neither the original nor its workers', () => {
+  const withWorkers = MetaState.decode(state.encode());
+  const node = { id: 'n1~1', incarnation: 'log.2.b', version: '1', gossip: 'n1:2', http: '', stores: [] };
+  withWorkers.apply({ type: 'join', node }, 9);
+  const ignoredBy = (nodeId, address, named) =>
+    addressesToIgnore({ nodeId, state: withWorkers, address, named, hasSharedName: false, ignored: [] });
+  expect(ignoredBy('n1~1', 'copy:2', new Set(['copy:1']))).toEqual(['n1:1', 'n2:1', 'n3:1']);
+  expect(ignoredBy('n1', 'copy:1', undefined)).toEqual(['n1:2']);
+  expect(ignoredBy('n1', 'n1:1', undefined)).toEqual([]);
+});

@@ -102,6 +102,7 @@ const configOf = (
   return {
     nodeId,
     zone,
+    ...(node.workers !== undefined && { workers: node.workers }),
     dataDir: DATA_DIR,
     rpcAddr: at(PORTS.rpc),
     peerAddr: at(PORTS.peer),
@@ -183,6 +184,9 @@ export class SimulatedNode {
   /** Set when the node has failed without an injected crash. */
   failure: Error | undefined;
 
+  /** The setting, for the next start. Undefined leaves the node's other workers alone. */
+  workers: number | undefined;
+
   /** @param fs its disk. Default: an empty one */
   constructor(nodeId: string, shared: SharedState, rng: Rng, fs?: MemoryFileSystem) {
     this.nodeId = nodeId;
@@ -190,8 +194,9 @@ export class SimulatedNode {
     this.#rng = rng;
     this.host = nodeId;
     this.isFounder = shared.founders.includes(nodeId);
-    const { changesUsers, repairsItself, hasTransactions } = shared.profile;
-    this.featureLevel = changesUsers || repairsItself || hasTransactions ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
+    const { changesUsers, repairsItself, hasTransactions, hasWorkers } = shared.profile;
+    const isCurrent = changesUsers || repairsItself || hasTransactions || hasWorkers;
+    this.featureLevel = isCurrent ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
     this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }
 

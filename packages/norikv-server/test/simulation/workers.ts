@@ -12,8 +12,7 @@ const workersOn = (sim, host) => sim.nodes.filter(({ nodeId }) => hostOf(nodeId)
 const replicasOf = (sim, node) => dataGroups(sim).filter((group) => plannedNodes(sim, group).includes(node)).length;
 
 const addWorker = (sim, host) => {
-  const { nodes, removedNodes } = metaState(sim);
-  const taken = [...nodes.keys(), ...removedNodes.keys(), ...sim.shared.nodeIds];
+  const taken = [...metaState(sim).nodes.keys(), ...sim.nodes.map(({ nodeId }) => nodeId)];
   let number = 1;
   while (taken.includes(`${host}~${number}`)) number++;
   return sim.join(undefined, `${host}~${number}`);
@@ -110,10 +109,24 @@ const workerAdded = async (sim, rng) => {
   decline(false);
 };
 
+/** A main worker restarts with fewer workers, and decommissions the last one. Its ID may return later. */
 const workerRemoved = async (sim, rng) => {
-  const further = sim.nodes.filter(({ nodeId }) => hostOf(nodeId) !== nodeId);
-  if (further.length === 0) return;
-  await sim.decommission(rng.pick(further));
+  const host = rng.shuffle(sim.shared.founders).find((each) => workersOn(sim, each).length > 1);
+  if (host === undefined) return;
+  const [main, ...further] = workersOn(sim, host).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  const surplus = further.at(-1);
+  const restartWith = (workers) => {
+    main.workers = workers;
+    main.kill(false);
+    return sim.restart(main);
+  };
+  sim.log(`host ${host} restarts with ${further.length} workers`);
+  await restartWith(further.length);
+  const isMember = () => metaState(sim)?.nodes.has(surplus.nodeId) ?? true;
+  await sim.eventually(BALANCING_MS, () => (isMember() ? `${surplus.nodeId} is still a member` : undefined));
+  surplus.kill(false);
+  sim.forget(surplus);
+  await restartWith(undefined);
   sim.count('worker removed');
 };
 

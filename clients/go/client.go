@@ -57,10 +57,11 @@ func WithDialOptions(options ...grpc.DialOption) Option {
 // An operation goes through these steps:
 //
 //  1. Admit. The calling goroutine waits for room under the limits (admission.go). A write gets its sequence number.
-//  2. Route. Each endpoint has one stream, opened after a check of the cluster ID (cluster.go). A first attempt is
-//     queued for the node that reports to lead its shard, while that node is healthy (leaders.go). This is only a hint,
-//     because any node forwards to the leader. Scans, retries and all other operations go to a shared queue. Of the
-//     streams in the best state of health, whichever is idle takes from it (routing.go).
+//  2. Route. Each endpoint has one stream, opened after a check of the cluster ID (cluster.go). While it is open,
+//     so has each worker of the endpoint's node (workers.go). A first attempt is queued for the node or worker that
+//     reports to lead its shard, while that one is healthy (leaders.go). This is only a hint, because any node forwards
+//     to the leader. Scans, retries and all other operations go to a shared queue. Of the streams with the best rank,
+//     whichever is idle takes from it (routing.go).
 //  3. Batch. The stream yields to other goroutines until the queues stop growing, then sends one frame. Results are
 //     matched to operations by ID.
 //  4. Redirect. If the node does not respond in time (health.go) or has no quorum, the operation moves to another
@@ -84,9 +85,10 @@ type Client struct {
 
 // core is the state of a Client. Background goroutines refer only to it, so that a dropped Client can be collected.
 type core struct {
-	timeout   time.Duration
-	security  *security
-	pipelines []*pipeline
+	timeout  time.Duration
+	security *security
+	// endpoints holds the pipelines to the configured addresses. It never changes.
+	endpoints []*pipeline
 	stop      context.CancelFunc
 	closing   <-chan struct{}
 	stopped   sync.WaitGroup
@@ -98,7 +100,7 @@ type core struct {
 	// decide ends the wait of Connect, when the first stream opens or the client is refused.
 	decide  func()
 	decided <-chan struct{}
-	// attempted receives one token from each pipeline, after its first attempt to open a stream.
+	// attempted receives one token from each endpoint, after its first attempt to open a stream.
 	attempted chan struct{}
 	// wake holds a token while the shared queue has operations. Idle, preferred pipelines compete for it.
 	wake chan struct{}
@@ -109,6 +111,8 @@ type core struct {
 	admission admission
 	queue     queue
 	identity  identity
+	// pipelines holds the endpoints, followed by the workers of their nodes. Its elements are never overwritten.
+	pipelines []*pipeline
 	// arrivals counts the operations that have been routed.
 	arrivals uint64
 	// shardCount is 0 until a node has sent a usable view.
@@ -188,14 +192,15 @@ func startCore(
 	c.lifetime, c.endLifetime = context.WithCancelCause(context.Background())
 	rand.Read(c.identity.id[:])
 	for _, address := range addresses {
-		p, err := newPipeline(c, address)
+		p, err := newPipeline(c, address, nil)
 		if err != nil {
 			c.close()
 			return nil, invalid("%v", err)
 		}
-		c.pipelines = append(c.pipelines, p)
+		c.endpoints = append(c.endpoints, p)
 	}
-	for _, p := range c.pipelines {
+	c.pipelines = slices.Clone(c.endpoints)
+	for _, p := range c.endpoints {
 		c.stopped.Go(func() { p.run(running) })
 	}
 	return c, nil
@@ -214,7 +219,7 @@ func (c *core) awaitNodes(ctx context.Context) *Error {
 	}
 	grace, cancel := context.WithTimeout(ctx, connectGrace)
 	defer cancel()
-	for range c.pipelines {
+	for range c.endpoints {
 		select {
 		case <-c.attempted:
 		case <-grace.Done():
@@ -228,7 +233,7 @@ func (c *core) awaitNodes(ctx context.Context) *Error {
 	}
 	// A node that waits for its cluster to form is reachable, and operations can wait for it.
 	isStarting := errors.Is(ctx.Err(), context.DeadlineExceeded) &&
-		slices.ContainsFunc(c.pipelines, func(p *pipeline) bool { return p.lastError == errNoView })
+		slices.ContainsFunc(c.endpoints, func(p *pipeline) bool { return p.lastError == errNoView })
 	if failure == nil && !c.hasConnected && !isStarting {
 		failure = &Error{
 			Code: ErrUnavailable,
@@ -278,7 +283,7 @@ func (c *core) close() {
 	}
 	c.stop()
 	c.stopped.Wait()
-	for _, p := range c.pipelines {
+	for _, p := range c.endpoints {
 		p.connection.Close()
 		p.watchPool.close()
 	}
@@ -288,8 +293,8 @@ var errClosed = &Error{Code: ErrClientClosed, Message: "The client is closed"}
 
 // reasons describes why no node is connected, or is empty if one is. The caller holds c.mu.
 func (c *core) reasons() string {
-	texts := make([]string, 0, len(c.pipelines))
-	for _, p := range c.pipelines {
+	texts := make([]string, 0, len(c.endpoints))
+	for _, p := range c.endpoints {
 		if p.state != disconnected {
 			return ""
 		}

@@ -48,13 +48,13 @@ func (id clusterID) succeeds(former clusterID) bool {
 	return id[lineageAt:] == former[lineageAt:] && ahead >= 1 && ahead <= generationsAheadMax
 }
 
-// verify compares the cluster that a node has reported with the client's, and adopts the first one or a successor. It
-// returns an [ErrClusterMismatch] for any other.
+// verify compares the cluster that a node has reported with the client's, and adopts the first one or a successor if
+// an endpoint has reported it. It returns an [ErrClusterMismatch] for any other.
 func (p *pipeline) verify(id clusterID) error {
 	c := p.client
 	c.mu.Lock()
 	p.reported = id
-	if c.cluster == "" || id.succeeds(c.cluster) {
+	if p.endpoint == nil && (c.cluster == "" || id.succeeds(c.cluster)) {
 		c.adopt(id)
 	}
 	own := c.cluster
@@ -97,7 +97,7 @@ func (c *core) adopt(id clusterID) {
 func (c *core) disagreement() *Error {
 	var texts []string
 	hasForeign := false
-	for _, p := range c.pipelines {
+	for _, p := range c.endpoints {
 		if p.reported != "" {
 			texts = append(texts, fmt.Sprintf("%s is in %v", p.address, p.reported))
 			hasForeign = hasForeign || (p.reported != c.cluster && !c.cluster.succeeds(p.reported))

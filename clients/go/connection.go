@@ -19,6 +19,8 @@ const (
 	reconnectMin   = 50 * time.Millisecond
 	reconnectMax   = time.Second
 	windowBytes    = 4 << 20
+	// A firewall may block a worker's port for good, and operations do not wait for it.
+	workerReconnectMax = 5 * time.Second
 	// Operations that wait for a new attempt after a refusal shorten the reconnect delay to this.
 	hurriedDelay = 250 * time.Millisecond
 )
@@ -50,7 +52,7 @@ func (p *pipeline) newConnection(handshaker *handshaker, streamWindowBytes int32
 		grpc.WithDisableRetry(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
-				BaseDelay: reconnectMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectMax,
+				BaseDelay: reconnectMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: p.reconnectMax(),
 			},
 			MinConnectTimeout: connectTimeout,
 		}),
@@ -58,7 +60,18 @@ func (p *pipeline) newConnection(handshaker *handshaker, streamWindowBytes int32
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(windowBytes),
 	}
+	if p.endpoint != nil {
+		target, resolver := p.workerTarget()
+		return grpc.NewClient(target, append(append(options, resolver), security.dial...)...)
+	}
 	return grpc.NewClient("dns:///"+p.address, append(options, security.dial...)...)
+}
+
+func (p *pipeline) reconnectMax() time.Duration {
+	if p.endpoint != nil {
+		return workerReconnectMax
+	}
+	return reconnectMax
 }
 
 // run keeps a stream open until ctx is done.
@@ -82,7 +95,7 @@ func (p *pipeline) run(ctx context.Context) {
 			// dial fails only for invalid options, which Connect has ruled out.
 			_ = p.dial()
 		}
-		if !p.pause(ctx, backoffOf(failures, reconnectMin, reconnectMax)) {
+		if !p.pause(ctx, backoffOf(failures, reconnectMin, p.reconnectMax())) {
 			return
 		}
 	}

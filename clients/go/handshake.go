@@ -38,6 +38,7 @@ func (p *pipeline) open(
 	if err != nil {
 		return nil, nil, 0, err
 	}
+	views.apply(views.latest)
 	start := time.Now()
 	ctx = metadata.AppendToOutgoingContext(ctx, clusterHeader, views.cluster.String())
 	stream, err := p.connection.NewStream(ctx, pipelineDesc, "/norikv.v1.Kv/Pipeline")
@@ -60,7 +61,7 @@ func (p *pipeline) open(
 	return stream, views, time.Since(start), nil
 }
 
-// openViews opens Meta.WatchCluster and applies the first view. A node sends none until it has joined a cluster.
+// openViews opens Meta.WatchCluster and reads the first view. A node sends none until it has joined a cluster.
 func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
 	stream, err := p.connection.NewStream(ctx, viewsDesc, "/norikv.v1.Meta/WatchCluster")
 	if err != nil {
@@ -91,7 +92,5 @@ func (p *pipeline) openViews(ctx context.Context) (*viewStream, error) {
 	p.client.mu.Lock()
 	p.revision = response.View.ProtocolRevision
 	p.client.mu.Unlock()
-	views := &viewStream{pipeline: p, stream: stream, cluster: clusterID(id)}
-	views.apply(response.View)
-	return views, nil
+	return &viewStream{pipeline: p, ctx: ctx, stream: stream, cluster: clusterID(id), latest: response.View}, nil
 }

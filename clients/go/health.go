@@ -174,7 +174,7 @@ func (m *monitor) responded() {
 
 // redirectOverdue moves the operations that have waited too long, if another node responds. The caller holds core.mu.
 func (m *monitor) redirectOverdue() {
-	target := m.alternative(nil)
+	target := m.alternative(m.client.pipelines, nil)
 	if target == nil {
 		return
 	}

@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"context"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -32,21 +33,40 @@ func shardOf(key string, count int) int {
 // viewStream is a node's Meta.WatchCluster stream. Its views are only hints, because every node forwards to the leader.
 type viewStream struct {
 	pipeline *pipeline
-	stream   grpc.ClientStream
+	// ctx ends with the pipeline's stream.
+	ctx    context.Context
+	stream grpc.ClientStream
 	// cluster is the ID in the first view.
 	cluster clusterID
+	latest  *norikvpb.ClusterView
+	// status identifies the node. It is nil until a view has a store that may be one of its workers.
+	status *norikvpb.StatusResponse
+	// workers maps the address of each worker to the function that ends its pipeline.
+	workers map[string]context.CancelFunc
 }
 
-// follow applies each further view. When the stream ends, the node loses its claims and nothing else changes.
+// follow applies each further view. When the stream ends, the node loses only its claims and its workers.
 func (w *viewStream) follow() {
 	defer w.apply(nil)
+	w.workers = map[string]context.CancelFunc{}
+	defer w.setWorkers(nil)
 	for {
+		w.setWorkers(w.workersOf(w.latest))
 		response := new(norikvpb.WatchClusterResponse)
 		if w.stream.RecvMsg(response) != nil {
 			return
 		}
-		w.apply(response.View)
+		w.latest = response.View
+		w.apply(w.latest)
 	}
+}
+
+// remote returns the IP address and port of the connection, or else the pipeline's address.
+func (w *viewStream) remote() string {
+	if node, ok := peer.FromContext(w.stream.Context()); ok && node.Addr != nil {
+		return node.Addr.String()
+	}
+	return w.pipeline.address
 }
 
 // apply replaces the node's claims with those of a view, which may be nil.
@@ -68,10 +88,7 @@ func (w *viewStream) claimsOf(view *norikvpb.ClusterView) []uint64 {
 		len(view.ShardLeaders) != count || len(view.ShardTerms) != count {
 		return nil
 	}
-	remote := w.pipeline.address
-	if node, ok := peer.FromContext(w.stream.Context()); ok && node.Addr != nil {
-		remote = node.Addr.String()
-	}
+	remote := w.remote()
 	claims := make([]uint64, count)
 	for shard, leader := range view.ShardLeaders {
 		if leader > uint32(len(view.Stores)) {

@@ -41,7 +41,7 @@ func (s *lockSession) join(w *waiter) (*Client, error) {
 	}
 	if s.client == nil {
 		var addresses []string
-		for _, p := range c.pipelines {
+		for _, p := range c.endpoints {
 			addresses = append(addresses, p.address)
 		}
 		c.mu.Lock()

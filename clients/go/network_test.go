@@ -67,6 +67,8 @@ type network struct {
 	*testing.T
 	nodes []*node
 	links []*link
+	// endpoints replaces the addresses of all nodes as the client's endpoints.
+	endpoints []string
 }
 
 // simulate runs a test with one node for each cluster ID.
@@ -91,6 +93,9 @@ func (w *network) tryConnect(options ...Option) (*Client, error) {
 	var addresses []string
 	for _, n := range w.nodes {
 		addresses = append(addresses, n.address)
+	}
+	if w.endpoints != nil {
+		addresses = w.endpoints
 	}
 	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		for _, l := range w.links {

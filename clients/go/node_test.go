@@ -48,6 +48,10 @@ type node struct {
 	isOld atomic.Bool
 	// watches receives each new Kv.Watch stream.
 	watches chan *nodeWatch
+	// status is the response of Admin.Status, which fails while it is nil.
+	status atomic.Pointer[norikvpb.StatusResponse]
+	// streams counts the open Kv.Pipeline streams.
+	streams atomic.Int32
 }
 
 func startNode(t *testing.T, options ...grpc.ServerOption) *node {
@@ -72,7 +76,8 @@ func serveNode(t *testing.T, listener net.Listener, cluster string, options ...g
 	n.cluster.Store(cluster)
 	pipeline, watch, views := *pipelineDesc, *watchDesc, *viewsDesc
 	pipeline.Handler, watch.Handler, views.Handler = n.serve, n.serveWatch, n.serveViews
-	for name, methods := range map[string][]grpc.StreamDesc{"Kv": {pipeline, watch}, "Meta": {views}} {
+	admin := grpc.StreamDesc{StreamName: "Status", Handler: n.serveStatus}
+	for name, methods := range map[string][]grpc.StreamDesc{"Kv": {pipeline, watch}, "Meta": {views}, "Admin": {admin}} {
 		n.server.RegisterService(&grpc.ServiceDesc{ServiceName: "norikv.v1." + name, Streams: methods}, nil)
 	}
 	healthpb.RegisterHealthServer(n.server, n)
@@ -87,6 +92,13 @@ func (n *node) Check(context.Context, *healthpb.HealthCheckRequest) (*healthpb.H
 		return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_NOT_SERVING}, nil
 	}
 	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
+}
+
+func (n *node) serveStatus(_ any, stream grpc.ServerStream) error {
+	if response := n.status.Load(); response != nil {
+		return stream.SendMsg(response)
+	}
+	return status.Error(codes.Unavailable, "no status")
 }
 
 func (n *node) serveViews(_ any, stream grpc.ServerStream) error {
@@ -122,6 +134,8 @@ func (n *node) serve(_ any, stream grpc.ServerStream) error {
 	if err := stream.SendHeader(nil); err != nil {
 		return err
 	}
+	n.streams.Add(1)
+	defer n.streams.Add(-1)
 	results := make(chan *norikvpb.ResultFrame)
 	go func() {
 		for {

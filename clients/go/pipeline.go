@@ -25,13 +25,15 @@ const (
 	idMax = 1<<32 - 1<<20
 )
 
-// pipeline is the Kv.Pipeline stream to one node, reopened whenever it ends.
+// pipeline is the Kv.Pipeline stream to one node or worker, reopened whenever it ends.
 //
 // Each node has its own ClientConn. Streams are long-lived, so with one load-balanced ClientConn they would all stay on
 // the node that responded first.
 type pipeline struct {
-	client     *core
-	address    string
+	client  *core
+	address string
+	// endpoint is the pipeline through which the client has found this worker. It is nil for a configured address.
+	endpoint   *pipeline
 	connection *grpc.ClientConn
 	handshaker *handshaker
 	// watchPool holds the node's connections for watches.
@@ -75,16 +77,20 @@ type pipeline struct {
 	nextID uint32
 }
 
-func newPipeline(client *core, address string) (*pipeline, error) {
+func newPipeline(client *core, address string, endpoint *pipeline) (*pipeline, error) {
 	p := &pipeline{
 		client:             client,
 		address:            address,
-		reportFirstAttempt: sync.OnceFunc(func() { client.attempted <- struct{}{} }),
+		endpoint:           endpoint,
+		reportFirstAttempt: func() {},
 		hurry:              make(chan struct{}, 1),
 		wake:               make(chan struct{}, 1),
 		busy:               make(chan struct{}, 1),
 		sent:               map[uint32]*operation{},
 		nextID:             1,
+	}
+	if endpoint == nil {
+		p.reportFirstAttempt = sync.OnceFunc(func() { client.attempted <- struct{}{} })
 	}
 	return p, p.dial()
 }

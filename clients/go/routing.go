@@ -18,7 +18,16 @@ const (
 	healthy
 )
 
-// setState changes the state of a pipeline, and lets those in the best state take from the shared queue.
+// rank orders pipelines for operations without a healthy leader. Higher is better. A worker comes after every endpoint
+// that responds and is ready. Otherwise an operation might wait for each worker of a failed node in turn.
+func (p *pipeline) rank() int {
+	if p.endpoint != nil {
+		return 2*int(min(p.state, avoided)) - 1
+	}
+	return 2 * int(p.state)
+}
+
+// setState changes the state of a pipeline, and lets those with the best rank take from the shared queue.
 func (p *pipeline) setState(state nodeState) {
 	if p.state == state {
 		return
@@ -33,12 +42,12 @@ func (p *pipeline) setState(state nodeState) {
 		c.dequeue(o)
 		c.enqueue(&c.queue, o)
 	}
-	best := silent
+	best := 2 * int(silent)
 	for _, each := range c.pipelines {
-		best = max(best, each.state)
+		best = max(best, each.rank())
 	}
 	for _, each := range c.pipelines {
-		each.preferred.Store(each.state == best)
+		each.preferred.Store(each.rank() == best)
 		signal(each.wake)
 	}
 }
@@ -69,8 +78,11 @@ func (c *core) route(o *operation) {
 // next returns the operation that the pipeline should send next, or nil. Its own queue and the shared one are merged in
 // order of arrival, so that neither starves the other.
 func (p *pipeline) next() *operation {
-	if p.redirected.head != nil || !p.takesShared() {
+	if p.redirected.head != nil || p.isFull.Load() {
 		return p.redirected.head
+	}
+	if !p.preferred.Load() {
+		return p.led.head
 	}
 	own, shared := p.led.head, p.client.queue.head
 	if own == nil || (shared != nil && shared.arrival < own.arrival) {
@@ -102,14 +114,14 @@ func (c *core) detach(o *operation) {
 	}
 }
 
-// alternative returns the best other responsive pipeline that is not excluded, or nil.
-func (p *pipeline) alternative(excluded []*pipeline) *pipeline {
+// alternative returns the best other responsive candidate that is not excluded, or nil.
+func (p *pipeline) alternative(candidates, excluded []*pipeline) *pipeline {
 	var best *pipeline
-	for _, each := range p.client.pipelines {
+	for _, each := range candidates {
 		if each == p || each.state <= silent || slices.Contains(excluded, each) {
 			continue
 		}
-		if best == nil || each.state > best.state || (each.state == best.state && each.backlog < best.backlog) {
+		if best == nil || each.rank() > best.rank() || (each.rank() == best.rank() && each.backlog < best.backlog) {
 			best = each
 		}
 	}
@@ -133,7 +145,7 @@ func (c *core) redirect(o *operation, target *pipeline) {
 func (p *pipeline) redirectWithoutQuorum(o *operation) bool {
 	p.avoid(avoided)
 	o.noQuorum = append(o.noQuorum, p)
-	target := p.alternative(o.noQuorum)
+	target := p.alternative(p.client.endpoints, o.noQuorum)
 	if target == nil || target.state == unready {
 		return false
 	}

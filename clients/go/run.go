@@ -113,7 +113,7 @@ func (c *core) start(k *call) {
 		c.route(o)
 	}
 	if c.refused {
-		for _, p := range c.pipelines {
+		for _, p := range c.endpoints {
 			signal(p.hurry)
 		}
 	}
@@ -222,7 +222,10 @@ func (c *core) retryable(operations []*operation, attempt int, deadline time.Tim
 func (c *core) finish(k *call) {
 	if k.hasAbandoned {
 		// Wait for any encoding in progress, because the caller may modify its value as soon as the call returns.
-		for _, p := range c.pipelines {
+		c.mu.Lock()
+		pipelines := c.pipelines
+		c.mu.Unlock()
+		for _, p := range pipelines {
 			p.encoding.Lock()
 			p.encoding.Unlock() //nolint:staticcheck // only waits
 		}

@@ -69,7 +69,7 @@ func (s *security) rejected(message string) *Error {
 func (c *core) refusal() *Error {
 	var unauthenticated *Error
 	refused, hasForeign := 0, false
-	for _, p := range c.pipelines {
+	for _, p := range c.endpoints {
 		switch {
 		case p.state != disconnected:
 			return nil
@@ -88,7 +88,7 @@ func (c *core) refusal() *Error {
 		return unauthenticated
 	case hasForeign:
 		return &Error{Code: ErrClusterMismatch, Message: "No node of the cluster is reachable: " + c.reasons()}
-	case refused == len(c.pipelines):
+	case refused == len(c.endpoints):
 		return &Error{Code: ErrUnavailable, Message: "TLS failed: " + c.reasons(), final: true}
 	}
 	return nil
@@ -98,10 +98,10 @@ func (c *core) refusal() *Error {
 // so that a corrected token or CA takes effect for the next operation. The caller holds c.mu.
 func (c *core) refuseQueued(completed []*call) []*call {
 	refusal := c.refusal()
-	if refusal == nil || slices.ContainsFunc(c.pipelines, func(p *pipeline) bool { return !p.tried }) {
+	if refusal == nil || slices.ContainsFunc(c.endpoints, func(p *pipeline) bool { return !p.tried }) {
 		return completed
 	}
-	for _, p := range c.pipelines {
+	for _, p := range c.endpoints {
 		p.tried = false
 	}
 	c.refused = true

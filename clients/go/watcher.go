@@ -132,7 +132,7 @@ func (w *watcher) stream(ctx context.Context) *Error {
 	// A frozen node must not use up the time for the first batch. One that is only busy still sends something.
 	before := connection.received.Load()
 	opening := time.AfterFunc(min(connectTimeout, w.client.timeout/3)<<doublings, func() {
-		if len(w.client.pipelines) > 1 && connection.received.Load() == before {
+		if len(w.client.endpoints) > 1 && connection.received.Load() == before {
 			end(errSilent)
 		}
 	})
@@ -163,22 +163,22 @@ func (w *watcher) stream(ctx context.Context) *Error {
 }
 
 // choose sets w.node to the node in the best state of health, other than the last one if possible. A watch of one key
-// starts at its leader, which learns of a change first.
+// starts at its leader's node, which learns of a change first.
 func (w *watcher) choose() (clusterID, *Error) {
 	c := w.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	start := rand.N(len(c.pipelines))
+	start := rand.N(len(c.endpoints))
 	if w.node != nil {
-		start = slices.Index(c.pipelines, w.node) + 1
+		start = slices.Index(c.endpoints, w.node) + 1
 	} else if len(w.request.Keys) == 1 && len(w.request.Prefixes) == 0 {
 		if leader := c.leaderOf(stringOf(w.request.Keys[0])); leader != nil {
-			start = slices.Index(c.pipelines, leader)
+			start = slices.Index(c.endpoints, cmp.Or(leader.endpoint, leader))
 		}
 	}
 	var best *pipeline
-	for i := range c.pipelines {
-		p := c.pipelines[(start+i)%len(c.pipelines)]
+	for i := range c.endpoints {
+		p := c.endpoints[(start+i)%len(c.endpoints)]
 		// The node may accept a token that has changed since it rejected the pipeline.
 		wasRejected := p.refusal != nil && p.refusal.Code == ErrUnauthenticated && p.reported == c.cluster
 		if p.state == disconnected && !wasRejected {

@@ -3,6 +3,7 @@ package io.github.norikv;
 import com.google.protobuf.Any;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int32Value;
+import com.google.protobuf.StringValue;
 import io.github.norikv.NoriException.Code;
 import io.github.norikv.v1.ClusterView;
 import io.github.norikv.v1.ErrorCode;
@@ -172,6 +173,8 @@ final class ScriptedNode implements AutoCloseable {
   /** The request headers of each {@code Kv.Watch} call. */
   final BlockingQueue<Metadata> feedHeaders = new LinkedBlockingQueue<>();
   final AtomicInteger probes = new AtomicInteger();
+  /** The number of {@code Meta.WatchCluster} calls so far. */
+  final AtomicInteger watchers = new AtomicInteger();
   final AtomicInteger openStreams = new AtomicInteger();
   final int port;
   final String address;
@@ -183,6 +186,7 @@ final class ScriptedNode implements AutoCloseable {
   volatile boolean isReady = true;
   volatile int protocolRevision = 1;
   volatile Consumer<Feed> onFeed = feeds::add;
+  volatile StringValue status = StringValue.of("n1");
   private final Server server;
   private volatile StreamObserver<WatchClusterResponse> watch;
 
@@ -198,9 +202,15 @@ final class ScriptedNode implements AutoCloseable {
           response.onNext(Int32Value.of(isReady ? 1 : 2));
           response.onCompleted();
         }));
+    var admin = ServerServiceDefinition.builder("norikv.v1.Admin")
+        .addMethod(Workers.STATUS, ServerCalls.asyncUnaryCall((request, response) -> {
+          response.onNext(status);
+          response.onCompleted();
+        }));
     server = NettyServerBuilder.forAddress(new InetSocketAddress(host, requestedPort)).intercept(new Gate())
         .permitKeepAliveTime(1, TimeUnit.SECONDS).maxConcurrentCallsPerConnection(256)
-        .addService(new Kv()).addService(new Meta()).addService(health.build()).build().start();
+        .addService(new Kv()).addService(new Meta()).addService(health.build()).addService(admin.build())
+        .build().start();
     port = server.getPort();
     address = host + ":" + port;
   }
@@ -257,6 +267,7 @@ final class ScriptedNode implements AutoCloseable {
     public void watchCluster(WatchClusterRequest request, StreamObserver<WatchClusterResponse> response) {
       response.onNext(WatchClusterResponse.newBuilder().setView(view()).build());
       watch = response;
+      watchers.incrementAndGet();
     }
   }
 

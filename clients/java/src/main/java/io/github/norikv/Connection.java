@@ -20,11 +20,12 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One channel to one node, with one stream of operations and one of cluster views. The first view identifies the
- * cluster, and each view replaces the {@link Claims}. A lost connection is replaced, never reused. Event loop only.
+ * One channel to one node or worker, with one stream of operations and one of cluster views. The first view identifies
+ * the cluster, and each view replaces the {@link Claims} and the {@link Workers}. A lost connection is replaced, never
+ * reused. Event loop only.
  *
  * <pre>
- * HANDSHAKE --cluster ID accepted, stream open--> READY --token changed--> RETIRED
+ * HANDSHAKE --cluster ID accepted, stream open--> READY --token changed, or worker dropped--> RETIRED
  * any state --stream or connection lost--> CLOSED
  * </pre>
  */
@@ -44,6 +45,7 @@ final class Connection {
   Claims claims = Claims.NONE;
   private final Dispatcher dispatcher;
   private final ManagedChannel channel;
+  private final Workers workers;
   private final ClientCall<WatchClusterRequest, WatchClusterResponse> watch;
   private final ClientCall<OperationFrame, ResultFrame> stream;
   private final long createdAt;
@@ -58,6 +60,7 @@ final class Connection {
     this.channel = channel;
     this.token = token;
     health = new Health(channel, dispatcher.detection.clock());
+    workers = new Workers(dispatcher, this, channel);
     createdAt = health.now();
     watch = channel.newCall(MetaGrpc.getWatchClusterMethod(), CallOptions.DEFAULT);
     stream = channel.newCall(KvGrpc.getPipelineMethod(), CallOptions.DEFAULT.withStreamTracerFactory(new Progress()));
@@ -102,6 +105,7 @@ final class Connection {
   void tick(boolean isSearching) {
     if (state == State.READY || state == State.RETIRED) {
       health.tick(isSearching || !pipeline.isIdle(), pipeline.unansweredBytes());
+      workers.dialIfDue(Time.now());
     } else if (health.now() - Math.max(createdAt, health.excusedUntil()) >= HANDSHAKE_TIMEOUT) {
       close(new NoriException(Code.UNAVAILABLE, NO_RESPONSE, null));
     }
@@ -113,6 +117,21 @@ final class Connection {
     state = State.RETIRED;
     stream.halfClose();
     node.retired();
+    workers.dropAll();
+  }
+
+  /** Retires the connection, or ends its handshake. */
+  void drop() {
+    if (state == State.HANDSHAKE) close(NoriException.closed());
+    else retire();
+  }
+
+  /** Orders connections for operations without a healthy leader. Lower is better. */
+  int rank() {
+    int order = health.state().ordinal();
+    // A worker comes after every endpoint that responds and is ready. Otherwise an operation might wait for each worker
+    // of a failed node in turn.
+    return node.isWorker ? 2 * Math.max(order, Health.State.AVOIDED.ordinal()) + 1 : 2 * order;
   }
 
   void close(NoriException reason) {
@@ -121,6 +140,7 @@ final class Connection {
     state = State.CLOSED;
     channel.shutdownNow();
     dispatcher.nodes.connections.remove(this);
+    workers.dropAll();
     if (isCurrent) node.failed(reason);
     var lost = reason.as(Code.UNAVAILABLE, "The connection to " + node + " was lost: " + reason.getMessage());
     for (Attempt attempt : pipeline.drain()) dispatcher.lost(attempt, lost);
@@ -142,7 +162,10 @@ final class Connection {
       if (state == State.CLOSED) return;
       ClusterView view = response.getView();
       if (clusterId == null) openStreamIfAccepted(view);
-      claims = view.getClusterId().equals(clusterId) ? Claims.of(view, node) : Claims.NONE;
+      boolean isOwn = view.getClusterId().equals(clusterId);
+      claims = isOwn ? Claims.of(view, node) : Claims.NONE;
+      if (isOwn && state != State.RETIRED) workers.follow(view);
+      else workers.dropAll();
     }
 
     private void openStreamIfAccepted(ClusterView view) {
@@ -158,6 +181,7 @@ final class Connection {
     @Override
     public void onClose(Status status, Metadata trailers) {
       claims = Claims.NONE;
+      workers.dropAll();
       if (clusterId == null) ended(status, trailers);
     }
   }

@@ -17,9 +17,10 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  * <li>Admit. The caller's thread checks the request, reserves room in {@link Admission}, and adds the operation to a
  * lock-free inbox. Everything else runs on the client's {@link EventLoop}.
- * <li>Route. Each node has one {@link Connection}. A first attempt goes to the node that {@link Claims} to lead the
- * key's shard, while that node is healthy ({@link LeaderQueues}). Everything else goes round-robin to the healthiest
- * nodes ({@link Nodes}). Any node forwards to the leader, so a wrong claim costs only a hop.
+ * <li>Route. Each node has one {@link Connection}, and so has each of its {@link Workers}. A first attempt goes to the
+ * one that {@link Claims} to lead the key's shard, while it is healthy ({@link LeaderQueues}). Everything else goes
+ * round-robin to the healthiest endpoints ({@link Nodes}). Any node forwards to the leader, so a wrong claim costs only
+ * a hop.
  * <li>Batch. A frame takes what has been queued since the previous one, as far as its {@link Pipeline} has room. There
  * is no fixed delay.
  * <li>Retry. After a retryable error or a lost stream, the operation backs off and is queued again. If its node is

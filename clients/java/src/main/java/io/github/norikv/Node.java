@@ -6,14 +6,22 @@ import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.net.InetSocketAddress;
 import org.jspecify.annotations.Nullable;
 
-/** One address of an endpoint: opens its connections, with backoff, and remembers its last error. Event loop only. */
+/**
+ * One address of an endpoint, or one of its {@link Workers}: opens its connections, with backoff, and remembers its
+ * last error. Event loop only.
+ */
 final class Node {
   /** The longest backoff while the client has no connection at all. */
   private static final long URGENT_DELAY = 250 * Time.MS;
+  /** A firewall may block a worker's port for good, and operations do not wait for it. */
+  private static final int WORKER_DELAY_MAX_MS = 5_000;
   private static final int WINDOW_BYTES = 4 << 20;
 
   final String endpoint;
   final InetSocketAddress address;
+  final boolean isWorker;
+  /** Whether this worker is no longer wanted. */
+  boolean isDropped;
   private final Dispatcher dispatcher;
   private final Security security;
   /** Why the latest connection failed or ended. Null once another is ready. */
@@ -32,6 +40,11 @@ final class Node {
   private long delay;
 
   Node(Dispatcher dispatcher, Security security, String endpoint, InetSocketAddress address) {
+    this(dispatcher, security, endpoint, address, false);
+  }
+
+  private Node(Dispatcher dispatcher, Security security, String endpoint, InetSocketAddress address, boolean isWorker) {
+    this.isWorker = isWorker;
     this.dispatcher = dispatcher;
     this.security = security;
     this.endpoint = endpoint;
@@ -41,6 +54,20 @@ final class Node {
   /** Whether a {@code host:port} from a view names this node. */
   boolean isAt(String advertised) {
     return advertised.equalsIgnoreCase(endpoint) || advertised.equals(NetUtil.toSocketAddressString(address));
+  }
+
+  /** The port of a {@code host:port} from a view, or 0 if it has another host than this node. */
+  int portOf(String advertised) {
+    int start = advertised.lastIndexOf(':') + 1;
+    String port = advertised.substring(start);
+    boolean isHere = isAt(advertised.substring(0, start) + address.getPort());
+    return isHere && port.matches("\\d{1,5}") && Integer.parseInt(port) <= 0xffff ? Integer.parseInt(port) : 0;
+  }
+
+  /** A worker has the IP address of its node, and its certificate is verified against the same name. */
+  Node workerAt(int port) {
+    String name = endpoint.substring(0, endpoint.lastIndexOf(':') + 1) + port;
+    return new Node(dispatcher, security, name, new InetSocketAddress(address.getAddress(), port), true);
   }
 
   boolean isDown() {
@@ -92,7 +119,8 @@ final class Node {
     else failure = isTokenRejected ? security.explain(reason) : reason;
     // A connection that ends soon after its handshake does not reset the backoff.
     failures = isConnected && now - dialedAt > URGENT_DELAY ? 0 : failures + 1;
-    delay = failures == 0 || isTokenRejected && !wasTokenRejected ? 0 : Time.backoff(failures, 50, 1_000);
+    int longestMs = isWorker ? WORKER_DELAY_MAX_MS : 1_000;
+    delay = failures == 0 || isTokenRejected && !wasTokenRejected ? 0 : Time.backoff(failures, 50, longestMs);
     failedAt = now;
     failedDialAt = dialedAt;
     dialedAt = 0;

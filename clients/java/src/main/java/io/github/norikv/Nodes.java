@@ -55,7 +55,11 @@ final class Nodes {
   }
 
   boolean isConnected() {
-    return connections.stream().anyMatch(Connection::isReady);
+    return readyEndpoints().findAny().isPresent();
+  }
+
+  private Stream<Connection> readyEndpoints() {
+    return connections.stream().filter(each -> each.isReady() && !each.node.isWorker);
   }
 
   /** @param wasPaused whether the client itself has not run for a while, so that silence is not the nodes' fault */
@@ -91,7 +95,16 @@ final class Nodes {
   void open(Connection connection) {
     connections.add(connection);
     if (dispatcher.isClosed()) closeAll(NoriException.closed());
+    else if (connection.node.isDropped) connection.drop();
     else connection.start();
+  }
+
+  /** Stops using a worker. Its operations in flight still get their results. */
+  void drop(Node worker) {
+    worker.isDropped = true;
+    for (Connection connection : List.copyOf(connections)) {
+      if (connection.node == worker) connection.drop();
+    }
   }
 
   void closeAll(NoriException reason) {
@@ -101,7 +114,7 @@ final class Nodes {
   /** Checks the cluster ID of a new connection, and closes the connection if the node is foreign. */
   boolean accept(Connection connection, ClusterId id) {
     if (clusterId == null) clusterId = id;
-    if (id.succeeds(clusterId)) {
+    if (id.succeeds(clusterId) && !connection.node.isWorker) {
       var replaced = new NoriException(Code.UNAVAILABLE,
           "Cluster " + clusterId.hex() + " was replaced by its successor " + id.hex(), null);
       clusterId = id;
@@ -119,9 +132,12 @@ final class Nodes {
     return false;
   }
 
-  /** Moves on to the next node, for the next frame. */
+  /** Moves on to the next endpoint, for the next frame. */
   void rotate() {
-    turn = (turn + 1) % Math.max(1, connections.size());
+    for (int i = 0; i < connections.size(); i++) {
+      turn = (turn + 1) % connections.size();
+      if (!connections.get(turn).node.isWorker) return;
+    }
   }
 
   /** The connection that claims the operation's shard in the highest term. Null if there is none or it is unhealthy. */
@@ -146,7 +162,7 @@ final class Nodes {
     for (int i = 0; i < connections.size(); i++) {
       Connection next = connections.get((turn + i) % connections.size());
       if (!next.isReady() || lacksQuorum(next, operation) || operation.isInFlightOn(next)) continue;
-      int order = best == null ? -1 : next.health.state().compareTo(best.health.state());
+      int order = best == null ? -1 : next.rank() - best.rank();
       if (order < 0 || order == 0 && !best.pipeline.hasRoom()) best = next;
     }
     if (best == null || !best.pipeline.hasRoom()) return null;
@@ -154,9 +170,9 @@ final class Nodes {
     return best.health.state() == Health.State.FROZEN && !operation.unanswered.isEmpty() ? null : best;
   }
 
-  /** The healthiest connection, in turn. The node of the watch's previous call is used only if no other is usable. */
+  /** The healthiest endpoint, in turn. The node of the watch's previous call is used only if no other is usable. */
   @Nullable Connection chooseForWatch(@Nullable Node previous) {
-    var ready = new ArrayList<>(connections.stream().filter(Connection::isReady).toList());
+    var ready = new ArrayList<>(readyEndpoints().toList());
     Collections.rotate(ready, watchTurn++);
     return ready.stream().min(Comparator.comparing((Connection each) -> !each.health.isUsable())
         .thenComparing(each -> each.node == previous).thenComparing(each -> each.health.state())).orElse(null);
@@ -166,17 +182,21 @@ final class Nodes {
   boolean shouldLeave(Node node) {
     boolean hasOther = false;
     for (Connection connection : connections) {
-      if (!connection.isReady() || !connection.health.isUsable()) continue;
+      if (!connection.isReady() || connection.node.isWorker || !connection.health.isUsable()) continue;
       if (connection.node == node) return false;
       hasOther = true;
     }
     return hasOther;
   }
 
-  /** Once a node has reported {@code QUORUM_UNAVAILABLE}, an unready one would take seconds to report the same. */
+  /**
+   * Once a node has reported {@code QUORUM_UNAVAILABLE}, an unready one would take seconds to report the same. Each
+   * endpoint responds for the workers of its node.
+   */
   private static boolean lacksQuorum(Connection connection, Operation<?> operation) {
     return operation.withoutQuorum.contains(connection.node)
-        || !operation.withoutQuorum.isEmpty() && connection.health.state() == Health.State.UNREADY;
+        || !operation.withoutQuorum.isEmpty()
+            && (connection.node.isWorker || connection.health.state() == Health.State.UNREADY);
   }
 
   /** Whether a node that may have a quorum is reachable, or is about to be. */

@@ -3,9 +3,13 @@ package norikv
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -170,4 +174,26 @@ func TestWorkersReplaceASilentEndpointAndFollowItsReconnect(t *testing.T) {
 		publish(h.view(), h.main, h.first)
 		h.wantStreams(1, 1, 1, 0)
 	})
+}
+
+// TLS verifies the certificate against the authority.
+func TestWorkerAtTheEndpointsIPAddressGetsTheEndpointsNameAndToken(t *testing.T) {
+	headers := make(chan metadata.MD, 2)
+	record := grpc.StreamInterceptor(func(n any, s grpc.ServerStream, _ *grpc.StreamServerInfo,
+		next grpc.StreamHandler) error {
+		received, _ := metadata.FromIncomingContext(s.Context())
+		headers <- received
+		return next(n, s)
+	})
+	main, worker := startNode(t, requireToken(testToken)), startNode(t, record)
+	main.status.Store(&norikvpb.StatusResponse{NodeId: "n1", Worker: new(uint32(0))})
+	name := strings.Replace(main.address, "127.0.0.1", "localhost", 1)
+	db := must(Connect(t.Context(), []string{name}, WithToken(testToken)))
+	defer db.Close()
+	view := (&network{nodes: []*node{worker}}).view(1, 1)
+	view.Stores[0].NodeId = "n1"
+	main.views <- view
+	if got := <-headers; got[":authority"][0] != name || got["authorization"][0] != "Bearer "+testToken {
+		t.Errorf("the worker received %v", got)
+	}
 }

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { freePorts } from '../../packages/nori-testkit/src/index.js';
 import { NodeProcess } from '../../packages/norikv-server/test/node-process.js';
@@ -134,7 +135,8 @@ const expectNoFailure = async (fault: () => Promise<unknown>): Promise<Map<Teste
   }
   let isOver = false;
   const load = [...sessions.values()].map(async (db) => {
-    while (!isOver) await round(db);
+    // The pauses leave CPU time for elections and restarts.
+    while (!isOver) await round(db).then(() => sleep(100));
     await round(db);
   });
   const injected = round([...sessions.values()][0]!).then(fault);

@@ -76,7 +76,7 @@ const connect = (ids) =>
     timeoutMs: 60_000,
   });
 
-/** Each caller writes numbered keys and reads them back, and counts in a counter that a lost or doubled write upsets. */
+/** Each caller writes numbered keys, reads them back, and counts them. A lost or doubled write upsets the count. */
 const load = { written: new Array(CALLERS).fill(0), failures: [], callers: [], isOver: false };
 const call = async (caller) => {
   while (!load.isOver) {

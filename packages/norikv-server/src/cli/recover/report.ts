@@ -22,7 +22,7 @@ const formatRanges = (numbers: readonly number[]): string => {
 };
 
 const sourceOf = ({ origin, hasQuorum }: GroupPlan, latest: BackupSummary | undefined): string => {
-  if (origin.kind === 'replica') return `node ${origin.nodeId}`;
+  if (origin.kind === 'replica') return `node ${hostOf(origin.nodeId)}`;
   if (origin.kind === 'backup') return `backup ${latest!.id}`;
   if (origin.kind === 'missing') return 'none left';
   return hasQuorum ? 'never used' : 'empty on the survivors';

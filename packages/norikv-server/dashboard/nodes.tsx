@@ -6,7 +6,9 @@ import { bytes, count, duration, milliseconds, plural, share } from './format.js
 import type { Model } from './model.js';
 import { certificateExpiry, type Indicator, nodeSafeToStop, securityMode } from './operations.js';
 
-const stateOf = ({ state, leaving, report }: Omit<ClusterWorker, 'number'>): readonly [mood: string, text: string] => {
+type State = readonly [mood: 'good' | 'warn' | 'bad', text: string];
+
+const stateOf = ({ state, leaving, report }: Omit<ClusterWorker, 'number'>): State => {
   if (state === 'dead' || state === 'left') return ['bad', state === 'left' ? 'stopped' : 'unreachable'];
   if (state === 'suspect') return ['warn', 'suspect'];
   if (leaving) return ['warn', 'decommissioning'];

@@ -39,5 +39,9 @@ ignoredBuiltDependencies:
 # These would add browser globals to the types of every checked file.
 overrides:
   "@types/jsdom": "-"
+  # Keyv's test suite imports none of these, and sqlite3 has a native build.
+  "@keyv/test-suite>sqlite3": "-"
+  "@keyv/test-suite>@vitest/coverage-v8": "-"
+  "@keyv/test-suite>vitest": "-"
   # The version that OpenTelemetry's packages for Node 20 require.
   "@opentelemetry/api": 1.9.1

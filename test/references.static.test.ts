@@ -15,6 +15,7 @@ const OTHERS: ReadonlySet<string> = new Set([
   ...['example.mjs', 'map.mjs'],
   // Bundlers, frameworks and packagers.
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
+  ...['CacheModule', 'createCache'],
   // Prometheus and OpenTelemetry.
   ...['enable-feature', 'exemplar-storage', 'rule_files', 'scrape_configs', 'OTEL_TRACES_EXPORTER'],
   'OTEL_BSP_MAX_EXPORT_BATCH_SIZE',

@@ -1,11 +1,13 @@
-// Compares docs/cli.md with the commands, arguments and options that the program defines.
+// Generates the tables of docs/cli.md from the program's commands. `npm run docs` writes them.
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../src/cli/program.js';
 import { flagOf, SETTINGS } from '../../src/config/settings.js';
 
-const MANUAL = readFileSync(new URL('../../../../docs/cli.md', import.meta.url), 'utf8');
+const FILE = fileURLToPath(new URL('../../../../docs/cli.md', import.meta.url));
+const MANUAL = readFileSync(FILE, 'utf8');
 /** These are listed in docs/configuration.md. */
 const SETTING_FLAGS = new Set(SETTINGS.map(flagOf));
 const program = buildProgram();
@@ -32,10 +34,14 @@ const rowsOf = (command: Command): string[] => {
   ];
 };
 
-/** The rows of the first table under a heading. */
-const documentedRows = (heading: string): string[] => {
-  const section = MANUAL.split(`\n## ${heading}\n`)[1]?.split('\n## ')[0] ?? '';
-  return /^\|---.*\n((?:\|.*\n)+)/m.exec(section)?.[1]?.trimEnd().split('\n') ?? [];
+/** Replaces the section's table of options, or appends one. */
+const withTable = (section: string, command: Command): string => {
+  const rows = rowsOf(command);
+  const names = command.registeredArguments.length === 0 ? 'Option' : 'Argument or option';
+  const header = [`| ${names} | Description | Default |`, '|---|---|---|'];
+  const table = rows.length === 0 ? '' : `\n${[...header, ...rows].join('\n')}\n`;
+  const old = /\n\| .* \| Description \| Default \|\n(?:\|.*\n)+/;
+  return old.test(section) ? section.replace(old, () => table) : section + table;
 };
 
 test('docs/cli.md has a section for every command, and no others', () => {
@@ -43,9 +49,11 @@ test('docs/cli.md has a section for every command, and no others', () => {
   expect(headings).toEqual(commands.map(([name]) => name));
 });
 
-test.each([['Global options', program], ...commands] as const)(
-  '%s lists its arguments and options',
-  (name, command) => {
-    expect(documentedRows(name)).toEqual(rowsOf(command));
-  },
-);
+test('the tables of docs/cli.md are those that `npm run docs` writes', async () => {
+  const byHeading = new Map([['Global options', program], ...commands]);
+  const sections = MANUAL.split('\n## ').map((section) => {
+    const command = byHeading.get(section.slice(0, section.indexOf('\n')));
+    return command === undefined ? section : withTable(section, command);
+  });
+  await expect(sections.join('\n## ')).toMatchFileSnapshot(FILE);
+});

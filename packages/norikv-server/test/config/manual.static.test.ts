@@ -1,5 +1,6 @@
-// Compares the settings table of the manual with `SETTINGS`.
+// Generates the settings table of the manual from `SETTINGS`. `npm run docs` writes it.
 import { readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { allowedOf, environmentOf, SETTINGS, type Setting } from '../../src/config/settings.js';
 
@@ -10,9 +11,9 @@ const row = (setting: Setting): string =>
   `| \`${setting.key}\` | \`${environmentOf(setting)}\` | ${defaultOf(setting)} | ` +
   `${setting.description} | ${allowedOf(setting)} |`;
 
-test('docs/configuration.md shows each setting with variable, default, meaning and what is allowed', async () => {
-  const text = await readFile(new URL('../../../../docs/configuration.md', import.meta.url), 'utf8');
-  const table = text.split('<!-- settings -->')[1]?.split('<!-- /settings -->')[0]?.trim();
+test('the table of docs/configuration.md is the one that `npm run docs` writes', async () => {
+  const file = fileURLToPath(new URL('../../../../docs/configuration.md', import.meta.url));
+  const [before, , after] = (await readFile(file, 'utf8')).split(/(?<=<!-- settings -->\n)|(?=<!-- \/settings -->)/);
   const header = ['| Setting | Variable | Default | Description | Allowed values |', '|---|---|---|---|---|'];
-  expect(table).toBe([...header, ...SETTINGS.map(row)].join('\n'));
+  await expect(before + [...header, ...SETTINGS.map(row), after].join('\n')).toMatchFileSnapshot(file);
 });

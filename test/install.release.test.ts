@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { IS_CI, skipping } from './prerequisites.js';
@@ -86,6 +87,21 @@ const tryOut = async (dir: string): Promise<void> => {
   }
 };
 
+/** The recipe of nori-lsm's README, with the name that it gives for this package. */
+const tryBundled = async (dir: string): Promise<void> => {
+  const program = `import { Lsm } from 'norikv/lsm';
+const db = await Lsm.open({ dir: 'bundled' });
+await db.put('from', 'a bundle');
+await db.flush();
+console.log(new TextDecoder().decode(await db.get('from')));
+await db.close();`;
+  writeFileSync(join(dir, 'embedded.js'), program);
+  const entryPoints = { main: 'embedded.js', 'lsm-worker': 'norikv/lsm/lsm-worker' };
+  const outdir = project('bundle');
+  await build({ absWorkingDir: dir, entryPoints, outdir, bundle: true, platform: 'node', format: 'esm' });
+  expect((await run(process.execPath, ['main.js'], { cwd: outdir })).stdout).toBe('a bundle\n');
+};
+
 describe.skipIf(isSkipped)('norikv', () => {
   test(
     'installs from the URL of its repository',
@@ -108,6 +124,7 @@ describe.skipIf(isSkipped)('norikv', () => {
       const archive = join(dir, stdout.trim().split('\n').at(-1)!);
       await run('npm', ['install', archive], { cwd: dir });
       await tryOut(dir);
+      await tryBundled(dir);
       const version = ['--yes', `--package=${archive}`, 'norikv', '--version'];
       expect((await run('npx', version, { cwd: scratch })).stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
     },

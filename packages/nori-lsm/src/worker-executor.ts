@@ -233,7 +233,8 @@ export const workerEntry = (moduleUrl: string | undefined, exists: (path: string
   throw new LsmError(
     'LSM_INVALID_OPTIONS',
     `Cannot find the worker script lsm-worker.js next to ${from}. If you bundle nori-lsm, also bundle ` +
-      'nori-lsm/lsm-worker into the same directory. With webpack, set importMeta: false. With Next.js, add ' +
+      'nori-lsm/lsm-worker into the same directory; in the norikv package, it is norikv/lsm/lsm-worker. ' +
+      'With webpack, set importMeta: false. With Next.js, add ' +
       'node_modules/nori-lsm/dist to outputFileTracingIncludes. See Bundling in the README of nori-lsm. ' +
       'Alternatively, pass executor: inlineExecutor(…). In a checkout, build the package.',
   );

@@ -20,16 +20,14 @@ beforeAll(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'nori-first-'));
   modules = join(scratch, 'node_modules');
   await mkdir(modules);
+  await symlink(root, join(modules, 'norikv'));
   for (const { folder } of workspacePackages()) await symlink(join(root, 'packages', folder), join(modules, folder));
 });
 afterAll(() => rm(scratch, { recursive: true, force: true }));
 
 /** The first program in a README, and its documented output. */
-const firstExample = (name: string) =>
-  /^```js\n(.*?)^```\n\n```text\n(.*?)^```$/ms.exec(readText(`packages/${name}/README.md`))!.slice(1) as [
-    program: string,
-    output: string,
-  ];
+const firstExample = (page: string) =>
+  /^```js\n(.*?)^```\n\n```text\n(.*?)^```$/ms.exec(readText(page))!.slice(1) as [program: string, output: string];
 
 const runProgram = async (name: string, program: string): Promise<string> => {
   const dir = join(scratch, name);
@@ -41,16 +39,19 @@ const runProgram = async (name: string, program: string): Promise<string> => {
 const ALONE = ['nori-io', 'nori-lsm', 'nori-observe', 'nori-sstable', 'nori-wal', 'norikv-protocol'];
 
 test.each(ALONE)('%s: the first example prints its documented output', async (name) => {
-  const [program, output] = firstExample(name);
+  const [program, output] = firstExample(`packages/${name}/README.md`);
   expect(await runProgram(name, program)).toBe(output);
 });
 
-test('norikv-client: the first example prints its documented output', { timeout: 60_000 }, async () => {
-  const [program, output] = firstExample('norikv-client');
+test.each([
+  ['norikv-client', 'packages/norikv-client/README.md'],
+  ['guide', 'docs/sdks/typescript.md'],
+])('%s: the first example prints its documented output', { timeout: 60_000 }, async (name, page) => {
+  const [program, output] = firstExample(page);
   expect(program).toContain(NODE_ADDRESS);
-  const node = await NodeProcess.start(join(scratch, 'data'));
+  const node = await NodeProcess.start(join(scratch, `${name}-data`));
   try {
-    expect(await runProgram('norikv-client', program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
+    expect(await runProgram(name, program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
   } finally {
     await node.stop();
   }

@@ -43,6 +43,7 @@ import type { NodeHost } from './wiring/node-host.js';
 import { NodeSecurity } from './wiring/security.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
+import { serveTransactions } from './wiring/transactions.js';
 import { serveWatches } from './wiring/watch.js';
 
 /** Each node shrinks its memtables by a random share up to this, so that nodes do not flush and compact in step. */
@@ -362,6 +363,7 @@ class NodeLifecycle {
       // Before the drain, so that the listeners can still redirect clients to the new leaders.
       ...ifGraceful(() => opened && this.#transferLeaderships(opened)),
       () => this.#locks?.close(),
+      () => this.#parts.txns?.close(),
       () => this.#forwarder.polls.close(),
       () => (isGraceful ? this.#listeners?.drain(drainTimeoutMs) : this.#listeners?.close()),
       ...ifGraceful(() => this.#host.link?.drained()),
@@ -557,12 +559,21 @@ class NodeLifecycle {
     this.#parts.watches = watches;
     const { level } = cluster.storeDependencies();
     this.#locks = new LockService({ store, clock: this.#clock, meter: this.#meter, features: cluster.features, level });
+    this.#parts.txns = serveTransactions({
+      opened,
+      cluster,
+      node: this.#service,
+      clock: this.#clock,
+      meter: this.#meter,
+    });
     this.#service.open({
       router,
       store,
       peers,
       features: cluster.features,
       locks: this.#locks,
+      crossGroup: this.#parts.txns,
+      forwardTxn: (request) => forwarder.txn(request),
       watch: (query) => watches.service.open(query),
       decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
       check: this.#parts.integrity!.check,

@@ -2,9 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { Command } from 'commander';
 import type { Backup, BackupReader } from '../backup/repository/backup.js';
+import type { DoubtfulTxn } from '../backup/restore/prepared-txns.js';
 import type { LoadedConfig, SettingSource } from '../config/load.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { toHex } from '../domain/codec/hex.js';
+import { displayKey } from '../domain/display-text.js';
 import { CommandFailure } from './failure.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { writeResult } from './output.js';
@@ -31,7 +33,15 @@ interface Restored {
   readonly bytes: number;
   readonly users: number;
   readonly startCommand: string;
+  /** Only for a recovery that has any. */
+  readonly doubtfulTransactions?: readonly Doubt[];
 }
+
+/** A {@link DoubtfulTxn}, with its keys as text. */
+type Doubt = Omit<DoubtfulTxn, 'keys'> & { readonly keys?: readonly string[] };
+
+const DOUBTS_SHOWN_MAX = 20;
+const KEYS_SHOWN_MAX = 3;
 
 export const restoreCommand = (): Command =>
   addSettingOptions(new Command('restore'), ['data-dir', 'node-id'])
@@ -97,7 +107,7 @@ const restore = async (
     );
   }
   const startMs = clock.monotonic();
-  const { bytes, users } = await restoreBackup({
+  const { bytes, users, doubtfulTxns } = await restoreBackup({
     reader,
     dataDir,
     nodeId,
@@ -123,6 +133,7 @@ const restore = async (
     bytes,
     users,
     startCommand: startCommandOf(loaded, flags),
+    ...(doubtfulTxns && { doubtfulTransactions: doubtfulTxns.map(doubtOf) }),
   };
   return { restored, ownerNote: ownerNoteOf(dataDir, owner?.uid) };
 };
@@ -160,6 +171,24 @@ const ownerNoteOf = (dataDir: string, uid: number | undefined): string | undefin
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
+const doubtOf = (txn: DoubtfulTxn): Doubt =>
+  txn.kind === 'undecided' ? { ...txn, keys: txn.keys.map(displayKey) } : txn;
+
+const describeDoubt = ({ home, group, keys }: Doubt): string => {
+  if (keys === undefined) return `  Committed in Raft group ${home}, but its writes to group ${group} are lost.`;
+  const shown = keys.slice(0, KEYS_SHOWN_MAX).join(', ') + (keys.length > KEYS_SHOWN_MAX ? ', ...' : '');
+  return `  Undecided in Raft group ${home}, so its writes to group ${group} were dropped: ${shown}`;
+};
+
+const describeDoubts = (doubts: readonly Doubt[]): string =>
+  [
+    'These transactions may be applied in part. An undecided one is safe if its deciding group kept its quorum:',
+    ...doubts.slice(0, DOUBTS_SHOWN_MAX).map(describeDoubt),
+    ...(doubts.length > DOUBTS_SHOWN_MAX
+      ? [`  ... and ${doubts.length - DOUBTS_SHOWN_MAX} more (-o json lists all)`]
+      : []),
+  ].join('\n');
+
 const describe = (restored: Restored, ownerNote: string | undefined, isDefaultId: boolean): string => {
   const { backup, time, dataDir, nodeId, clusterId, replacesClusterId, groups, bytes, users } = restored;
   return [
@@ -171,6 +200,7 @@ const describe = (restored: Restored, ownerNote: string | undefined, isDefaultId
       ? 'Clients that are still running refuse a new cluster until they are restarted.'
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
     users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
+    restored.doubtfulTransactions && describeDoubts(restored.doubtfulTransactions),
     'Point scheduled backups to a new destination: this one belongs to the former cluster.',
     ownerNote,
     'Start the node, and then any other nodes with empty data directories:',

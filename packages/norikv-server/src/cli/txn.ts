@@ -27,7 +27,7 @@ A put with "keepTtl": true keeps the expiry of its key.`;
 
 export const txnCommand = (): Command =>
   new Command('txn')
-    .description('Check, read and write keys of one shard atomically (exit code 8 if a condition does not hold)')
+    .description('Check, read and write any keys atomically (exit code 8 if a condition does not hold)')
     .argument('<txn>', 'the transaction as JSON, a file that has it, or - for stdin', takeText('txn'))
     .addHelpText('after', EXAMPLE)
     .action(async (source: string, _: unknown, command: Command) => {

@@ -11,6 +11,8 @@ export interface FeatureGate {
   allowReadOnlyTransactions(): Promise<void> | undefined;
   /** Like {@link FeatureGate.requireTransactions}, for expiry events and puts that keep the expiry. */
   requireExpiries(): Promise<void> | undefined;
+  /** The same for transactions over several shards. Those without writes need it too, because they log their locks. */
+  requireCrossShard(): Promise<void> | undefined;
 }
 
 /** The cluster's feature level, as one node knows it. */

@@ -49,6 +49,8 @@ export interface TxnRequest extends Pick<WriteRequest, 'identity' | 'deadlineMs'
   readonly txn: Txn;
   /** The node may set this. The transport calls it after it has set `cancelled`. */
   onCancel?: (() => void) | undefined;
+  /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
+  followsRedirects?: boolean;
 }
 
 /** The part of an `AbortSignal` that a scan uses, so that a transport can pass a cheaper substitute. */

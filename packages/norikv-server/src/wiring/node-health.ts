@@ -18,6 +18,7 @@ import { replicationHealth } from '../core/monitoring/replication.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { Router } from '../core/service/router.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
+import type { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
 import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { hexToBytes } from '../domain/codec/hex.js';
@@ -46,6 +47,7 @@ export interface StartedParts {
   integrity?: ServedIntegrity;
   router?: Router;
   watches?: ServedWatches;
+  txns?: CrossGroupTxns;
 }
 
 export interface NodeHealthDependencies {
@@ -139,6 +141,7 @@ export class NodeHealth {
       groupCount: this.#deps.parts.router?.groupCount,
       workers: this.#deps.workers(),
       cpu: process.cpu,
+      oldestLock: this.#deps.parts.txns?.oldestLock,
     };
     this.#exportHealth(input);
     backups?.lastBackup.sample();

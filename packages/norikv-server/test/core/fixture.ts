@@ -8,10 +8,13 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
+import { FailoverWatch } from '../../src/core/forwarding/failover-watch.js';
+import { RequestForwarder } from '../../src/core/forwarding/request-forwarder.js';
 import { LockService } from '../../src/core/locks/lock-service.js';
 import { KvService } from '../../src/core/service/kv-service.js';
 import { Router } from '../../src/core/service/router.js';
 import type { Store } from '../../src/core/store/store.js';
+import { CrossGroupTxns } from '../../src/core/txn/cross-group-txns.js';
 import { FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Version } from '../../src/domain/kv/version.js';
@@ -57,6 +60,7 @@ const SETTINGS: StoreSettings = {
 export interface Fixture extends OpenedStore {
   readonly fs: MemoryFileSystem;
   readonly node: KvNode;
+  readonly txns: CrossGroupTxns;
 }
 
 export interface FixtureOptions extends Partial<StoreSettings> {
@@ -127,7 +131,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
     },
     { ...clusterOf(replicaIdOf, transport, absent), level: () => level },
   );
-  return { ...opened, fs, node: await serviceOf(opened.store, clock, groupCount) };
+  return { ...opened, fs, ...(await serviceOf(opened.store, clock, groupCount)) };
 };
 
 /** This node has the only replica of every group. */
@@ -144,13 +148,19 @@ const ALONE: GroupPeers = {
 export const locksOf = (store: Store, clock: StoreEnvironment['clock']): LockService =>
   new LockService({ store, clock, meter: noopMeter, features: ALL_FEATURES, level: () => FEATURE_LEVEL });
 
-const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCount: number): Promise<KvNode> => {
+const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCount: number) => {
   const unused = () => {
     throw new Error('not part of this fixture');
   };
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, groupCount));
   const service = new KvService({ clock, status: unused, cluster: unused });
+  const forwarder = new RequestForwarder(service, clock, noopMeter);
+  const failovers = new FailoverWatch(service, ALONE, clock);
+  const alone = { peers: ALONE, leaderOf: () => undefined, remote: unused, failovers };
+  const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone });
   service.open({
+    crossGroup: txns,
+    forwardTxn: (request) => forwarder.txn(request),
     router,
     store,
     peers: ALONE,
@@ -160,7 +170,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     decommission: unused,
     check: unused,
   });
-  return service;
+  return { node: service, txns };
 };
 
 export interface PutOptions {
@@ -276,6 +286,7 @@ export const scanAll = async (node: KvNode, options: Partial<ScanQuery> = {}): P
 
 /** The gate of a cluster that already has the highest feature level. */
 export const ALL_FEATURES = {
+  requireCrossShard: () => undefined,
   requireExpiries: () => undefined,
   requireTransactions: () => undefined,
   allowReadOnlyTransactions: () => undefined,

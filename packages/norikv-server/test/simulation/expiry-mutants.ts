@@ -58,7 +58,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'horizon-passes-the-applied-time',
     'txnExpiries',
     'A sweep raises the horizon past a key whose put was still in flight.',
-    patch('core/expiry/sweeper', 'Math.min(appliedMs, ', 'Math.min(nowMs, '),
+    patch('core/expiry/sweeper', 'Math.min(resolvedToMs, ', 'Math.min(nowMs, '),
   ),
   mutant(
     'index-not-rebuilt',

@@ -1,4 +1,5 @@
 import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
+import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import type { PendingFilter } from '../../core/store/entry-expiries.js';
 import { GroupStateMachine } from '../../core/store/group-state-machine.js';
@@ -13,6 +14,8 @@ import { BackupError } from '../backup-error.js';
 import type { BackupReader } from '../repository/backup.js';
 import { inBatches } from './archived-groups.js';
 import { LiveKeys } from './live-keys.js';
+import type { PreparedTxns } from './prepared-txns.js';
+import { removeTree } from './remove-tree.js';
 import { moveTablesInto, openScratchStorage, type RestoreEnvironment, type StorageDirs } from './scratch-storage.js';
 
 /** One is written while the other is synced or ingested. The reader downloads ahead for both. */
@@ -24,6 +27,8 @@ const NO_EVENTS: PendingFilter = { mayBePending: () => false };
 
 export interface ReplayOptions extends RestoreEnvironment {
   readonly reader: BackupReader;
+  /** Shared by all replays of one backup. */
+  readonly txns: PreparedTxns;
   /** Receives the size of each piece of the backup that has been read. */
   readonly onRead?: (bytes: number) => void;
 }
@@ -35,6 +40,8 @@ export interface ReplayOptions extends RestoreEnvironment {
  *  2. Apply the archived entries with the nodes' own state machine. It starts from each snapshot's applied state, and
  *     so has the source's time, deduplication table and limits.
  *  3. Check that each group has arrived at its position in the cut.
+ *  4. End the transactions that are prepared there ({@link PreparedTxns}). If the home of one has not been replayed
+ *     before, replay it in a temporary storage.
  *
  * Invariants:
  *
@@ -56,6 +63,29 @@ export class GroupReplay {
 
   /** The caller closes {@link GroupReplay.storage}, and removes the directories. */
   static async run(options: ReplayOptions, dirs: StorageDirs, groups: readonly GroupId[]): Promise<GroupReplay> {
+    const replay = await GroupReplay.#toCut(options, dirs, groups);
+    try {
+      for (const machine of replay.machines.values()) {
+        for (const home of options.txns.missingHomes(machine)) await GroupReplay.#addHome(options, dirs, home);
+        while (replay.storage.stalled) await replay.storage.whenWritable();
+        options.txns.settle(machine, replay.storage);
+      }
+      return replay;
+    } catch (error) {
+      await replay.storage.close().catch(() => {});
+      throw error;
+    }
+  }
+
+  static async #addHome(options: ReplayOptions, { incoming }: StorageDirs, home: GroupId): Promise<void> {
+    const dir = `${incoming}-home`;
+    await options.fs.mkdir(dir, OWNER_ONLY);
+    const replay = await GroupReplay.#toCut(options, { tables: `${dir}/tables`, incoming: `${dir}/incoming` }, [home]);
+    await replay.storage.close();
+    await removeTree(options.fs, dir);
+  }
+
+  static async #toCut(options: ReplayOptions, dirs: StorageDirs, groups: readonly GroupId[]): Promise<GroupReplay> {
     const { backup } = options.reader;
     const limits = dedupLimitsFor(backup.groupCount);
     const machines = new Map(groups.map((group) => [group, new GroupStateMachine(group, limits)]));
@@ -64,8 +94,7 @@ export class GroupReplay {
     try {
       await replay.#installSnapshots(archived, dirs.incoming);
       await replay.#applyEntries(archived);
-      // Whatever depends on several groups, such as the outcome of a prepared transaction, must be settled here.
-      // Callers that replay a few groups at a time do so in descending order for that reason.
+      for (const machine of machines.values()) options.txns.addHome(machine);
       return replay;
     } catch (error) {
       await replay.storage.close().catch(() => {});

@@ -6,6 +6,7 @@ import type { BackupReader } from '../repository/backup.js';
 import { allGroups, checkFeatureLevel, inBatches } from './archived-groups.js';
 import { GroupReplay } from './group-replay.js';
 import type { LiveKeys } from './live-keys.js';
+import { PreparedTxns } from './prepared-txns.js';
 import { removeTree } from './remove-tree.js';
 import { asRestoreError } from './restore-error.js';
 import type { RestoreEnvironment } from './scratch-storage.js';
@@ -35,12 +36,14 @@ export async function* readKeys(options: ReadKeysOptions): AsyncGenerator<readon
   const only = prefix && new Router(await loadKeyHasher(), backup.groupOfShard).groupOfPrefix(prefix);
   const groups = only === undefined ? allGroups(backup.groupCount).reverse() : [only];
   const dir = `${options.tempDir}/replay`;
+  const dirs = { tables: `${dir}/tables`, incoming: `${dir}/incoming` };
+  const txns = new PreparedTxns(backup);
   try {
     for (const batch of inBatches(backup, groups, REPLAY_BYTES)) {
       let replay: GroupReplay | undefined;
       try {
         await fs.mkdir(dir, OWNER_ONLY);
-        replay = await GroupReplay.run(options, { tables: `${dir}/tables`, incoming: `${dir}/incoming` }, batch);
+        replay = await GroupReplay.run({ ...options, txns }, dirs, batch);
         for (const group of batch) {
           for (const rows of rowsOf(replay.liveKeys(group, prefix))) {
             signal?.throwIfAborted();

@@ -16,6 +16,7 @@ import { BackupError } from '../backup-error.js';
 import type { Backup, BackupReader } from '../repository/backup.js';
 import { allGroups, archivedBytes, checkFeatureLevel } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
+import { type DoubtfulTxn, PreparedTxns } from './prepared-txns.js';
 import { Regrouping } from './regroup.js';
 import { removeTree } from './remove-tree.js';
 import { asRestoreError } from './restore-error.js';
@@ -47,6 +48,8 @@ export interface RestoreReport {
   /** The size of the restored tables. */
   readonly bytes: number;
   readonly users: number;
+  /** Absent if there are none, as in every backup but a recovery. */
+  readonly doubtfulTxns?: readonly DoubtfulTxn[];
 }
 
 /**
@@ -76,14 +79,15 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
     const groups = groupCount === SHARD_COUNT ? {} : { groups: groupCount };
     const identity = { clusterId, createdAtMs: clock.now(), phase: 'formed', members: [nodeId], ...groups } as const;
     const dirs = await target.begin(identityOf(nodeId, identity));
-    const { bytes, level } = await writeTables(withProgress(options, regrouping), dirs, regrouping);
+    const txns = new PreparedTxns(backup);
+    const { bytes, level } = await writeTables({ ...withProgress(options, regrouping), txns }, dirs, regrouping);
     await new AtomicFile(fs, dirs.lastBackup).save(encodeLastBackup(backup.timeMs));
     // This also syncs the store's directory, from which the temporary files have been removed.
     await new AtomicFile(fs, dirs.meta).save(metaFile(options, users, level));
     await options.beforeCommit?.();
     signal?.throwIfAborted();
     await target.commit();
-    return { bytes, users: users.users.size };
+    return { bytes, users: users.users.size, ...(txns.doubts.length > 0 && { doubtfulTxns: txns.doubts }) };
   } catch (error) {
     const outcome = (await target.discard())
       ? 'Nothing was restored, and no files were left behind.'
@@ -109,7 +113,10 @@ const checkFreeSpace = async ({ reader, fs, dataDir }: RestoreOptions, regroupin
   );
 };
 
-const withProgress = (options: RestoreOptions, regrouping?: Regrouping): RestoreOptions & ReplayOptions => {
+const withProgress = (
+  options: RestoreOptions,
+  regrouping?: Regrouping,
+): RestoreOptions & Pick<ReplayOptions, 'onRead'> => {
   const { backup } = options.reader;
   const totalBytes =
     regrouping?.roundBytes.reduce((sum, bytes) => sum + bytes) ?? archivedBytes(backup, backup.groups.keys());

@@ -2,6 +2,7 @@
 import { type GroupPlan, groupsFrom, type RecoveryPlan } from '../../backup/recover/plan.js';
 import type { Cancellation } from '../../backup/recover/recover.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
+import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
 import { hostOf, hostsOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { formatTime } from '../backup/time.js';
 import { formatTable, quoted } from '../output.js';
@@ -49,6 +50,14 @@ const warningsOf = (plan: RecoveryPlan): string[] => {
     warnings.push(
       'In each group that lost its quorum, acknowledged writes may be missing, and writes that failed may appear.',
       'Groups may disagree: a write can be present although an earlier one, in another group, is missing.',
+    );
+  }
+  const damaged = groups.flatMap(({ group, hasQuorum }) => (hasQuorum ? [] : group));
+  // Without its quorum, the survivors' meta state may lack the level.
+  if (damaged.length > 0 && (plan.layout.featureLevel >= CROSS_SHARD_LEVEL || !hasMetaQuorum)) {
+    warnings.push(
+      `A transaction over several groups may be applied in part if it wrote to any of ${formatRanges(damaged)}. ` +
+        'norikv restore lists those that it can detect.',
     );
   }
   if (groupsFrom(plan, 'backup').length > 0) {

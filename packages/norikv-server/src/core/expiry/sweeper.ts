@@ -51,8 +51,9 @@ export interface SweeperContext {
  *  2. Look up those keys, and leave out the ones that have another expiry by now.
  *  3. Propose the others with a horizon. Advance `#next` once they are applied.
  *
- * Invariant: no key that still needs its event sorts before `#next`, apart from unreadable ones and those that were
- * written during the running sweep. That is a fact about the applied state, so it outlasts changes of leadership.
+ * Invariant: no key that still needs its event sorts before `#next`, apart from unreadable ones, those that were
+ * written during the running sweep, and locked ones, which their resolve examines. That is a fact about the applied
+ * state, so it outlasts changes of leadership.
  */
 export class Sweeper {
   readonly #machine: GroupStateMachine;
@@ -78,7 +79,7 @@ export class Sweeper {
 
   /** Every key that expires before this time has had its event. */
   get pendingFromMs(): number {
-    return Math.min(this.nextMs, this.#skippedFromMs);
+    return Math.min(this.nextMs, this.#skippedFromMs, this.#machine.txns.oldest?.timeMs ?? Number.POSITIVE_INFINITY);
   }
 
   get #skippedFromMs(): number {
@@ -154,7 +155,7 @@ export class Sweeper {
 
   async #sweep(nowMs: number): Promise<void> {
     const { index, clock, propose, backlog } = this.#context;
-    const { group, timeMs: appliedMs } = this.#machine;
+    const { group, timeMs: appliedMs, resolvedToMs } = this.#machine;
     const startMs = clock.monotonic();
     if (this.#earliestAddedMs <= this.#next.expiresAtMs || this.nextMs > this.#next.expiresAtMs) {
       this.#next = startOf(this.nextMs);
@@ -179,7 +180,7 @@ export class Sweeper {
     if (keys.length > 0 || this.#mustPropose || this.#outdated >= OUTDATED_MAX) {
       this.#mustPropose = false;
       this.#outdated = 0;
-      const horizonMs = Math.min(appliedMs, next.expiresAtMs - 1);
+      const horizonMs = Math.min(resolvedToMs, next.expiresAtMs - 1);
       await propose(group, nowMs, { keys, horizonMs: Math.min(horizonMs, this.#skippedFromMs - 1) });
     }
     this.#next = next;

@@ -110,7 +110,7 @@ export class ForwardedRequestHandler {
       }
       if (operation.kind === 'txn') {
         const { txn, identity } = operation;
-        this.#node.txn({ txn, identity, deadlineMs, cancelled: false, trace }).then(
+        this.#node.txn({ txn, identity, deadlineMs, cancelled: false, trace, followsRedirects: true }).then(
           (result) => resolve([{ kind: 'txn', result }]),
           (error: unknown) => resolve([{ kind: 'failed', error: asNodeError(error) }]),
         );

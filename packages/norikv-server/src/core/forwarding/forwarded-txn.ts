@@ -10,6 +10,12 @@ import type { Attempts } from './write-attempts.js';
 export const firstKeyOf = ({ checks, reads, writes }: Txn): Uint8Array | undefined =>
   writes[0]?.key ?? checks[0]?.key ?? reads[0];
 
+/** A key of a transaction's highest group, which is its home. The transaction must not be empty. */
+export const homeKeyOf = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): Uint8Array =>
+  [...writes.map(({ key }) => key), ...checks.map(({ key }) => key), ...reads].reduce((home, key) =>
+    groupOf(key) > groupOf(home) ? key : home,
+  );
+
 /** A transaction that this node has refused, on its way to the leader. */
 export class ForwardedTxn implements ForwardedRequest {
   readonly group: GroupId;
@@ -25,9 +31,15 @@ export class ForwardedTxn implements ForwardedRequest {
   #reject!: (error: NodeError) => void;
 
   /** @param attempts undefined for a transaction without writes, which can be repeated freely */
-  constructor(request: TxnRequest, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
+  constructor(
+    request: TxnRequest,
+    group: GroupId,
+    key: Uint8Array,
+    node: KvOperations,
+    attempts: Attempts | undefined,
+  ) {
     this.group = group;
-    this.key = firstKeyOf(request.txn)!;
+    this.key = key;
     this.bytes = txnBytes(request.txn);
     this.deadlineMs = request.deadlineMs;
     this.#request = request;
@@ -51,6 +63,7 @@ export class ForwardedTxn implements ForwardedRequest {
       identity: this.#attempts?.nextIdentity(),
       deadlineMs,
       trace,
+      followsRedirects: true,
       get cancelled() {
         return request.cancelled;
       },

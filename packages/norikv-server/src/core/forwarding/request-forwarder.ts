@@ -19,7 +19,7 @@ import type {
 import type { Trace } from '../../ports/trace.js';
 import { requestBytes } from '../store/entry-packer.js';
 import { ForwardedPolls } from './forwarded-polls.js';
-import { ForwardedTxn, firstKeyOf } from './forwarded-txn.js';
+import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
 import { IdempotencyKeys } from './idempotency-keys.js';
 import { Attempts, WriteAttempts } from './write-attempts.js';
@@ -234,16 +234,18 @@ export class RequestForwarder implements KvOperations {
 
   txn(request: TxnRequest): Promise<TxnResult> {
     const forwarding = this.#forwarding;
+    request.followsRedirects = true;
     if (forwarding === undefined) return this.#node.txn(request);
     const arrivedMs = this.#clock.monotonic();
     return this.#node.txn(request).catch((cause: unknown) => {
       const refusal = asNodeError(cause);
       if (!isRetryableRefusal(refusal)) throw refusal;
       const { txn, identity } = request;
-      const group = forwarding.groupOf(firstKeyOf(txn)!);
+      const key = homeKeyOf(txn, forwarding.groupOf);
+      const group = forwarding.groupOf(key);
       const assignKey = () => forwarding.keys.assign(group);
       const attempts = txn.writes.length === 0 ? undefined : new Attempts(identity, arrivedMs, this.#clock, assignKey);
-      const forwarded = new ForwardedTxn(request, group, this.#node, attempts);
+      const forwarded = new ForwardedTxn(request, group, key, this.#node, attempts);
       const forward = (): Promise<TxnResult> => {
         forwarding.loop.forward(forwarded, refusal);
         return forwarded.result;

@@ -13,10 +13,13 @@ import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { Expiries } from '../expiry/expiries.js';
 import { type DecodedEntry, decodeEntry } from '../store/decoded-entry.js';
 import type { EffectSink, GroupStateMachine } from '../store/group-state-machine.js';
+import type { KeyWaits } from '../store/key-waits.js';
 
 /** Entries per read. It bounds the memory and the decoding time of entries that have few bytes or none. */
 const READ_ENTRIES_MAX = 1024;
 const RETRY_AFTER_MS = 100;
+/** A transaction whose home has no quorum must not keep the watches of other keys from starting. */
+const RESOLVE_WAIT_MS = 750;
 
 /** What the history needs of the store. */
 export interface RecordedGroups {
@@ -24,6 +27,7 @@ export interface RecordedGroups {
   settledMachine(group: GroupId): GroupStateMachine | undefined;
   commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: (error: NodeError | undefined) => void): void;
   readonly reads: { barrier(group: GroupId): Promise<void> };
+  readonly waits: Pick<KeyWaits, 'untilResolved'>;
 }
 
 export interface ReplicaChangesDependencies {
@@ -82,6 +86,8 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       const error = await new Promise((settled) => groups.commitTime(group, 0, deadlineMs, settled));
       if (error !== undefined) throw error;
     }
+    // A transaction is acknowledged before its participants have applied their parts.
+    if (groups.settledMachine(group)?.txns.hasLocks) await groups.waits.untilResolved(group, RESOLVE_WAIT_MS);
     if (withExpiries) await expiries.untilSwept(group);
     if (isActive()) return this.applied(group)!;
     const message = `The leader of Raft group ${group} does not record changes yet. Retry shortly.`;

@@ -10,6 +10,7 @@ import { type HealthCounters, type HealthInput, isFailure } from './health-input
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { securityConditions } from './security-checks.js';
+import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
 import { zoneConditions } from './zone-checks.js';
 
@@ -310,7 +311,7 @@ const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(hostMember
 
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
-  ...[integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
+  ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
 ];
 

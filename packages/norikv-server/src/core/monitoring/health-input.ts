@@ -3,6 +3,7 @@ import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
+import type { OldestLock } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ReplicationHealth } from './replication.js';
@@ -89,4 +90,6 @@ export interface HealthInput {
   /** Undefined unless the node has a supervisor. */
   readonly workers?: readonly WorkerInfo[] | undefined;
   readonly cpu?: CpuTimes | undefined;
+  /** Of the transactions in the groups that this node leads. */
+  readonly oldestLock?: OldestLock | undefined;
 }

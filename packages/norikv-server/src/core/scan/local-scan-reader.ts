@@ -1,8 +1,10 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ScanCursor } from '../../ports/scan-cursor.js';
 import type { Store } from '../store/store.js';
 import type { ScanExpiry } from './scan-expiry.js';
+import type { LockedKeys } from './scan-locks.js';
 import type { LocalKeys, Step } from './scan-merge.js';
 
 /** After about so many deleted or expired entries in a row, the merge considers ending the page. */
@@ -25,11 +27,13 @@ export class LocalScanReader implements LocalKeys {
   readonly #store: Store;
   readonly #expiry: ScanExpiry;
   readonly #sources: readonly OpenedGroup[];
+  readonly #locked: LockedKeys | undefined;
   #skips = 0;
   #dueKeys = 0;
 
   /** Captures the current state. */
-  constructor(groups: readonly GroupId[], range: ScanRange, store: Store, expiry: ScanExpiry) {
+  constructor(groups: readonly GroupId[], range: ScanRange, store: Store, expiry: ScanExpiry, locked?: LockedKeys) {
+    this.#locked = locked;
     this.#store = store;
     this.#expiry = expiry;
     // A group that has applied nothing has no keys.
@@ -50,13 +54,19 @@ export class LocalScanReader implements LocalKeys {
       return this.#skip(cursor.pendingRead === undefined ? SKIPS_MAX : SKIPS_PER_READ);
     }
     const { expiresAtMs } = cursor;
-    if (expiresAtMs !== 0) {
+    if (expiresAtMs !== 0 && !this.#isKeptByLock(expiresAtMs)) {
       const { group, timeMs } = this.#sources[cursor.groupAt]!;
       const verdict = expiresAtMs <= timeMs ? 'expired' : this.#expiry.of(group).judge(expiresAtMs);
       if (verdict !== 'live') return verdict === 'due' ? verdict : this.#skip(1);
     }
     this.#skips = 0;
     return 'live';
+  }
+
+  /** A lock postpones the expiry of a key that was live at its prepare, because the transaction may renew it. */
+  #isKeptByLock(expiresAtMs: number): boolean {
+    const holder = this.#locked?.get(keyText(this.cursor.key()));
+    return holder !== undefined && expiresAtMs > holder.part.timeMs;
   }
 
   #skip(entries: number): Step {

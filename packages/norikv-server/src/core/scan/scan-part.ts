@@ -121,6 +121,9 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
     store,
     range: request,
     consistency,
+    maxStalenessMs: request.maxStalenessMs,
+    // A page of one hash tag is requested like this when the coordinator's own replica is damaged.
+    isInstant: readable.length === 1 && [...known].length === 1,
     shape: { content: keysOnly ? 'keys' : 'values', withExpiry, keysMax: limit, bytesMax },
     skipBudget: SHARED_SKIP_BUDGET,
     deadlineMs,

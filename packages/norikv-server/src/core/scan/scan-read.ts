@@ -1,6 +1,6 @@
 // Reads the local groups of a page and merges them with the parts of other nodes. The page is read again if it depends
 // on a key whose expiry is not committed yet (scan-expiry.ts). Each repetition commits the time of at least one more
-// group, and no group needs that twice.
+// group, and no group needs that twice. It is also read again if it depends on a prepared transaction (scan-locks.ts).
 
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -12,6 +12,7 @@ import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
 import { PageBuilder, type PageShape } from './page-builder.js';
 import { ScanExpiry } from './scan-expiry.js';
+import { coverOf, ScanLocks } from './scan-locks.js';
 import { EMPTY_PART, mergeInto, type Part } from './scan-merge.js';
 import type { ScanSlicer } from './scan-slicer.js';
 
@@ -32,6 +33,10 @@ export interface PageRead {
   readonly store: Store;
   readonly range: ScanRange;
   readonly consistency: ReadConsistency;
+  /** With `stale_ok`; 0: no bound. */
+  readonly maxStalenessMs: number;
+  /** Whether the page must show its one group at a single instant. Default: false. */
+  readonly isInstant?: boolean;
   readonly shape: PageShape;
   readonly skipBudget: SkipBudget;
   /** On the node's monotonic clock; Infinity: none. */
@@ -47,7 +52,7 @@ export interface Merged extends Part {
   readonly count: number;
 }
 
-/** The page depends on an expiry that only the leader of a followed group can commit. */
+/** The page depends on an expiry that only the leader of a followed group can commit, or on a lock in such a group. */
 export class LeaderNeeded extends Error {}
 
 /**
@@ -65,14 +70,21 @@ export const readMerged = async (
   const explain = (error: unknown): never => {
     throw error instanceof NodeError && error.code === 'CORRUPTION' ? store.damage.explainAny(groups, error) : error;
   };
+  const isStale = read.consistency === 'stale_ok';
+  const locks = isStale && read.maxStalenessMs === 0 ? undefined : new ScanLocks(store, groups, range);
+  const only = read.isInstant && !isStale ? groups[0] : undefined;
+  const open = (): LocalScanReader => new LocalScanReader(groups, range, store, expiry, locks?.capture());
   for (;;) {
-    const reader = new LocalScanReader(groups, range, store, expiry);
+    const mustQueue = only !== undefined && store.tableOf(only)?.hasLocks === true;
+    const need = mustQueue ? { group: only, keys: [], covers: coverOf(range), deadlineMs } : undefined;
+    const reader = need === undefined ? open() : await store.waits.read(need, open);
     try {
       const remote = gather === undefined ? EMPTY_PART : await gather();
       const page = new PageBuilder(shape);
       slicer.allowSkipping(Math.min(skipBudget.maxMs, skipBudget.share * (deadlineMs - clock.monotonic())));
       const resume = await mergeInto(page, reader, remote, range.reverse, slicer).catch(explain);
-      if (!expiry.hasDue) {
+      locks?.noteBlockingUpTo(resume);
+      if (!expiry.hasDue && !locks?.isBlocked) {
         await page.readValues(reader.cursor, slicer).catch(explain);
         expiry.finish();
         return { entries: page.entries, count: page.count, resume };
@@ -80,7 +92,8 @@ export const readMerged = async (
     } finally {
       reader.cursor.close();
     }
-    if (expiry.needsLeader) throw new LeaderNeeded();
+    if (expiry.needsLeader || read.followed?.some(({ group }) => locks?.blocks(group))) throw new LeaderNeeded();
+    if (locks?.isBlocked) await locks.untilResolved(deadlineMs);
     await expiry.commitDue();
     slicer.check();
     reader.checkReplicas();

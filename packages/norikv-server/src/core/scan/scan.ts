@@ -63,11 +63,12 @@ interface PageContext {
  *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
  *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
+ *     If it depends on a prepared transaction, wait for that and do the same (scan-locks.ts).
  *  7. Read the local values that the page returns (page-builder.ts).
  *
- * The page starts over from step 3 if only another leader can commit that expiry, or if a node's share of a small page
- * was too small (part-limits.ts). Each happens at most once per range. It also starts over when it finds a local
- * replica damaged, and then requests that group from the other nodes (scan-damage.ts).
+ * The page starts over from step 3 if that expiry or transaction is in a group that another node leads, or if a node's
+ * share of a small page was too small (part-limits.ts). Each happens at most once per range. It also starts over when
+ * it finds a local replica damaged, and then requests that group from the other nodes (scan-damage.ts).
  *
  * Invariants:
  *
@@ -118,7 +119,7 @@ const readOneGroup = async (only: GroupId, page: PageContext): Promise<Merged> =
   if (consistency === 'stale_ok') {
     if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page, []);
   } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
-  return readMerged([only], readOf(page, SINGLE_GROUP_SKIP_BUDGET));
+  return readMerged([only], { ...readOf(page, SINGLE_GROUP_SKIP_BUDGET), isInstant: true });
 };
 
 /** Leaves half of the remaining time for requesting the groups from their leaders instead. */
@@ -203,6 +204,7 @@ const readOf = (
   store,
   range,
   consistency: query.consistency,
+  maxStalenessMs: query.maxStalenessMs,
   shape,
   skipBudget,
   deadlineMs: query.deadlineMs,

@@ -3,6 +3,7 @@ import { LIMITS } from 'norikv-protocol';
 import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
 import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { splitTxn } from '../../domain/txn/parts.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
@@ -26,6 +27,7 @@ import { hasReplica } from '../scan/scan-part.js';
 import { failRequest } from '../store/respond.js';
 import type { Store } from '../store/store.js';
 import { TxnWriteRequest } from '../store/txn-write.js';
+import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { failedFeed } from '../watch/watch-service.js';
 import type { Router } from './router.js';
 import { shardOfTxn, txnProblem } from './txn-validation.js';
@@ -47,14 +49,20 @@ export interface KvBackend {
   readonly peers: GroupPeers;
   readonly features: FeatureGate;
   readonly locks: LockService;
+  readonly crossGroup: Pick<CrossGroupTxns, 'run'>;
+  /** Takes a transaction over several groups to the leader of its home, which may be this node. */
+  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
   readonly watch: (query: WatchQuery) => ChangeFeed;
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
 }
 
 /**
- * Executes requests on this node: validates them, finds the key's Raft group and calls the store. It never forwards. A
- * request for a group that another node leads fails with `NOT_LEADER`, which `RequestForwarder` acts on.
+ * Executes requests on this node: validates them, finds the key's Raft group and calls the store. A request for a
+ * group that another node leads fails with `NOT_LEADER`, which `RequestForwarder` or the client acts on.
+ *
+ * Only a transaction over several groups is always forwarded. A client routes it by its first key, and would take a
+ * redirect to its home for news about that key's shard.
  *
  * The listeners start before the node has joined a cluster. Until {@link KvService.open} is called, the service reports
  * its status and rejects everything else with `UNAVAILABLE`.
@@ -107,7 +115,8 @@ export class KvService implements KvNode {
     const group = router.groupOf(key);
     if (maxStalenessMs > 0) {
       // If this replica is too stale, fall back to a lease read, which the leader serves.
-      const isFresh = store.reads.isFresh(group, maxStalenessMs);
+      // The same holds for a locked key, whose transaction may have been acknowledged long ago.
+      const isFresh = store.reads.isFresh(group, maxStalenessMs) && !store.reads.isLocked(group, key);
       store.reads.get(group, key, isFresh ? 'stale_ok' : 'lease', deadlineMs, sink, tag);
       return;
     }
@@ -142,7 +151,7 @@ export class KvService implements KvNode {
       if (problem !== undefined) return problem;
       bytes += operation.key.length + operation.value.length;
       const own = router.shardOf(operation.key);
-      if (shard !== undefined && own !== shard) return crossShard('an atomic batch');
+      if (shard !== undefined && own !== shard) return crossShard();
       shard = own;
     }
     if (shard === undefined) return new NodeError('INVALID_ARGUMENT', 'A write needs at least one operation.');
@@ -161,21 +170,35 @@ export class KvService implements KvNode {
     const shard = problem ?? shardOfTxn(txn, backend.router);
     if (shard instanceof NodeError) return Promise.reject(shard);
     if (shard === undefined) return Promise.resolve({ ok: true, reads: [], writes: [] });
+    if (shard === 'several') {
+      const gate = backend.features.requireCrossShard();
+      return gate === undefined ? this.#executeAcross(request, backend) : gate.then(() => this.txn(request));
+    }
     // The gate comes before the test for leadership, so a transaction is never forwarded to a node that is too old.
     const gate = gateOf(txn, backend.features);
-    if (gate === undefined) return this.#executeTxn(request, shard, backend);
-    return gate.then(() => this.#executeTxn(request, shard, backend));
+    const group = backend.router.groupOfShard(shard);
+    // A waiter counts once, however often it polls.
+    if (!txn.lock?.ticket) this.writes[shard]! += txn.writes.length;
+    if (gate === undefined) return this.#executeTxn(request, group, backend);
+    return gate.then(() => this.#executeTxn(request, group, backend));
   }
 
-  #executeTxn(request: TxnRequest, shard: ShardId, { router, store, locks }: KvBackend): Promise<TxnResult> {
+  /** Keys that share a group need no two-phase commit. They need its level, as with any other group count. */
+  #executeAcross(request: TxnRequest, backend: KvBackend): Promise<TxnResult> {
+    const { router, crossGroup, forwardTxn } = backend;
+    const split = splitTxn(request.txn, (key) => router.groupOf(key));
+    const only = split.parts.length === 1 ? split.parts[0]!.group : undefined;
+    if (only === undefined && !request.followsRedirects) return forwardTxn(request).catch(withoutRedirect);
+    for (const { key } of request.txn.writes) this.writes[router.shardOf(key)]!++;
+    return only === undefined ? crossGroup.run(request, split) : this.#executeTxn(request, only, backend);
+  }
+
+  #executeTxn(request: TxnRequest, group: GroupId, { store, locks }: KvBackend): Promise<TxnResult> {
     const { txn, deadlineMs } = request;
-    const group = router.groupOfShard(shard);
     if (txn.writes.length === 0) {
       if (deadlineMs <= this.#clock.monotonic()) return Promise.reject(readTooLate());
       return store.reads.txns.read(group, txn, deadlineMs);
     }
-    // A waiter counts once, however often it polls.
-    if (!txn.lock?.ticket) this.writes[shard]! += txn.writes.length;
     const write = (): Promise<TxnResult> =>
       new Promise((resolve, reject) => store.writes.write(group, new TxnWriteRequest(request, resolve, reject)));
     return txn.lock === undefined ? write() : locks.claim(group, request, write);
@@ -235,6 +258,11 @@ export class KvService implements KvNode {
 const gateOf = ({ writes }: Txn, features: FeatureGate): Promise<void> | undefined => {
   if (writes.length === 0) return features.allowReadOnlyTransactions();
   return writes.some(keepsTtl) ? features.requireExpiries() : features.requireTransactions();
+};
+
+const withoutRedirect = (cause: unknown): never => {
+  const error = asNodeError(cause);
+  throw error.code === 'NOT_LEADER' ? new NodeError('UNAVAILABLE', error.message, { cause }) : error;
 };
 
 const readTooLate = (): NodeError =>

@@ -5,7 +5,7 @@ import { isInt64 } from '../../domain/kv/counter.js';
 import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
-import { crossShard, invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
+import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 
 const WAITER_BYTES = 16;
 
@@ -82,11 +82,8 @@ export const txnProblem = (txn: Txn): NodeError | undefined => {
   return invalid(`The transaction has ${bytes} bytes; the limit is ${LIMITS.requestBytesMax}.`);
 };
 
-/**
- * The one shard of a transaction's keys; undefined if it has no key. Sharing a Raft group is not enough, or the result
- * would depend on the cluster's number of groups.
- */
-export const shardOfTxn = ({ checks, reads, writes }: Txn, router: Router): ShardId | NodeError | undefined => {
+/** The one shard of a transaction's keys; undefined if it has no key. */
+export const shardOfTxn = ({ checks, reads, writes }: Txn, router: Router): ShardId | 'several' | undefined => {
   let shard: ShardId | undefined;
   const isInShard = (key: Uint8Array): boolean => {
     const own = router.shardOf(key);
@@ -95,5 +92,5 @@ export const shardOfTxn = ({ checks, reads, writes }: Txn, router: Router): Shar
   };
   const hasKeyInShard = ({ key }: TxnCheck | TxnWrite): boolean => isInShard(key);
   const isOneShard = checks.every(hasKeyInShard) && reads.every(isInShard) && writes.every(hasKeyInShard);
-  return isOneShard ? shard : crossShard('a transaction');
+  return isOneShard ? shard : 'several';
 };

@@ -7,10 +7,11 @@ import type { ReadConsistency } from '../../ports/kv.js';
 
 export const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
-export const crossShard = (what: string): NodeError =>
+export const crossShard = (): NodeError =>
   new NodeError(
     'CROSS_SHARD',
-    `All keys of ${what} must be in one shard. Give them the same hash tag, as in {user:42}:name and {user:42}:mail.`,
+    'All keys of an atomic batch must be in one shard. Use txn, which takes any keys, or give them the same ' +
+      'hash tag, as in {user:42}:name and {user:42}:mail.',
   );
 
 export const keyProblem = (key: Uint8Array): NodeError | undefined => {

@@ -4,7 +4,9 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { Command } from '../../domain/kv/command.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
+import type { TxnTable } from '../../domain/txn/txn-table.js';
 import type { ExpiredKey } from '../../domain/watch/effect-record.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 
 /** Saves the lookups of keys that are certainly not pending. */
@@ -28,27 +30,29 @@ export const forEachCandidate = (
   for (const { key } of txn.writes) if (filter?.mayBePending(key, timeMs) !== false) visit(key);
 };
 
-/** The pending keys that one entry names, and the horizon after it. */
+/** The pending keys that one entry names, and the horizon after it. A locked key stays until its resolve. */
 export class EntryExpiries {
   horizonMs: number;
   readonly #group: GroupId;
   readonly #horizonBeforeMs: number;
   readonly #timeMs: number;
   readonly #storage: ApplyStorage;
+  readonly #txns: TxnTable;
   #expired: Map<string, ExpiredKey> | undefined;
   #error: NodeError | undefined;
 
-  constructor(group: GroupId, horizonMs: number, timeMs: number, storage: ApplyStorage) {
+  constructor(group: GroupId, horizonMs: number, timeMs: number, storage: ApplyStorage, txns: TxnTable) {
     this.horizonMs = horizonMs;
     this.#group = group;
     this.#horizonBeforeMs = horizonMs;
     this.#timeMs = timeMs;
     this.#storage = storage;
+    this.#txns = txns;
   }
 
   /** Looks up the keys of a request. Returns the error if one is unreadable; a sweep then leaves the horizon. */
   examine(command: Command, filter: PendingFilter | undefined): NodeError | undefined {
-    forEachCandidate(command, this.#timeMs, filter, this.#lookUp);
+    forEachCandidate(command, this.#timeMs, filter, this.#lookUpUnlocked);
     const error = this.#error;
     this.#error = undefined;
     if (command.sweep !== undefined && error === undefined) {
@@ -56,6 +60,16 @@ export class EntryExpiries {
     }
     return error;
   }
+
+  /** Looks up the keys that the entry unlocks, given as `keyText`. Returns the error if one is unreadable. */
+  examineUnlocked(keys: Iterable<string>): NodeError | undefined {
+    for (const key of keys) this.#lookUp(keyBytes(key));
+    return this.#error;
+  }
+
+  readonly #lookUpUnlocked = (key: Uint8Array): void => {
+    if (!this.#txns.isLocked(key)) this.#lookUp(key);
+  };
 
   readonly #lookUp = (key: Uint8Array): void => {
     try {

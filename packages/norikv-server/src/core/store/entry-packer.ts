@@ -2,13 +2,16 @@ import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { type EntryFormat, encodeCommands } from '../../domain/kv/command.js';
-import { hasTouch, type Txn, txnBytes } from '../../domain/kv/txn.js';
+import { type Command, type EntryFormat, encodeCommands, STEP_FORMAT } from '../../domain/kv/command.js';
+import { hasTouch, keysOf, type Txn, txnBytes } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import { readBytesOf } from '../../domain/txn/parts.js';
+import { type DecideStep, nameOf, type TxnStep } from '../../domain/txn/step.js';
+import { partBytes } from '../../domain/txn/txn-table.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
-import { failRequest, isTimeRequest } from './respond.js';
+import { failRequest, isTimeRequest, type TimeRequest } from './respond.js';
 import { txnOf } from './txn-write.js';
 
 /** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
@@ -19,6 +22,9 @@ const ENTRY_BYTES_MAX = 1024 * 1024;
 const ENTRY_OPERATIONS_MAX = 512;
 /** The buffer is released if a batch has grown it beyond this size. */
 const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
+
+/** The most that a decision stores for each check, read and write of its transaction, apart from the values read. */
+const DECISION_ITEM_BYTES = 64;
 
 /** Requests that wait for the next batch, by group, in order of arrival. */
 export type PendingWrites = Map<GroupId, WriteRequest[]>;
@@ -39,8 +45,8 @@ export interface PackingContext {
  * Packs pending writes into log entries, in one reused buffer.
  *
  * The writes of a group share an entry, but two writes to one key never do: a version identifies exactly one write
- * (docs/rules.md, 7). Nor does a write share an entry with a transaction that checks or reads its key. A write that is
- * cancelled or past its deadline is never packed.
+ * (docs/rules.md, 7). Nor does a write share an entry with a transaction that checks or reads its key. A prepare
+ * counts as a write of all its keys. A write that is cancelled or past its deadline is never packed.
  */
 export class EntryPacker {
   readonly #writer = new ByteWriter(256 * 1024);
@@ -68,7 +74,7 @@ export class EntryPacker {
       for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
-        encodeCommands(entryRequests, writer, context.entryFormat);
+        encodeCommands(entryRequests, writer, entryRequests.some(stepOf) ? STEP_FORMAT : context.entryFormat);
         entries.push({ group, requests: entryRequests, start, end: writer.length });
       }
     }
@@ -153,6 +159,28 @@ const observedKeys = ({ checks, reads }: Txn): readonly string[] =>
 const storedBytesMax = (txn: Txn): number =>
   (txn.reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0) + (hasTouch(txn) ? LIMITS.requestBytesMax : 0);
 
+const stepOf = ({ step }: Command): TxnStep | undefined => step;
+
+/** The keys that a step locks or unlocks, and its attempt. That has a character which no `keyText` has. */
+const lockedKeys = (request: WriteRequest, step: Exclude<TxnStep, DecideStep>): readonly string[] => {
+  if (step.kind === 'forget') return NO_KEYS;
+  const keys = step.kind === 'prepare' ? keysOf(txnOf(request)!) : ((request as TimeRequest).part?.keys ?? NO_KEYS);
+  return [...keys, `\u0100${nameOf(step.attempt)}`];
+};
+
+const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideStep): number =>
+  votes.reduce(
+    (bytes, { verdict }) => bytes + readBytesOf(verdict),
+    DECISION_ITEM_BYTES * (checks.length + reads.length + writes.length),
+  );
+
+/** What a step adds to its entry, or to the changes that a watch must send at once. */
+const stepBytesMax = (request: WriteRequest, step: TxnStep): number => {
+  if (step.kind === 'decide') return decisionBytesMax(step);
+  const { part } = request as TimeRequest;
+  return part === undefined ? 0 : partBytes(part);
+};
+
 const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefined): boolean => {
   if (set !== undefined) for (const text of texts) if (set.has(text)) return true;
   return false;
@@ -170,8 +198,10 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
   let operations = 0;
   for (const request of requests) {
     const txn = txnOf(request);
-    const writes = txn === undefined ? request.operations.map(textOfKey) : txn.writes.map(textOfKey);
-    const observes = txn === undefined ? NO_KEYS : observedKeys(txn);
+    const step = stepOf(request);
+    const locked = step === undefined || step.kind === 'decide' ? undefined : lockedKeys(request, step);
+    const writes = locked ?? (txn === undefined ? request.operations.map(textOfKey) : txn.writes.map(textOfKey));
+    const observes = txn === undefined || locked !== undefined ? NO_KEYS : observedKeys(txn);
     const conflicts = intersects(writes, written) || intersects(observes, written) || intersects(writes, observed);
     if (bytes >= ENTRY_BYTES_MAX || operations >= ENTRY_OPERATIONS_MAX || conflicts) {
       entries.push(entry);
@@ -182,6 +212,7 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
       operations = 0;
     }
     bytes += requestBytes(request) + (txn === undefined ? 0 : storedBytesMax(txn));
+    if (step !== undefined) bytes += stepBytesMax(request, step);
     operations += writes.length + observes.length;
     // A sweep changes only keys that the other requests find absent, so it conflicts with none.
     if (isTimeRequest(request)) operations += request.sweep?.keys.length ?? 0;

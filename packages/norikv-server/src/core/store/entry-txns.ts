@@ -1,9 +1,11 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
 import { counterText } from '../../domain/kv/counter.js';
-import type { Txn, TxnSuccess, TxnWrite } from '../../domain/kv/txn.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
+import { type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
+import type { Change } from '../../domain/watch/change.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
@@ -52,6 +54,21 @@ export class EntryTxns implements TxnState {
         this.#storage.stagePut(this.#group, write.key, bytes, version.term, version.index, expiresAtMs);
       } else if (deleted) this.#storage.stageDelete(this.#group, write.key);
     }
+  }
+
+  /** What {@link EntryTxns.stage} would store. */
+  changesOf({ writes }: Txn, success: TxnSuccess): Change[] {
+    return writes.flatMap((write, i): Change | [] => {
+      const { kind, key } = write;
+      const { version, deleted, value, expiresAtMs } = success.writes[i]!;
+      if (kind === 'delete') return deleted ? { kind, key, value: NO_VALUE, version, expiresAtMs } : [];
+      return { kind: kind === 'touch' ? kind : 'put', key, value: this.#valueOf(write, value), version, expiresAtMs };
+    });
+  }
+
+  /** The size of a decided transaction, with the values that it has touched. */
+  bytesOf(txn: Txn): number {
+    return txn.writes.reduce((bytes, write) => bytes + (this.#touched?.get(write)?.length ?? 0), txnBytes(txn));
   }
 
   #valueOf(write: TxnWrite, counter: bigint): Uint8Array {

@@ -9,11 +9,13 @@ import type { Command, EntryFormat } from '../../domain/kv/command.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { type PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-record.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { EntryExpiries, type PendingFilter } from './entry-expiries.js';
+import { EntrySteps, stageChanges } from './entry-steps.js';
 import { EntryTxns } from './entry-txns.js';
 import { live } from './txn-evaluation.js';
 
@@ -21,10 +23,13 @@ import { live } from './txn-evaluation.js';
  * The result of one request:
  *  - An {@link Outcome}, of this attempt or of an earlier one.
  *  - `below_floor` or `unknown`: a retry whose outcome is no longer stored. It was not applied.
+ *  - `locked`: it names a key that a prepared transaction has locked. `full`: the group has no room for its prepared
+ *    part or commit record. `void`: it is a decision outside its attempt's term. It was not applied, and no outcome is
+ *    stored.
  *  - A `NodeError`: a condition depends on unreadable data. Nothing was written and no outcome is stored. This occurs
  *    only in a group without other replicas, whose data might be readable.
  */
-export type ApplyResult = Outcome | 'below_floor' | 'unknown' | NodeError;
+export type ApplyResult = Outcome | 'below_floor' | 'unknown' | 'locked' | 'full' | 'void' | NodeError;
 
 /** Receives the effects of each entry from a group's first of format 3 on, just before the storage commits them. */
 export interface EffectSink {
@@ -32,6 +37,8 @@ export interface EffectSink {
   stage(entry: EntryPosition, record: EffectRecord | undefined): void;
 }
 
+/** For groups that have prepared parts or commit records at the moment. */
+const FORMAT_WITH_TXN_TABLE = 7;
 /** For groups that have applied an entry of format 4: has the expiry horizon. */
 const FORMAT_WITH_HORIZON = 6;
 /** For groups that have applied an entry of format 3: names the limits, and may hold outcomes of transactions. */
@@ -47,18 +54,18 @@ const EXISTED: readonly boolean[] = [true];
 const DID_NOT_EXIST: readonly boolean[] = [false];
 
 /**
- * The replicated state machine of one Raft group. It holds the group's applied state: log position, time, configuration
- * and deduplication table. The keys themselves are in the storage.
+ * The replicated state machine of one Raft group. It holds the group's applied state: log position, time,
+ * configuration, deduplication table and {@link TxnTable}. The keys themselves are in the storage.
  *
  * Applying an entry is synchronous and has these steps:
  *
  *  1. Advance the group's time to the entry's timestamp.
  *  2. Look up each request in the deduplication table. A duplicate gets its stored outcome.
- *  3. Evaluate the conditions of the other requests. No request of an entry writes a key that another one names, so
- *     all of them are evaluated against the state before the entry.
+ *  3. Evaluate the conditions of the other requests, unless they name a locked key. No request of an entry writes a key
+ *     that another one names, so all of them are evaluated against the state before the entry.
  *  4. Remove the expired keys that the entry names ({@link EntryExpiries}), and write the successful requests. That is
  *     one atomic batch, with the entry's effect record.
- *  5. Record the outcomes, then advance the log position.
+ *  5. Record the outcomes, locks and commit records ({@link EntrySteps}), then advance the log position.
  *
  * Invariants:
  *
@@ -83,6 +90,7 @@ export class GroupStateMachine {
   recordsEffects = false;
   /** The index of the group's first entry of format 4. Keys that expire after that entry have events. */
   expiriesSince: number | undefined;
+  txns: TxnTable = new TxnTable();
   #horizonMs = 0;
   readonly #limits: DedupLimits;
   #dedup: DedupTable;
@@ -125,35 +133,61 @@ export class GroupStateMachine {
     /** The outcomes of the commands that this entry decides. */
     const fresh = new Array<Outcome | undefined>(commands.length);
     let txns: EntryTxns | undefined;
+    let steps: EntrySteps | undefined;
+    const { hasLocks } = this.txns;
     for (let i = 0; i < commands.length; i++) {
-      const { identity, operations, txn } = commands[i]!;
+      const { identity, operations, txn, step } = commands[i]!;
+      if (step?.kind === 'decide' && step.attempt.term !== entry.term) {
+        results[i] = 'void';
+        continue;
+      }
       const admission = identity === undefined ? 'new' : this.#dedup.admit(identity, timeMs);
       if (admission !== 'new') {
         results[i] = admission;
         continue;
       }
-      if (txn !== undefined) txns ??= new EntryTxns(entry, timeMs, storage);
+      if (hasLocks && namesLockedKey(commands[i]!, this.txns)) {
+        results[i] = 'locked';
+        continue;
+      }
+      if (txn !== undefined || step !== undefined) txns ??= new EntryTxns(entry, timeMs, storage);
+      if (step !== undefined) {
+        steps ??= new EntrySteps(this.txns, txns!);
+        results[i] = done;
+        if (step.kind === 'prepare') results[i] = steps.prepare(step, txn!);
+        else if (step.kind === 'decide') {
+          const decision = steps.decide(step, txn!);
+          if (decision === 'full' || decision instanceof NodeError) results[i] = decision;
+          else [results[i], fresh[i]] = [decision.whole, decision.own];
+        } else steps.release(step);
+        if (results[i] instanceof NodeError && this.hasOtherReplicas) throw results[i];
+        continue;
+      }
       const outcome = txn === undefined ? decide(operations, entry.group, done, storage) : txns!.decide(txn);
       results[i] = outcome;
       if (!(outcome instanceof NodeError)) fresh[i] = outcome;
       else if (this.hasOtherReplicas) throw outcome;
     }
     const expiries = this.#findExpired(commands, timeMs, storage, pending, results);
+    const unreadable = steps && expiries?.examineUnlocked(steps.unwrittenKeys());
+    if (unreadable !== undefined && this.hasOtherReplicas) throw unreadable;
     const expired = expiries?.stage();
     for (let i = 0; i < commands.length; i++) {
       const outcome = fresh[i];
       if (outcome?.status === 'done') stage(commands[i]!.operations, outcome, entry.group, storage);
       else if (outcome?.verdict?.ok) txns!.stage(commands[i]!.txn!, outcome.verdict);
     }
+    const resolved = steps?.stage(entry.group, storage);
     if (this.recordsEffects || format > 2) {
-      effects?.stage(entry, effectRecordOf(commands, entryTimeMs, timeMs, fresh, expired));
+      effects?.stage(entry, effectRecordOf(commands, entryTimeMs, timeMs, fresh, expired, resolved));
     }
     storage.commit();
     for (let i = 0; i < commands.length; i++) {
-      const outcome = fresh[i];
+      const outcome = fresh[i] && (results[i] as Outcome);
       const { identity } = commands[i]!;
       if (outcome !== undefined && identity !== undefined) this.#dedup.record(identity, outcome);
     }
+    steps?.finish();
     this.term = entry.term;
     this.index = entry.index;
     this.timeMs = timeMs;
@@ -173,7 +207,7 @@ export class GroupStateMachine {
     results: ApplyResult[],
   ): EntryExpiries | undefined {
     if (this.expiriesSince === undefined) return undefined;
-    const expiries = new EntryExpiries(this.group, this.#horizonMs, timeMs, storage);
+    const expiries = new EntryExpiries(this.group, this.#horizonMs, timeMs, storage, this.txns);
     for (let i = 0; i < commands.length; i++) {
       const error = expiries.examine(commands[i]!, pending);
       if (error === undefined) continue;
@@ -187,6 +221,18 @@ export class GroupStateMachine {
   /** The expiry horizon: keys that expire up to this time need no further event, so compaction may drop them. */
   get horizonMs(): number {
     return this.expiriesSince === undefined ? this.timeMs : this.#horizonMs;
+  }
+
+  /** No later entry stores a key that has expired by this time. A resolve stores TTLs that count from its prepare. */
+  get resolvedToMs(): number {
+    return this.txns.oldest?.timeMs ?? this.timeMs;
+  }
+
+  /** For a restore: ends all transactions outside the log. */
+  settleTxns(commits: (part: PreparedPart) => boolean, into: ApplyStorage): void {
+    for (const part of this.txns.parts.values()) if (commits(part)) stageChanges(this.group, part.writes, into);
+    if (this.txns.hasLocks) into.commit();
+    this.txns = new TxnTable();
   }
 
   /** The parts of the deduplication table that are local to this replica. */
@@ -217,7 +263,8 @@ export class GroupStateMachine {
   /** Appends the applied state (docs/formats/applied-state.md). */
   encodeAppliedState(to: ByteWriter): void {
     if (this.recordsEffects) {
-      to.u8(this.expiriesSince === undefined ? FORMAT_WITH_TXNS : FORMAT_WITH_HORIZON);
+      if (!this.txns.isEmpty) to.u8(FORMAT_WITH_TXN_TABLE);
+      else to.u8(this.expiriesSince === undefined ? FORMAT_WITH_TXNS : FORMAT_WITH_HORIZON);
       to.u8(this.#limits.rules);
       this.#encodeHorizon(to);
     } else if (this.#limits.rules === 2) to.u8(FORMAT_WITH_RUNS);
@@ -228,6 +275,7 @@ export class GroupStateMachine {
     to.u8(this.config === undefined ? 0 : 1);
     if (this.config !== undefined) encodeGroupConfig(this.config, to);
     this.#dedup.encode(to);
+    if (!this.txns.isEmpty) this.txns.encode(to);
   }
 
   /**
@@ -238,6 +286,7 @@ export class GroupStateMachine {
     to.varint(this.timeMs);
     this.#dedup.encode(to);
     this.#encodeHorizon(to);
+    if (!this.txns.isEmpty) this.txns.encode(to);
   }
 
   #encodeHorizon(to: ByteWriter): void {
@@ -261,13 +310,13 @@ export class GroupStateMachine {
   static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
-    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_HORIZON) {
+    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_TXN_TABLE) {
       throw new RangeError(`unknown applied state format ${format}`);
     }
     const hasRuns = format >= FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
     const machine = new GroupStateMachine(group, hasRuns ? MULTI_SHARD_LIMITS : SINGLE_SHARD_LIMITS);
     machine.recordsEffects = format >= FORMAT_WITH_TXNS;
-    if (format === FORMAT_WITH_HORIZON) {
+    if (format >= FORMAT_WITH_HORIZON) {
       machine.expiriesSince = from.varint();
       machine.#horizonMs = from.varint();
     }
@@ -277,9 +326,17 @@ export class GroupStateMachine {
     if (format !== FORMAT_WITHOUT_CONFIG && from.u8() === 1) machine.config = decodeGroupConfig(from);
     if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);
     else machine.#dedup = DedupTable.decode(from, format >= FORMAT_WITH_EVICTED);
+    if (format === FORMAT_WITH_TXN_TABLE) machine.txns = TxnTable.decode(from);
     return machine;
   }
 }
+
+const namesLockedKey = ({ operations, txn }: Command, table: TxnTable): boolean => {
+  for (const { key } of operations) if (table.isLocked(key)) return true;
+  if (txn === undefined) return false;
+  const hasLockedKey = ({ key }: { readonly key: Uint8Array }): boolean => table.isLocked(key);
+  return txn.writes.some(hasLockedKey) || txn.checks.some(hasLockedKey) || txn.reads.some((key) => table.isLocked(key));
+};
 
 const decodeRules = (from: ByteReader): DedupLimits['rules'] => {
   const rules = from.u8();

@@ -7,7 +7,7 @@ import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { ApplyResult, GroupStateMachine } from './group-state-machine.js';
 import type { ProposalQueue } from './proposal-queue.js';
 import { failRequest, isTimeRequest, respond, type TimeRequest } from './respond.js';
-import { NO_SINK, TxnWriteRequest } from './txn-write.js';
+import { NO_SINK, StepRequest, TxnWriteRequest } from './txn-write.js';
 
 const RETRY_AFTER_MS = 50;
 /** So old that the table refuses a marker even after it has forgotten the client. */
@@ -158,7 +158,9 @@ const copyOf = (
     error.code === 'CANCELLED' && !request.cancelled ? outdated() : error;
   if (request instanceof TxnWriteRequest) {
     const fail = settling((error: NodeError) => request.fail(explain(error)));
-    return new TxnWriteRequest(Object.assign(common, { txn: request.txn }), settling(request.resolve), fail);
+    const copy = Object.assign(common, { txn: request.txn });
+    if (request instanceof StepRequest) return new StepRequest(copy, request.step, settling(request.onOutcome), fail);
+    return new TxnWriteRequest(copy, settling(request.resolve), fail);
   }
   const { operations, sink } = request;
   const failed = settling((tag: number, error: NodeError) => sink.failed(tag, explain(error)));

@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { EntryFormat, Sweep } from '../../domain/kv/command.js';
+import type { EntryFormat } from '../../domain/kv/command.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
@@ -10,7 +10,7 @@ import type { Storage } from '../../ports/storage.js';
 import { EntryPacker } from './entry-packer.js';
 import type { GroupClocks } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
-import { failRequest, isTimeRequest, type TimeRequest } from './respond.js';
+import { failRequest, isTimeRequest, type TimeRequest, type Upkeep } from './respond.js';
 import { NO_SINK, txnOf } from './txn-write.js';
 import type { WriteScreen } from './write-screen.js';
 
@@ -130,11 +130,19 @@ export class ProposalQueue {
   }
 
   /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled'], sweep?: Sweep): void {
+  commitTime(
+    group: GroupId,
+    timeMs: number,
+    deadlineMs: number,
+    settled: TimeRequest['settled'],
+    upkeep?: Upkeep,
+  ): void {
     this.#clocks.advanceTo(group, timeMs);
     const request: TimeRequest = {
       operations: [],
-      sweep,
+      sweep: upkeep?.sweep,
+      step: upkeep?.step,
+      part: upkeep?.part,
       identity: undefined,
       deadlineMs,
       sink: NO_SINK,

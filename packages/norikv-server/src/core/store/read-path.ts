@@ -1,11 +1,14 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { TxnTable } from '../../domain/txn/txn-table.js';
 import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from './group-clocks.js';
+import type { KeyWaits } from './key-waits.js';
 import type { ProposalQueue } from './proposal-queue.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { TxnReadPath } from './txn-read-path.js';
@@ -22,6 +25,8 @@ export interface ReadPathDependencies {
   /** Commits the time entries that make an expiry final. */
   readonly writes: ProposalQueue;
   readonly damage: ReplicaDamage;
+  readonly waits: KeyWaits;
+  readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
 
 /**
@@ -33,6 +38,9 @@ export interface ReadPathDependencies {
  *
  * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
  * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
+ *
+ * Except for `stale_ok`, a read of a locked key waits in {@link KeyWaits}, and looks the key up when it is unlocked. It
+ * needs no second lease check or barrier, because the applied state is then a newer committed one (docs/rules.md, 18).
  *
  * A cache miss on a slow disk waits in {@link WaitingGets}. The wait needs no second lease check or barrier:
  *
@@ -49,6 +57,8 @@ export class ReadPath {
   readonly #writes: ProposalQueue;
   readonly #damage: ReplicaDamage;
   readonly #waiting: WaitingGets;
+  readonly #waits: KeyWaits;
+  readonly #tableOf: ReadPathDependencies['tableOf'];
 
   constructor(deps: ReadPathDependencies) {
     const { log, storage, clock, clocks, writes, damage } = deps;
@@ -58,6 +68,8 @@ export class ReadPath {
     this.#clocks = clocks;
     this.#writes = writes;
     this.#damage = damage;
+    this.#waits = deps.waits;
+    this.#tableOf = deps.tableOf;
     this.#waiting = new WaitingGets(clock, ({ group, key, consistency, deadlineMs, sink, tag }) =>
       this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
     );
@@ -82,13 +94,15 @@ export class ReadPath {
       return;
     }
     if (consistency === 'lease') {
+      const isLocked = this.isLocked(group, key);
       let stored: Lookup;
       try {
         const found = this.#log.leaseRead(group, () => {
-          stored = this.#lookUp(group, key);
+          if (!isLocked) stored = this.#lookUp(group, key);
         });
         if (found !== undefined) {
-          this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
+          if (isLocked) this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag);
+          else this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
           return;
         }
         if (stored instanceof Promise) this.#waiting.discard(stored);
@@ -111,6 +125,10 @@ export class ReadPath {
     sink: ResultSink,
     tag: number,
   ): void {
+    if (consistency !== 'stale_ok' && this.isLocked(group, key)) {
+      this.#awaitUnlock({ group, key: new Uint8Array(key), consistency, deadlineMs, sink, tag });
+      return;
+    }
     let stored: Lookup;
     try {
       stored = this.#lookUp(group, key);
@@ -119,6 +137,23 @@ export class ReadPath {
       return;
     }
     this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
+  }
+
+  /** Whether a prepared transaction has locked the key, so that its stored value may be outdated. */
+  isLocked(group: GroupId, key: Uint8Array): boolean {
+    return this.#tableOf(group)?.isLocked(key) === true;
+  }
+
+  #awaitUnlock({ group, key, consistency, deadlineMs, sink, tag }: WaitingGet): void {
+    this.#waits.add({
+      group,
+      mode: 'read',
+      keys: [keyText(key)],
+      bytes: key.length,
+      deadlineMs,
+      run: () => this.#readAndRespond(group, key, consistency, deadlineMs, sink, tag),
+      fail: (error) => sink.failed(tag, error),
+    });
   }
 
   #lookUp(group: GroupId, key: Uint8Array): Lookup {

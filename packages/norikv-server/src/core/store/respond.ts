@@ -1,13 +1,24 @@
 // Turns the state machine's results into responses on a request's sink.
 import type { Sweep } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { ForgetStep, ResolveStep } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ApplyResult } from './group-state-machine.js';
 import { sequenceReused, TxnWriteRequest } from './txn-write.js';
 
-/** A write without operations. It advances its group's time, may carry a sweep, and then calls `settled`. */
-export interface TimeRequest extends WriteRequest {
+const RETRY_AFTER_MS = 50;
+
+/** The upkeep that a time entry may carry. Like that entry, it is exempt from the limits that clients' writes have. */
+export interface Upkeep {
   readonly sweep?: Sweep | undefined;
+  readonly step?: ResolveStep | ForgetStep | undefined;
+  /** The part that a resolve is expected to end, so that the packer knows its keys and its size. */
+  readonly part?: PreparedPart | undefined;
+}
+
+/** A write without operations. It advances its group's time, and then calls `settled`. */
+export interface TimeRequest extends WriteRequest, Upkeep {
   settled(error: NodeError | undefined): void;
 }
 
@@ -22,7 +33,7 @@ export const failRequest = (request: WriteRequest, error: NodeError): void => {
 };
 
 /** Reports the result of an applied request. */
-export const respond = (request: WriteRequest, result: ApplyResult): void => {
+export const respond = (request: WriteRequest, result: Exclude<ApplyResult, 'locked'>): void => {
   const { operations, sink } = request;
   if (isTimeRequest(request)) {
     request.settled(result instanceof NodeError ? result : undefined);
@@ -32,8 +43,8 @@ export const respond = (request: WriteRequest, result: ApplyResult): void => {
     failRequest(request, result);
     return;
   }
-  if (result === 'below_floor' || result === 'unknown') {
-    failRequest(request, result === 'unknown' ? outcomeUnknown() : staleSequence());
+  if (typeof result === 'string') {
+    failRequest(request, REFUSALS[result]());
     return;
   }
   if (operations.length === 0) {
@@ -75,3 +86,20 @@ const staleSequence = () =>
     'STALE_SEQUENCE',
     "The sequence is below the client's floor (its lowest unacknowledged sequence). The write was not applied.",
   );
+
+export const tooManyPrepared = (where: string): NodeError =>
+  new NodeError(
+    'RESOURCE_EXHAUSTED',
+    `Too many transactions over several Raft groups are in progress ${where}. This one was not applied. Retry later.`,
+    { retryAfterMs: RETRY_AFTER_MS },
+  );
+
+const REFUSALS = {
+  unknown: outcomeUnknown,
+  below_floor: staleSequence,
+  full: () => tooManyPrepared('in one of its groups'),
+  void: () =>
+    new NodeError('UNAVAILABLE', 'The leader changed during the transaction. It was not applied. Retry it.', {
+      retryAfterMs: RETRY_AFTER_MS,
+    }),
+};

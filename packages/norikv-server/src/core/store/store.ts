@@ -3,10 +3,13 @@ import type { Gauge, Meter } from 'nori-observe';
 import { EXPIRY_LEVEL, SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
 import type { DedupLimits } from '../../domain/dedup/dedup-limits.js';
-import type { Command } from '../../domain/kv/command.js';
-import { hasTouch } from '../../domain/kv/txn.js';
+import { type Command, STEP_FORMAT } from '../../domain/kv/command.js';
+import { hasTouch, keysOf } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import { nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import type { ChangeHistory } from '../../ports/change-history.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { WriteRequest } from '../../ports/kv.js';
@@ -32,15 +35,18 @@ import { sleepUnref, within } from '../time/waiting.js';
 import { ApplyPrefetcher } from './apply-prefetcher.js';
 import { type DecodedEntry, decodeEntry } from './decoded-entry.js';
 import { DurabilityTracker } from './durability-tracker.js';
+import { requestBytes } from './entry-packer.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import { GroupClocks } from './group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
+import { KeyWaits } from './key-waits.js';
 import { OvertakenWrites } from './overtaken-writes.js';
 import { ProposalQueue } from './proposal-queue.js';
 import { ReadPath } from './read-path.js';
 import { ReplicaDamage } from './replica-damage.js';
 import { failRequest, respond, type TimeRequest } from './respond.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
+import { StepRequest, txnOf } from './txn-write.js';
 import { WriteScreen } from './write-screen.js';
 
 /**
@@ -59,6 +65,10 @@ const RETRY_AFTER_MS = 100;
 const DRAIN_TIMEOUT_MS = 500;
 
 const touches = ({ txn }: Command): boolean => txn !== undefined && hasTouch(txn);
+
+/** The prepared parts that the resolves among these commands name. */
+const partsNamedBy = (commands: readonly Command[], { parts }: TxnTable): PreparedPart[] =>
+  commands.flatMap(({ step }) => (step?.kind === 'resolve' && parts.get(nameOf(step.attempt))) || []);
 
 /** Follows the changes of the groups' states, for the consistency check. Its methods must not throw. */
 export interface StoreObserver {
@@ -102,7 +112,8 @@ export interface StoreDependencies {
  *     the log be truncated.
  *
  * {@link ReadPath} serves reads. {@link ReplicaDamage} sends the requests for a damaged replica to other nodes.
- * {@link Expiries} proposes the keys that expire, so that watches learn of them.
+ * {@link Expiries} proposes the keys that expire, so that watches learn of them. A read or write of a key that a
+ * transaction over several groups has locked waits in {@link KeyWaits}.
  *
  * Invariants:
  *
@@ -115,6 +126,7 @@ export interface StoreDependencies {
 export class Store implements StoreStateMachine {
   readonly damage: ReplicaDamage;
   readonly timelines: GroupTimelines;
+  readonly waits: KeyWaits;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #meter: Meter;
@@ -141,14 +153,19 @@ export class Store implements StoreStateMachine {
   readonly #dropping = new Set<GroupId>();
   /** Groups whose keys may already be those of a snapshot, while their state machine is still the old one. */
   readonly #installing = new Set<GroupId>();
+  /** The groups of the entries in which a request has met a lock, by the results of the entry. */
+  readonly #lockedIn = new WeakMap<readonly ApplyResult[], GroupId>();
   #maintenance: TimerHandle | undefined;
   observer: StoreObserver | undefined;
   /** Called when an entry that this node proposed has been applied. It must not throw. */
   onProposalApplied: ((requests: readonly WriteRequest[], results: readonly ApplyResult[]) => void) | undefined;
+  /** Called when a group may have got prepared parts or commit records. It must not throw. */
+  onTxnState: ((group: GroupId) => void) | undefined;
 
   private constructor(deps: StoreDependencies) {
     this.damage = new ReplicaDamage(deps.log, deps.clock);
     this.timelines = new GroupTimelines({ ...deps, groups: this });
+    this.waits = new KeyWaits({ ...deps, tableOf: this.tableOf });
     this.#log = deps.log;
     this.#clock = deps.clock;
     this.#meter = deps.meter;
@@ -181,7 +198,15 @@ export class Store implements StoreStateMachine {
     store.#writes = writes;
     store.#overtaken = new OvertakenWrites({ ...deps, writes, machineOf: (group) => store.settledMachine(group) });
     writes.observer = store.#overtaken;
-    store.#reads = new ReadPath({ ...deps, storage, writes, clocks, damage });
+    store.#reads = new ReadPath({
+      ...deps,
+      storage,
+      writes,
+      clocks,
+      damage,
+      waits: store.waits,
+      tableOf: store.tableOf,
+    });
     store.#prefetcher = new ApplyPrefetcher(storage);
     const expiries = new Expiries({
       ...deps,
@@ -192,7 +217,7 @@ export class Store implements StoreStateMachine {
       propose: (group, timeMs, sweep) =>
         new Promise((resolve, reject) => {
           const settled = (error: NodeError | undefined): void => (error === undefined ? resolve() : reject(error));
-          writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled, sweep);
+          writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled, { sweep });
         }),
     });
     store.#expiries = expiries;
@@ -244,6 +269,8 @@ export class Store implements StoreStateMachine {
     const machine = this.settledMachine(group);
     if (machine !== undefined) this.#expiries.open(machine);
     this.#changes.onStateReplaced(group);
+    this.waits.failGroup(group);
+    if (machine?.txns.isEmpty === false) this.onTxnState?.(group);
   }
 
   get storage(): Storage {
@@ -254,7 +281,7 @@ export class Store implements StoreStateMachine {
     return this.#log;
   }
 
-  get writes(): Pick<ProposalQueue, 'write' | 'pause'> {
+  get writes(): Pick<ProposalQueue, 'write' | 'pause' | 'commitTime'> {
     return this.#writes;
   }
 
@@ -268,6 +295,11 @@ export class Store implements StoreStateMachine {
 
   get proposed(): Readonly<ProposalQueue['proposed']> {
     return this.#writes.proposed;
+  }
+
+  /** Whether the store is draining or its log has failed, so that it proposes nothing further. */
+  get isStopped(): boolean {
+    return this.#writes.isStopped;
   }
 
   /** Why writes are refused now; undefined when they are not. */
@@ -295,6 +327,9 @@ export class Store implements StoreStateMachine {
     return this.isActive(group) && !this.#installing.has(group) ? this.#groups[group] : undefined;
   }
 
+  /** The group's prepared parts and commit records. Undefined: this node has no state of the group. */
+  readonly tableOf = (group: GroupId): TxnTable | undefined => this.#groups[group]?.txns;
+
   /** Whether this node has never had a replica of the group, so it has neither voted nor stored anything. */
   isBlank(group: GroupId): boolean {
     return this.#groups[group] === undefined && this.#log.isBlank(group);
@@ -303,6 +338,14 @@ export class Store implements StoreStateMachine {
   /** Whether this node believes that it leads the group. */
   leads(group: GroupId): boolean {
     return this.#log.leaderTerm(group) !== undefined;
+  }
+
+  /** Waits briefly for the group to have a leader, and returns the term if that is this node. @throws NodeError */
+  async awaitLeadership(group: GroupId): Promise<number> {
+    await this.#log.awaitLeader(group);
+    const term = this.#log.leaderTerm(group);
+    if (term === undefined) throw this.#log.notLeader(group);
+    return term;
   }
 
   /** Whether the group's time has reached `timeMs`. If so, no later entry has an earlier timestamp. */
@@ -480,6 +523,8 @@ export class Store implements StoreStateMachine {
     const machine = this.#machineOf(position.group);
     const beforeMs = machine.timeMs;
     const pending = this.#expiries.filterOf(position.group);
+    const { hasLocks } = machine.txns;
+    const resolving = format >= STEP_FORMAT ? partsNamedBy(commands, machine.txns) : undefined;
     const results = machine.apply(position, timeMs, format, commands, storage, this.#changes, pending);
     this.#clocks.advanceTo(position.group, machine.timeMs);
     if (pending === undefined) this.#expiries.open(machine);
@@ -487,8 +532,15 @@ export class Store implements StoreStateMachine {
     this.timelines.onEntryApplied(machine, beforeMs);
     this.#changes.onEntryApplied(machine, entry);
     this.observer?.onEntryApplied(machine);
-    if (this.damage.of(position.group) === undefined) return results;
-    return results.map((each) => (each instanceof NodeError ? this.damage.explain(position.group, each) : each));
+    if (resolving !== undefined) {
+      for (const part of resolving) this.waits.onUnlocked(position.group, part);
+      this.onTxnState?.(position.group);
+    }
+    const explain = (each: ApplyResult): ApplyResult =>
+      each instanceof NodeError ? this.damage.explain(position.group, each) : each;
+    const explained = this.damage.of(position.group) === undefined ? results : results.map(explain);
+    if (hasLocks && results.includes('locked')) this.#lockedIn.set(explained, position.group);
+    return explained;
   }
 
   advance(group: GroupId, { term, index, config }: GroupPosition & { readonly config: GroupConfig }): void {
@@ -503,10 +555,31 @@ export class Store implements StoreStateMachine {
     const requests = context as readonly WriteRequest[];
     const results = result as readonly ApplyResult[];
     for (let i = 0; i < requests.length; i++) {
-      if (results[i] === 'unknown') this.#overtaken.complete(requests[i]!, results);
-      else respond(requests[i]!, results[i]!);
+      const each = results[i]!;
+      if (each === 'unknown') this.#overtaken.complete(requests[i]!, results);
+      else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i]!);
+      else respond(requests[i]!, each);
     }
     this.onProposalApplied?.(requests, results);
+  }
+
+  /** Queues a write for the log once its keys are unlocked. */
+  writeWhenUnlocked(group: GroupId, request: WriteRequest): void {
+    if (request instanceof StepRequest && request.onLocked !== undefined) {
+      request.onLocked();
+      return;
+    }
+    const txn = txnOf(request);
+    this.waits.add({
+      group,
+      mode: 'write',
+      keys: txn === undefined ? [...new Set(request.operations.map(({ key }) => keyText(key)))] : keysOf(txn),
+      bytes: requestBytes(request),
+      deadlineMs: request.deadlineMs,
+      isCancelled: () => request.cancelled,
+      run: () => this.#writes.write(group, request),
+      fail: (error) => failRequest(request, error),
+    });
   }
 
   onRefused(context: unknown, error: NodeError): void {
@@ -532,6 +605,7 @@ export class Store implements StoreStateMachine {
 
   onLogFailed(error: NodeError): void {
     this.#writes.stop(error);
+    this.waits.close();
     this.#expiries.stop();
   }
 
@@ -590,6 +664,7 @@ export class Store implements StoreStateMachine {
     this.#maintenance?.cancel();
     this.#reclaimer.stop();
     this.#expiries.stop();
+    this.waits.close();
     return this.#writes.drain();
   }
 

@@ -1,11 +1,13 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { forEachLookup, type Txn, type TxnResult } from '../../domain/kv/txn.js';
+import { forEachLookup, keysOf, type Txn, type TxnResult, type TxnVerdict, txnBytes } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { TxnTable } from '../../domain/txn/txn-table.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { GroupClocks } from './group-clocks.js';
+import type { KeyWaits } from './key-waits.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { evaluateTxn, live } from './txn-evaluation.js';
 import { resultOfVerdict } from './txn-write.js';
@@ -38,12 +40,9 @@ class KeySnapshot {
     } else this.#found[position] = { ...stored, value: NO_VALUE };
   }
 
-  evaluate(txn: Txn): TxnResult | NodeError {
+  evaluate(txn: Txn): TxnVerdict {
     let position = 0;
-    return resultOfVerdict(
-      txn,
-      evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => this.#found[position++] }),
-    );
+    return evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => this.#found[position++] });
   }
 }
 
@@ -52,6 +51,8 @@ interface TxnReadPathDependencies {
   readonly clock: Clock;
   readonly clocks: GroupClocks;
   readonly damage: ReplicaDamage;
+  readonly waits: KeyWaits;
+  readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
 
 /** The methods of `ReadPath` that transactions share with gets. */
@@ -72,8 +73,8 @@ interface WaitingTxn extends WaitingRead {
  * Serves transactions without writes from applied state, without a log entry.
  *
  *  1. Confirm the leadership by the lease, or else with a read barrier.
- *  2. Start the lookups of all keys without yielding. A disk read returns the state of the moment at which it started,
- *     so all keys are from one instant, however slow the disk is.
+ *  2. Wait until no key is locked, and start the lookups of all keys without yielding. A disk read returns the state of
+ *     the moment at which it started, so all keys are from one instant, however slow the disk is.
  *  3. If a key has expired only by the clock, commit a time entry as a get does, and look up all keys again.
  *     The applied time is then later than the start of the call, so it alone decides, and one repetition is enough.
  *  4. Evaluate the checks and reads.
@@ -93,6 +94,13 @@ export class TxnReadPath {
 
   /** @throws NodeError */
   async read(group: GroupId, txn: Txn, deadlineMs: number): Promise<TxnResult> {
+    const result = resultOfVerdict(txn, await this.evaluate(group, txn, deadlineMs));
+    if (result instanceof NodeError) throw result;
+    return result;
+  }
+
+  /** @throws NodeError */
+  async evaluate(group: GroupId, txn: Txn, deadlineMs: number): Promise<TxnVerdict> {
     const refusal = this.#deps.damage.leaderRefusal(group);
     if (refusal !== undefined) throw refusal;
     if (!this.#reads.leases()(group)) await this.#reads.barrier(group);
@@ -101,9 +109,7 @@ export class TxnReadPath {
       const isCommitted = await this.#reads.commitExpiry(group, snapshot.expiredMs, deadlineMs);
       if (isCommitted) snapshot = await this.#lookUp(group, txn, deadlineMs, false);
     }
-    const result = snapshot.evaluate(txn);
-    if (result instanceof NodeError) throw result;
-    return result;
+    return snapshot.evaluate(txn);
   }
 
   #lookUp(group: GroupId, txn: Txn, deadlineMs: number, usesClock: boolean): Promise<KeySnapshot> {
@@ -114,6 +120,14 @@ export class TxnReadPath {
   }
 
   #start(waiting: WaitingTxn): void {
+    const { group, txn, deadlineMs, sink, tag } = waiting;
+    const run = (): void => this.#startUnlocked(waiting);
+    const fail = (error: NodeError): void => sink.failed(tag, error);
+    if (this.#deps.tableOf(group)?.hasLocks !== true) run();
+    else this.#deps.waits.add({ group, mode: 'read', keys: keysOf(txn), bytes: txnBytes(txn), deadlineMs, run, fail });
+  }
+
+  #startUnlocked(waiting: WaitingTxn): void {
     const { storage, clocks, damage } = this.#deps;
     const { group, txn, usesClock, sink, tag, resolve } = waiting;
     const fail = (error: unknown): void => sink.failed(tag, damage.explain(group, error));

@@ -4,6 +4,7 @@ import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
 import { isTxnError, type Txn, type TxnError, type TxnResult, type TxnVerdict } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import type { DecideStep, PrepareStep } from '../../domain/txn/step.js';
 import type { ResultSink, TxnRequest, WriteIdentity, WriteRequest } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 
@@ -37,12 +38,39 @@ export class TxnWriteRequest implements WriteRequest {
   }
 
   /** Reports the outcome of this attempt, or the stored one of its sequence. */
-  settle({ verdict }: Outcome): void {
-    const result = verdict && fits(verdict, this.txn) ? resultOfVerdict(this.txn, verdict) : sequenceReused();
+  settle(outcome: Outcome): void {
+    const result = resultOfOutcome(this.txn, outcome);
     if (result instanceof NodeError) this.fail(result);
     else this.resolve(result);
   }
 }
+
+/** The prepare or the decision of one group's part. Its sender interprets the outcome. */
+export class StepRequest extends TxnWriteRequest {
+  readonly step: PrepareStep | DecideStep;
+  readonly onOutcome: (outcome: Outcome) => void;
+  /** Set for a prepare, which has a place among the waiters already. */
+  onLocked: (() => void) | undefined;
+
+  constructor(
+    request: TxnRequest,
+    step: PrepareStep | DecideStep,
+    onOutcome: (outcome: Outcome) => void,
+    fail: (error: NodeError) => void,
+  ) {
+    super(request, () => {}, fail);
+    this.step = step;
+    this.onOutcome = onOutcome;
+  }
+
+  override settle(outcome: Outcome): void {
+    this.onOutcome(outcome);
+  }
+}
+
+/** What the caller receives for the outcome of its sequence. */
+export const resultOfOutcome = (txn: Txn, { verdict }: Outcome): TxnResult | NodeError =>
+  verdict && fits(verdict, txn) ? resultOfVerdict(txn, verdict) : sequenceReused();
 
 /** The transaction of a queued request, if it is one. */
 export const txnOf = (request: WriteRequest): Txn | undefined =>

@@ -15,6 +15,8 @@
 // - Level 8: expiry events and puts that keep the expiry (entry format 4, applied state format 6, effect record format
 //   2, and the expiry index in the storage).
 // - Level 9: workers (hosts.ts). They need no format, but older nodes would take each for a host.
+// - Level 10: transactions over several shards (entry format 5, applied state format 7, effect record format 3, and the
+//   peer call `transactions`).
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -27,7 +29,7 @@
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 9;
+export const FEATURE_LEVEL = 10;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -48,6 +50,8 @@ export const TIMED_CURSORS_LEVEL = 7;
 export const EXPIRY_LEVEL = 8;
 /** The level that allows further workers. */
 export const WORKERS_LEVEL = 9;
+/** The level that allows transactions over several shards. */
+export const CROSS_SHARD_LEVEL = 10;
 
 /** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {

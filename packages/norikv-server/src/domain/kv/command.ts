@@ -5,6 +5,7 @@
 import type { ByteReader } from '../codec/byte-reader.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
 import { hexToBytes, toHex } from '../codec/hex.js';
+import { decodeStep, encodeStep, hasPart, type TxnStep } from '../txn/step.js';
 import type { WriteIdentity, WriteOperation } from './operation.js';
 import type { Txn } from './txn.js';
 import { decodeTxn, encodeTxn } from './txn-codec.js';
@@ -24,18 +25,24 @@ export interface Command {
   readonly txn?: Txn | undefined;
   /** Set for a sweep, which has no `operations` and needs entry format 4. */
   readonly sweep?: Sweep | undefined;
+  /** Set for a step of a transaction over several groups, which has no `operations` and needs entry format 5. */
+  readonly step?: TxnStep | undefined;
 }
 
 /**
  * Selects the rules for applying an entry. From its first entry of format 2 or later on, a group tracks its evicted
  * clients (domain/dedup/dedup-table.ts). Format 3 may hold transactions, and starts the recording of effects. Format 4
- * may hold sweeps and puts that keep the expiry, and starts expiry events.
+ * may hold sweeps and puts that keep the expiry, and starts expiry events. Format 5 may hold steps.
  */
-export type EntryFormat = 1 | 2 | 3 | 4;
+export type EntryFormat = 1 | 2 | 3 | 4 | 5;
+
+/** The format of the entries that hold a step, and of no others. */
+export const STEP_FORMAT = 5;
 
 const HAS_IDENTITY = 1;
 const IS_TXN = 2;
 const IS_SWEEP = 4;
+const HAS_STEP = 8;
 const KIND_PUT = 1;
 const KIND_DELETE = 2;
 const KIND_MASK = 0x03;
@@ -51,22 +58,25 @@ export const encodeCommands = (commands: readonly Command[], to: ByteWriter, for
   to.u8(format);
   to.varint(commands.length);
   for (const command of commands) {
-    const { identity, operations, txn, sweep } = command;
+    const { identity, operations, txn, sweep, step } = command;
     if (sweep !== undefined) {
       encodeSweep(sweep, to);
       continue;
     }
-    to.u8((identity === undefined ? 0 : HAS_IDENTITY) | (txn === undefined ? 0 : IS_TXN));
+    to.u8(
+      (identity === undefined ? 0 : HAS_IDENTITY) |
+        (txn === undefined ? 0 : IS_TXN) |
+        (step === undefined ? 0 : HAS_STEP),
+    );
     if (identity !== undefined) {
       to.bytes(clientIdBytes(identity.clientId));
       to.varint(identity.sequence);
       to.varint(identity.floor);
       to.varint(identity.ageMs);
     }
-    if (txn !== undefined) {
-      encodeTxn(txn, to);
-      continue;
-    }
+    if (step !== undefined) encodeStep(step, to);
+    if (txn !== undefined) encodeTxn(txn, to);
+    if (txn !== undefined || step !== undefined) continue;
     to.varint(operations.length);
     for (const operation of operations) encodeOperation(operation, to);
   }
@@ -121,7 +131,7 @@ const encodeOperation = (operation: WriteOperation, to: ByteWriter): void => {
  */
 export const decodeEntryFormat = (from: ByteReader): EntryFormat => {
   const format = from.u8();
-  if (format < 1 || format > 4) throw new RangeError(`log entry format ${format} is not known`);
+  if (format < 1 || format > STEP_FORMAT) throw new RangeError(`log entry format ${format} is not known`);
   return format as EntryFormat;
 };
 
@@ -139,8 +149,15 @@ export const decodeCommands = (from: ByteReader): Command[] => {
       commands[i] = { identity: undefined, operations: NO_OPERATIONS, txn: undefined, sweep: decodeSweep(from) };
       continue;
     }
-    if ((flags & ~(HAS_IDENTITY | IS_TXN)) !== 0) throw new RangeError(`request flags ${flags} are not known`);
+    if ((flags & ~(HAS_IDENTITY | IS_TXN | HAS_STEP)) !== 0)
+      throw new RangeError(`request flags ${flags} are not known`);
     const identity = (flags & HAS_IDENTITY) === 0 ? undefined : decodeIdentity(from);
+    if ((flags & HAS_STEP) !== 0) {
+      const step = decodeStep(from);
+      if (hasPart(step) !== ((flags & IS_TXN) !== 0)) throw new RangeError(`flags ${flags} do not fit a ${step.kind}`);
+      commands[i] = { identity, operations: NO_OPERATIONS, txn: hasPart(step) ? decodeTxn(from) : undefined, step };
+      continue;
+    }
     if ((flags & IS_TXN) !== 0) {
       commands[i] = { identity, operations: NO_OPERATIONS, txn: decodeTxn(from) };
       continue;

@@ -52,20 +52,20 @@ const encodeVersion = ({ term, index }: Version, to: ByteWriter): void => {
 
 const decodeVersion = (from: ByteReader): Version => ({ term: from.varint(), index: from.varint() });
 
-const encodeList = <T>(items: readonly T[], to: ByteWriter, encode: (item: T, to: ByteWriter) => void): void => {
+export const encodeList = <T>(items: readonly T[], to: ByteWriter, encode: (item: T, to: ByteWriter) => void): void => {
   to.varint(items.length);
   for (const item of items) encode(item, to);
 };
 
 /** Every item has at least one byte, so a false count ends at the end of the data. */
-const decodeList = <T>(from: ByteReader, decode: (from: ByteReader) => T): T[] => {
+export const decodeList = <T>(from: ByteReader, decode: (from: ByteReader) => T): T[] => {
   const items: T[] = [];
   for (let left = from.varint(); left > 0; left--) items.push(decode(from));
   return items;
 };
 
 /** Reads a byte that must not exceed `max`. */
-const decodeTag = (from: ByteReader, max: number, what: string): number => {
+export const decodeTag = (from: ByteReader, max: number, what: string): number => {
   const tag = from.u8();
   if (tag > max) throw new RangeError(`${tag} is not known as the ${what}`);
   return tag;

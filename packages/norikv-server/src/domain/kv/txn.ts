@@ -106,6 +106,15 @@ export const txnBytes = ({ checks, reads, writes }: Txn): number => {
   return bytes;
 };
 
+/** The distinct keys that a transaction names, as `keyText`. */
+export const keysOf = ({ checks, reads, writes }: Txn): string[] => {
+  const keys = new Set<string>();
+  for (const { key } of checks) keys.add(keyText(key));
+  for (const key of reads) keys.add(keyText(key));
+  for (const { key } of writes) keys.add(keyText(key));
+  return [...keys];
+};
+
 /** Calls `visit` for each key that the evaluation may look up, in its order, and says whether it needs the value. */
 export const forEachLookup = (txn: Txn, visit: (key: Uint8Array, needsValue: boolean) => void): void => {
   for (const { key } of txn.checks) visit(key, false);

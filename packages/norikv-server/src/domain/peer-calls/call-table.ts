@@ -1,5 +1,5 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
-import { Backup, PlacementService, Relay } from 'norikv-protocol';
+import { Backup, PlacementService, Relay, TransactionsService } from 'norikv-protocol';
 import { isForwardedRead } from './forwarded-operation.js';
 
 export interface PeerCall {
@@ -48,6 +48,8 @@ export const PEER_CALLS = {
   relay: { method: 17, isRead: true, service: Relay },
   /** A node's load, for the meta leader's placement of the other leaders. */
   placement: { method: 18, service: PlacementService },
+  /** The prepares, resolves and inquiries of transactions over several Raft groups. */
+  transactions: { method: 19, service: TransactionsService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

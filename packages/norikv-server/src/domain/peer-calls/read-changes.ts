@@ -6,14 +6,13 @@ import { keyText, readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { TimedPosition } from '../kv/timed-position.js';
 import type { Version } from '../kv/version.js';
-import type { Change } from '../watch/change.js';
+import { type Change, decodeChange, encodeChange } from '../watch/change.js';
 import { KeyRanges, keyBytes } from '../watch/key-ranges.js';
 import { readDataGroup } from './group-id.js';
 
 /** The positions in these lists are sent between nodes, so only append. */
 const STEPS = ['locate', 'pin', 'read'] as const;
 const STATUSES = ['ok', 'unavailable', 'missing', 'diverged', 'before-expiries'] as const;
-const CHANGE_KINDS = ['put', 'delete', 'touch', 'expire'] as const;
 const FLAG = { confirm: 1, hasPosition: 2, expiries: 4 } as const;
 const RESULT_FLAG = { current: 1, late: 2 } as const;
 
@@ -210,13 +209,7 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
   let bytes = 16;
   for (const { entries } of results) bytes += entries.reduce((sum, { changes }) => sum + sizeOfChanges(changes), 16);
   const to = new ByteWriter(bytes);
-  const writeChange = ({ kind, key, value, version, expiresAtMs }: Change): void => {
-    to.u8(CHANGE_KINDS.indexOf(kind));
-    to.blob(key);
-    to.blob(value);
-    writePosition(version, to);
-    to.varint(expiresAtMs);
-  };
+  const writeChange = (change: Change): void => encodeChange(change, to);
   writeList(results, to, ({ group, status, position, appliedIndex, entries }) => {
     to.varint(group);
     to.u8(STATUSES.indexOf(status));
@@ -241,13 +234,7 @@ export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array
 export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
   // Views of a plain array are cheaper to create than those of a Buffer.
   const from = new ByteReader(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
-  const readChange = (): Change => ({
-    kind: readChoice(from, CHANGE_KINDS),
-    key: from.blob(),
-    value: from.blob(),
-    version: readPosition(from),
-    expiresAtMs: from.varint(),
-  });
+  const readChange = (): Change => decodeChange(from);
   const readEntry = (): ChangedEntry => {
     const { remaining } = from;
     const { term, index } = readPosition(from);

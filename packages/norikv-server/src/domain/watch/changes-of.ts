@@ -23,8 +23,8 @@ const expiryOf = ({ key, version, expiresAtMs }: ExpiredKey): Change => ({
 });
 
 /**
- * The expiries, and then the changes in the order of the writes, each at most one per key. Keys and values are those of
- * the arguments, not copies.
+ * The expiries, then the changes in the order of the writes, and then those of the resolved parts, each at most one per
+ * key. Keys and values are those of the arguments, not copies.
  * @param record undefined if the entry has none
  * @throws RangeError if the record does not fit the entry
  */
@@ -55,6 +55,7 @@ export const changesOf = (entry: LoggedEntry, record: EffectRecord | undefined):
     }
   }
   if (computedCount < (record?.computed.length ?? 0)) throw new RangeError('the effect record has too many effects');
+  for (const change of record?.resolved ?? []) changes.push(change);
   return changes;
 };
 

@@ -6,7 +6,8 @@ import type { Command } from '../kv/command.js';
 import { counterText } from '../kv/counter.js';
 import type { WriteOperation } from '../kv/operation.js';
 import { keepsTtl, type TxnWrite } from '../kv/txn.js';
-import type { Change } from './change.js';
+import { decodeList, encodeList } from '../kv/txn-codec.js';
+import { type Change, decodeChange, encodeChange } from './change.js';
 
 /** The effect of an increment, a touch or a put that keeps the expiry, which depends on the key's earlier state. */
 export type ComputedEffect = Pick<Change, 'value' | 'version' | 'expiresAtMs'>;
@@ -23,14 +24,18 @@ export interface EffectRecord {
   readonly computed: readonly ComputedEffect[];
   /** The keys that the entry has found expired, before its writes. Absent if there are none. */
   readonly expired?: readonly ExpiredKey[];
+  /** The writes of the prepared parts that the entry has committed. Absent if there are none. */
+  readonly resolved?: readonly Change[];
 }
 
 const FORMAT = 1;
 const FORMAT_WITH_EXPIRED = 2;
+const FORMAT_WITH_RESOLVED = 3;
 const NO_BYTES = new Uint8Array(0);
 
-export const writesOf = ({ operations, txn }: Command): readonly (WriteOperation | TxnWrite)[] =>
-  txn === undefined ? operations : txn.writes;
+/** Those of a prepare do not count: they take effect in the entry of its resolve. */
+export const writesOf = ({ operations, txn, step }: Command): readonly (WriteOperation | TxnWrite)[] =>
+  txn === undefined || step?.kind === 'prepare' ? operations : txn.writes;
 
 export const isSkipped = ({ skipped }: EffectRecord, position: number): boolean =>
   ((skipped[position >>> 3] ?? 0) & (1 << (position & 7))) !== 0;
@@ -46,6 +51,7 @@ export const effectRecordOf = (
   timeMs: number,
   outcomes: readonly (Outcome | undefined)[],
   expired?: readonly ExpiredKey[],
+  resolved?: readonly Change[],
 ): EffectRecord | undefined => {
   const skipped: number[] = [];
   const computed: ComputedEffect[] = [];
@@ -67,6 +73,8 @@ export const effectRecordOf = (
       }
     }
   }
+  if (resolved !== undefined)
+    return { timeMs, skipped: bitmapOf(skipped), computed, ...(expired && { expired }), resolved };
   if (expired !== undefined) return { timeMs, skipped: bitmapOf(skipped), computed, expired };
   const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithTtl);
   if (skipped.length === 0 && computed.length === 0 && !needsTime) return undefined;
@@ -102,17 +110,16 @@ const decodeEffects = (from: ByteReader): ComputedEffect[] => {
   return effects;
 };
 
-export const encodeEffectRecord = ({ timeMs, skipped, computed, expired }: EffectRecord): Uint8Array => {
+export const encodeEffectRecord = ({ timeMs, skipped, computed, expired, resolved }: EffectRecord): Uint8Array => {
   scratch.reset();
-  scratch.u8(expired === undefined ? FORMAT : FORMAT_WITH_EXPIRED);
+  const format = resolved !== undefined ? FORMAT_WITH_RESOLVED : expired !== undefined ? FORMAT_WITH_EXPIRED : FORMAT;
+  scratch.u8(format);
   scratch.varint(timeMs);
   scratch.blob(skipped);
   scratch.varint(computed.length);
   for (const effect of computed) encodeEffect(effect.value, effect);
-  if (expired !== undefined) {
-    scratch.varint(expired.length);
-    for (const effect of expired) encodeEffect(effect.key, effect);
-  }
+  if (format !== FORMAT) encodeList(expired ?? [], scratch, (effect) => encodeEffect(effect.key, effect));
+  if (resolved !== undefined) encodeList(resolved, scratch, encodeChange);
   return scratch.view().slice();
 };
 
@@ -123,15 +130,15 @@ export const encodeEffectRecord = ({ timeMs, skipped, computed, expired }: Effec
 export const decodeEffectRecord = (bytes: Uint8Array): EffectRecord => {
   const from = new ByteReader(bytes);
   const format = from.u8();
-  if (format !== FORMAT && format !== FORMAT_WITH_EXPIRED) {
+  if (format < FORMAT || format > FORMAT_WITH_RESOLVED) {
     throw new RangeError(`effect record format ${format} is not known`);
   }
   const record = { timeMs: from.varint(), skipped: from.blob(), computed: decodeEffects(from) };
-  const expired = format === FORMAT ? undefined : decodeEffects(from);
+  const effects = format === FORMAT ? [] : decodeEffects(from);
+  const resolved = format === FORMAT_WITH_RESOLVED ? decodeList(from, decodeChange) : undefined;
   if (from.remaining > 0) throw new RangeError('an effect record has trailing bytes');
-  if (expired === undefined) return record;
-  return {
-    ...record,
-    expired: expired.map(({ value, version, expiresAtMs }) => ({ key: value, version, expiresAtMs })),
-  };
+  if (format === FORMAT) return record;
+  const expired = effects.map(({ value, version, expiresAtMs }) => ({ key: value, version, expiresAtMs }));
+  if (resolved === undefined) return { ...record, expired };
+  return { ...record, ...(expired.length > 0 && { expired }), resolved };
 };

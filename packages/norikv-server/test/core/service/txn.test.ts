@@ -1,12 +1,11 @@
 // The rules of transactions that random ones do not reach: validation, limits, the feature gate and stored results.
 import { MemoryFileSystem } from 'nori-io/memory';
-import { LIMITS, loadKeyHasher } from 'norikv-protocol';
+import { LIMITS } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { TTL_MS_MAX } from '../../../src/core/service/validation.js';
-import { SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WriteIdentity } from '../../../src/ports/kv.js';
-import { ALL_FEATURES, type Fixture, type FixtureOptions, get, HeldClock, openFixture, put, utf8 } from '../fixture.js';
+import { ALL_FEATURES, type Fixture, type FixtureOptions, get, HeldClock, openFixture, put } from '../fixture.js';
 import { localTime } from '../local-time.js';
 import { check, deleteOf, incrementOf, putOf, requestOf, type TxnParts, touchOf, transact, valuesOf } from '../txns.js';
 
@@ -57,16 +56,6 @@ test('an invalid or empty transaction changes nothing, and does not raise the fe
   await expect(transact(node, { writes: [deleteOf('k')] }, as(0))).rejects.toMatchObject(failure('INVALID_ARGUMENT'));
   expect(await transact(node, {})).toEqual({ ok: true, reads: [], writes: [] });
   expect([gate.mock.calls, [...store.activeGroups()]]).toEqual([[], []]);
-});
-
-test('keys must share a shard, even if their shards share a Raft group', async () => {
-  const { node } = await open({ groupCount: 1 });
-  const hasher = await loadKeyHasher();
-  expect(hasher.shardOf(utf8('a'), SHARD_COUNT)).not.toBe(hasher.shardOf(utf8('b'), SHARD_COUNT));
-  for (const other of [{ checks: [check('b', 'absent')] }, { reads: ['b'] }]) {
-    await expect(transact(node, { ...other, writes: [deleteOf('a')] })).rejects.toMatchObject(failure('CROSS_SHARD'));
-  }
-  await expect(transact(node, { reads: ['a', 'b'] })).rejects.toMatchObject(failure('CROSS_SHARD', 'hash tag'));
 });
 
 test('a transaction with writes waits for the feature level, and fails if it cannot be raised', async () => {

@@ -1,0 +1,112 @@
+// Both sides of the peer call `transactions` (docs/formats/peer-call.md).
+import { asGroupId } from '../../domain/cluster/groups.js';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { decodeTxn, decodeVerdict, encodeTxn, encodeVerdict } from '../../domain/kv/txn-codec.js';
+import { NodeError } from '../../domain/node-error.js';
+import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
+import type { AttemptId } from '../../domain/txn/step.js';
+import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
+import type { Decision, TxnCalls } from '../../ports/txn-calls.js';
+import { protobufCaller, protobufHandler } from './protobuf-call.js';
+
+/** For resolves and inquiries, which their senders repeat. */
+const TIMEOUT_MS = 1_500;
+/** Added to a prepare's timeout, so that the callee reports an expired deadline itself. */
+const RESPONSE_SLACK_MS = 250;
+/** By their numbers in the protocol. */
+const DECISIONS: readonly Decision[] = ['running', 'commit', 'abort'];
+
+interface AttemptMessage {
+  readonly home: number;
+  readonly term: bigint;
+  readonly counter: bigint;
+}
+
+const messageOf = ({ home, term, counter }: AttemptId): AttemptMessage => ({
+  home,
+  term: BigInt(term),
+  counter: BigInt(counter),
+});
+
+const attemptOf = (message: AttemptMessage | undefined): AttemptId => {
+  if (message === undefined) throw new NodeError('INVALID_ARGUMENT', 'A call of a transaction names no attempt.');
+  return { home: asGroupId(message.home), term: Number(message.term), counter: Number(message.counter) };
+};
+
+const scratch = new ByteWriter();
+
+const encoded = <T>(value: T, encode: (value: T, to: ByteWriter) => void): Uint8Array => {
+  scratch.reset(64 * 1024);
+  encode(value, scratch);
+  return scratch.view().slice();
+};
+
+/** Returns the calls of each other node. */
+export const txnCaller = (peers: PeerCalls): ((nodeId: string) => TxnCalls) => {
+  const call = protobufCaller(PEER_CALLS.transactions, peers);
+  return (nodeId) => ({
+    async prepare({ group, attempt, txn, mayWait, timeoutMs }) {
+      const request = { group, attempt: messageOf(attempt), txn: encoded(txn, encodeTxn), mayWait, timeoutMs };
+      const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
+      if (vote.isBusy) return 'busy';
+      const verdict = decodeVerdict(new ByteReader(vote.verdict));
+      return { group, term: Number(vote.term), index: Number(vote.index), verdict, bytes: vote.sizeBytes };
+    },
+    async resolve(group, all) {
+      const resolutions = all.map(({ attempt, index, commits }) => ({
+        attempt: messageOf(attempt),
+        index: BigInt(index),
+        commits,
+      }));
+      await call(nodeId, 'resolve', { group, resolutions }, TIMEOUT_MS);
+    },
+    async inquire(home, all) {
+      const inquiries = all.map(({ attempt, group, index }) => ({
+        attempt: messageOf(attempt),
+        group,
+        index: BigInt(index),
+      }));
+      const { decisions, term } = await call(nodeId, 'inquire', { home, inquiries }, TIMEOUT_MS);
+      // A missing or unknown decision must not end a part.
+      return { decisions: all.map((_, at) => DECISIONS[decisions[at] ?? 0] ?? 'running'), term: Number(term) };
+    },
+  });
+};
+
+export const txnHandler = (calls: TxnCalls): CallHandler =>
+  protobufHandler(
+    PEER_CALLS.transactions,
+    {
+      async prepare({ group, attempt, txn, mayWait, timeoutMs }) {
+        const part = { group: asGroupId(group), attempt: attemptOf(attempt), txn: decodeTxn(new ByteReader(txn)) };
+        const vote = await calls.prepare({ ...part, mayWait, timeoutMs });
+        if (vote === 'busy') return { isBusy: true };
+        const verdict = encoded(vote.verdict, encodeVerdict);
+        return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes };
+      },
+      async resolve({ group, resolutions }) {
+        await calls.resolve(
+          asGroupId(group),
+          resolutions.map(({ attempt, index, commits }) => ({
+            attempt: attemptOf(attempt),
+            index: Number(index),
+            commits,
+          })),
+        );
+        return {};
+      },
+      async inquire({ home, inquiries }) {
+        const { decisions, term } = await calls.inquire(
+          asGroupId(home),
+          inquiries.map(({ attempt, group, index }) => ({
+            attempt: attemptOf(attempt),
+            group: asGroupId(group),
+            index: Number(index),
+          })),
+        );
+        return { decisions: decisions.map((decision) => DECISIONS.indexOf(decision)), term: BigInt(term) };
+      },
+    },
+    'This node does not know that call of a transaction.',
+  );

@@ -1,0 +1,268 @@
+import type { Clock } from 'nori-io';
+import type { ErrorCodeName } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Outcome } from '../../domain/dedup/outcome.js';
+import { keysOf, type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
+import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
+import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
+import type { Trace } from '../../ports/trace.js';
+import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
+import { leaderChanged } from '../store/key-waits.js';
+import { tooManyPrepared } from '../store/respond.js';
+import type { Store } from '../store/store.js';
+import { resultOfOutcome, resultOfVerdict, StepRequest } from '../store/txn-write.js';
+import { sleepUnref } from '../time/waiting.js';
+import type { Resolver } from './resolver.js';
+
+/** The longest that a transaction collects votes, whatever its deadline. */
+const TIMEOUT_MS = 20_000;
+/** Of the transactions that a node coordinates at once. Each part counts. */
+const PARTS_MAX = 100_000;
+const BYTES_MAX = 64 * 1024 * 1024;
+const RETRY_AFTER_MS = 50;
+/** These errors of a prepare describe the transaction too. After any other, a retry may succeed at once. */
+const FINAL: ReadonlySet<ErrorCodeName> = new Set([
+  'QUORUM_UNAVAILABLE',
+  'RESOURCE_EXHAUSTED',
+  'DEADLINE_EXCEEDED',
+  'CORRUPTION',
+]);
+
+export interface CoordinatorDependencies {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly participants: Pick<TxnCalls, 'prepare'>;
+  readonly resolver: Resolver;
+}
+
+interface Attempt extends SplitTxn {
+  readonly id: AttemptId;
+  readonly request: TxnRequest;
+  readonly arrivedMs: number;
+  /** The participants that may hold locks. */
+  readonly asked: Set<GroupId>;
+}
+
+/** The home's part of a request. */
+class HomePart implements TxnRequest {
+  readonly txn: Txn;
+  readonly identity: WriteIdentity | undefined;
+  readonly deadlineMs: number;
+  readonly trace: Trace | undefined;
+  readonly #request: TxnRequest;
+
+  constructor({ request, parts, arrivedMs }: Attempt, nowMs: number) {
+    const { identity } = request;
+    this.txn = parts.at(-1)!.txn;
+    this.identity = identity?.ageMs ? { ...identity, ageMs: identity.ageMs + Math.round(nowMs - arrivedMs) } : identity;
+    this.deadlineMs = request.deadlineMs;
+    this.trace = request.trace;
+    this.#request = request;
+  }
+
+  get cancelled(): boolean {
+    return this.#request.cancelled;
+  }
+}
+
+const notPrepared = (group: GroupId, cause: unknown): NodeError => {
+  const error = asNodeError(cause);
+  if (FINAL.has(error.code)) return error;
+  const message = `Raft group ${group} did not confirm its part of the transaction (${error.code}).`;
+  return new NodeError('UNAVAILABLE', `${message} Nothing was written. Retry it.`, {
+    cause,
+    retryAfterMs: RETRY_AFTER_MS,
+  });
+};
+
+const orThrow = (result: TxnResult | NodeError): TxnResult => {
+  if (result instanceof NodeError) throw result;
+  return result;
+};
+
+/**
+ * Runs the transactions over several Raft groups whose *home*, the highest of those groups, this node leads. The
+ * protocol is two-phase commit with presumed abort (docs/rules.md, 18). An *attempt* has these steps:
+ *
+ *  1. Prepare the other groups' parts. Each locks its keys, and votes with the result of its evaluation.
+ *  2. Propose the decision to the home's log, with the votes and the home's own part. Applying it is the commit point.
+ *     A transaction without writes reads the home's part instead.
+ *  3. Respond, and let the {@link Resolver} tell the participants.
+ *
+ * Several participants are first prepared at once, without waiting for locks. If one is busy, a second attempt prepares
+ * them in ascending order and waits. A transaction therefore waits only in groups above those in which it holds locks,
+ * so there is no deadlock.
+ *
+ * Invariants:
+ *
+ *  - An attempt that is not running has a commit record, or can never get one. Once its decision is proposed, it runs
+ *    until that entry is applied or the term ends, whatever its caller has been told.
+ *  - A decision is void outside its attempt's term. The leader of a later term therefore knows every outcome.
+ */
+export class Coordinator {
+  readonly #deps: CoordinatorDependencies;
+  /** The names of the running attempts. */
+  readonly #running = new Set<string>();
+  #counter = 0;
+  #parts = 0;
+  #bytes = 0;
+
+  constructor(deps: CoordinatorDependencies) {
+    this.#deps = deps;
+  }
+
+  /** @throws NodeError, which is `NOT_LEADER` only about the home */
+  async run(request: TxnRequest, { parts, layout }: SplitTxn): Promise<TxnResult> {
+    const { store, clock } = this.#deps;
+    const { txn, identity } = request;
+    const home = parts.at(-1)!.group;
+    const arrivedMs = clock.monotonic();
+    const bytes = txnBytes(txn);
+    if (this.#parts >= PARTS_MAX || this.#bytes > BYTES_MAX) throw tooManyPrepared('on its coordinating node');
+    this.#parts += parts.length;
+    this.#bytes += bytes;
+    try {
+      for (let mayWait = parts.length === 2; ; mayWait = true) {
+        const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
+        const stored = identity && txn.writes.length > 0 ? store.settledMachine(home)?.outcomeOf(identity) : undefined;
+        if (stored !== undefined) return orThrow(resultOfOutcome(txn, stored));
+        const id = { home, term, counter: ++this.#counter };
+        const result = await this.#attempt({ id, request, parts, layout, arrivedMs, asked: new Set() }, mayWait);
+        if (result !== 'busy') return orThrow(result);
+      }
+    } finally {
+      this.#parts -= parts.length;
+      this.#bytes -= bytes;
+    }
+  }
+
+  async #attempt(attempt: Attempt, mayWait: boolean): Promise<TxnResult | NodeError | 'busy'> {
+    this.#running.add(nameOf(attempt.id));
+    let votes: Vote[] | 'busy';
+    let isDeciding = false;
+    try {
+      votes = await (mayWait ? this.#prepareInOrder(attempt) : this.#prepareAtOnce(attempt));
+      if (votes === 'busy') return votes;
+      if (attempt.layout.writes.length === 0) return await this.#read(attempt, votes);
+      this.#checkWanted(attempt);
+      isDeciding = true;
+    } finally {
+      if (!isDeciding) this.#abort(attempt);
+    }
+    return this.#decide(attempt, votes);
+  }
+
+  async #prepareAtOnce(attempt: Attempt): Promise<Vote[] | 'busy'> {
+    const votes = await Promise.all(attempt.parts.slice(0, -1).map((part) => this.#prepare(attempt, part, false)));
+    return votes.includes('busy') ? 'busy' : (votes as Vote[]);
+  }
+
+  async #prepareInOrder(attempt: Attempt): Promise<Vote[]> {
+    const votes: Vote[] = [];
+    for (const part of attempt.parts.slice(0, -1)) votes.push((await this.#prepare(attempt, part, true)) as Vote);
+    return votes;
+  }
+
+  async #prepare(attempt: Attempt, { group, txn }: TxnPart, mayWait: boolean): Promise<Vote | 'busy'> {
+    const { participants, clock } = this.#deps;
+    const { id, request, arrivedMs, asked } = attempt;
+    this.#checkWanted(attempt);
+    const timeoutMs = Math.max(1, Math.ceil(Math.min(request.deadlineMs, arrivedMs + TIMEOUT_MS) - clock.monotonic()));
+    asked.add(group);
+    try {
+      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, timeoutMs });
+      if (vote === 'busy') asked.delete(group);
+      return vote;
+    } catch (error) {
+      throw notPrepared(group, error);
+    }
+  }
+
+  #isInTerm({ home, term }: AttemptId): boolean {
+    return this.#deps.store.log.leaderTerm(home) === term;
+  }
+
+  /** @throws NodeError if the attempt need not continue */
+  #checkWanted({ id, request }: Attempt): void {
+    if (!this.#isInTerm(id)) throw leaderChanged(id.home);
+    if (request.cancelled) throw new NodeError('CANCELLED', 'The transaction was cancelled. It was not applied.');
+    if (request.deadlineMs <= this.#deps.clock.monotonic()) {
+      throw new NodeError(
+        'DEADLINE_EXCEEDED',
+        'The deadline passed before the transaction was decided. It was not applied.',
+      );
+    }
+  }
+
+  /** Only a later leader releases the locks of a running attempt, so a read within the term is one under all locks. */
+  async #read({ id, request, parts, layout }: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
+    const own = parts.at(-1)!.txn;
+    const verdict = await this.#deps.store.reads.txns.evaluate(id.home, own, request.deadlineMs);
+    if (!this.#isInTerm(id)) throw leaderChanged(id.home);
+    return resultOfVerdict(request.txn, mergeResults(layout, [...votes, { verdict, bytes: txnBytes(own) }]));
+  }
+
+  /** A rejection is logged too. Otherwise a delayed copy of the request could commit after its caller was told. */
+  #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
+    const { store, clock } = this.#deps;
+    const { id, request, layout } = attempt;
+    return new Promise((respond) => {
+      const applied = (outcome: Outcome): void => {
+        this.#conclude(attempt);
+        respond(resultOfOutcome(request.txn, outcome));
+      };
+      const failed = (error: NodeError): void => {
+        void this.#untilDecided(id).then(() => this.#conclude(attempt));
+        respond(error);
+      };
+      const step = { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) } as const;
+      const write = new StepRequest(new HomePart(attempt, clock.monotonic()), step, applied, failed);
+      if (store.waits.areFree(id.home, keysOf(write.txn))) store.writes.write(id.home, write);
+      else store.writeWhenUnlocked(id.home, write);
+    });
+  }
+
+  /** After an error, a decision may still be in the log. It has been applied once a later entry has. */
+  async #untilDecided(id: AttemptId): Promise<void> {
+    const { store, clock } = this.#deps;
+    while (this.#isInTerm(id) && !store.isStopped) {
+      const error = await new Promise((settled) => store.commitTime(id.home, 0, Number.POSITIVE_INFINITY, settled));
+      if (error === undefined) return;
+      await sleepUnref(clock, RETRY_AFTER_MS);
+    }
+  }
+
+  /** Ends an attempt that has proposed its decision. Outside its term, only a commit record reveals the result. */
+  #conclude(attempt: Attempt): void {
+    const { store, resolver } = this.#deps;
+    const { id, asked } = attempt;
+    const record = store.tableOf(id.home)?.records.get(nameOf(id));
+    if (record !== undefined) {
+      void resolver.commit(record);
+      for (const { group } of record.prepares) asked.delete(group);
+    } else if (!this.#isInTerm(id)) asked.clear();
+    else if (store.isStopped) return;
+    this.#abort(attempt);
+  }
+
+  #abort({ id, asked }: Attempt): void {
+    this.#running.delete(nameOf(id));
+    for (const group of asked) this.#deps.resolver.abort(group, id);
+  }
+
+  /** See {@link TxnCalls.inquire}. */
+  async inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions> {
+    const { store } = this.#deps;
+    const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
+    await store.reads.barrier(home);
+    const table = store.settledMachine(home)?.txns;
+    if (table === undefined || store.log.leaderTerm(home) !== term) throw leaderChanged(home);
+    const decisionOf = ({ attempt, group, index }: Inquiry): Decision => {
+      if (table.hasCommitted(attempt, group, index)) return 'commit';
+      return attempt.term === term && this.#running.has(nameOf(attempt)) ? 'running' : 'abort';
+    };
+    return { decisions: inquiries.map(decisionOf), term };
+  }
+}

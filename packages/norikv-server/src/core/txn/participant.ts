@@ -1,0 +1,184 @@
+import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { Outcome } from '../../domain/dedup/outcome.js';
+import { keysOf, type Txn, txnBytes } from '../../domain/kv/txn.js';
+import type { NodeError } from '../../domain/node-error.js';
+import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import type { TxnRequest } from '../../ports/kv.js';
+import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import type { PrepareOutcome } from '../store/entry-steps.js';
+import type { KeyWaiter } from '../store/key-waits.js';
+import { tooManyPrepared } from '../store/respond.js';
+import type { Store } from '../store/store.js';
+import { StepRequest } from '../store/txn-write.js';
+import { sleepUnref } from '../time/waiting.js';
+import type { KnownLeader } from './leader-calls.js';
+
+/** The age of a lock at which its home is asked about it. */
+const INQUIRE_AFTER_MS = 500;
+const INQUIRE_AGAIN_MS = 100;
+/** Of the prepared parts in all groups of a node. */
+const NODE_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface ParticipantDependencies {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly homes: Pick<TxnCalls, 'inquire'>;
+  readonly leaderOf: (group: GroupId) => KnownLeader | undefined;
+  /** The size of the prepared parts in all groups of this node. */
+  readonly preparedBytes: () => number;
+}
+
+/** A prepare that is not applied yet. Dropping one is always safe: its attempt then aborts. */
+class PendingPrepare implements TxnRequest {
+  readonly identity = undefined;
+  readonly txn: Txn;
+  readonly deadlineMs: number;
+  isAborted = false;
+  readonly #isOutdated: () => boolean;
+
+  constructor(txn: Txn, deadlineMs: number, isOutdated: () => boolean) {
+    this.txn = txn;
+    this.deadlineMs = deadlineMs;
+    this.#isOutdated = isOutdated;
+  }
+
+  get cancelled(): boolean {
+    return this.isAborted || this.#isOutdated();
+  }
+}
+
+/**
+ * Prepares and resolves the parts of the groups that this node leads. It keeps nothing that safety depends on: the
+ * locks are in the groups' applied states, so any later leader continues with {@link Participant.inquire}.
+ */
+export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
+  readonly #deps: ParticipantDependencies;
+  /** By group and attempt. */
+  readonly #pending = new Map<string, PendingPrepare>();
+  /** The latest term of each home that a call has revealed. */
+  readonly #homeTerms = new Map<GroupId, number>();
+  readonly #inquired = new WeakSet<PreparedPart>();
+
+  constructor(deps: ParticipantDependencies) {
+    this.#deps = deps;
+  }
+
+  async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
+    const { store, clock, preparedBytes } = this.#deps;
+    const { group, attempt, txn, timeoutMs } = request;
+    if (preparedBytes() > NODE_BYTES_MAX) throw tooManyPrepared('on one of its nodes');
+    this.#noteTerm(attempt.home, attempt.term);
+    const name = `${group} ${nameOf(attempt)}`;
+    const pending = new PendingPrepare(txn, clock.monotonic() + timeoutMs, () => this.#isOutdated(attempt));
+    this.#pending.set(name, pending);
+    try {
+      // A follower's locks are no reason to wait.
+      if (!store.leads(group)) await store.awaitLeadership(group);
+      return await this.#lock(request, pending);
+    } finally {
+      this.#pending.delete(name);
+    }
+  }
+
+  #lock({ group, attempt, txn, mayWait }: PrepareRequest, pending: PendingPrepare): Promise<Vote | 'busy'> | 'busy' {
+    const { waits, writes } = this.#deps.store;
+    const keys = keysOf(txn);
+    if (!mayWait && !waits.areFree(group, keys)) return 'busy';
+    return new Promise((resolve, reject) => {
+      const end = (result: Vote | 'busy'): void => {
+        waits.leave(waiter);
+        resolve(result);
+      };
+      const fail = (error: NodeError): void => {
+        waits.leave(waiter);
+        reject(error);
+      };
+      const vote = (outcome: Outcome): void => {
+        const { term, index, verdict, bytes } = outcome as PrepareOutcome;
+        end({ group, term, index, verdict: verdict!, bytes });
+      };
+      const write = new StepRequest(pending, { kind: 'prepare', attempt }, vote, fail);
+      write.onLocked = () => (mayWait ? waits.requeue(waiter) : end('busy'));
+      const waiter: KeyWaiter = {
+        group,
+        mode: 'prepare',
+        keys,
+        bytes: txnBytes(txn),
+        deadlineMs: pending.deadlineMs,
+        isCancelled: () => pending.cancelled,
+        run: () => writes.write(group, write),
+        fail: reject,
+      };
+      waits.add(waiter);
+    });
+  }
+
+  async resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void> {
+    await Promise.all(resolutions.map((resolution) => this.#resolve(group, resolution)));
+  }
+
+  /** Even a resolve without a part goes through the log, because this replica may not have applied the prepare yet. */
+  #resolve(group: GroupId, { attempt, index, commits }: Resolution): Promise<void> {
+    const { waits, writes, tableOf } = this.#deps.store;
+    const name = nameOf(attempt);
+    const pending = commits ? undefined : this.#pending.get(`${group} ${name}`);
+    if (pending !== undefined) pending.isAborted = true;
+    const part = tableOf(group)?.parts.get(name);
+    return new Promise((resolve, reject) => {
+      let isSettled = false;
+      const settled = (error: NodeError | undefined): void => {
+        isSettled = true;
+        if (part !== undefined) waits.setReleasing(group, part, false);
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const step = { kind: 'resolve', attempt, index, commits } as const;
+      writes.commitTime(group, 0, Number.POSITIVE_INFINITY, settled, { step, part });
+      if (part !== undefined && !isSettled) waits.setReleasing(group, part, true);
+    });
+  }
+
+  /** Asks the homes about the group's old locks, and resolves those that are decided. To be called periodically. */
+  inquire(group: GroupId): void {
+    const { store } = this.#deps;
+    const nowMs = store.reads.groupNowMs(group);
+    const byHome = new Map<GroupId, PreparedPart[]>();
+    for (const part of store.tableOf(group)!.parts.values()) {
+      const isDue = nowMs - part.timeMs >= INQUIRE_AFTER_MS || this.#isOutdated(part.attempt);
+      if (!isDue || this.#inquired.has(part)) continue;
+      this.#inquired.add(part);
+      const { home } = part.attempt;
+      if (!byHome.has(home)) byHome.set(home, []);
+      byHome.get(home)!.push(part);
+    }
+    for (const [home, parts] of byHome) void this.#inquire(group, home, parts);
+  }
+
+  async #inquire(group: GroupId, home: GroupId, parts: readonly PreparedPart[]): Promise<void> {
+    const { homes, clock } = this.#deps;
+    const inquiries = parts.map(({ attempt, index }): Inquiry => ({ attempt, group, index }));
+    try {
+      const { decisions, term } = await homes.inquire(home, inquiries);
+      this.#noteTerm(home, term);
+      const resolutions = inquiries.flatMap(({ attempt, index }, at) =>
+        decisions[at] === 'running' ? [] : { attempt, index, commits: decisions[at] === 'commit' },
+      );
+      await this.resolve(group, resolutions);
+    } catch {
+      // A later round asks again, and the age of the locks shows a lasting failure.
+    }
+    await sleepUnref(clock, INQUIRE_AGAIN_MS);
+    for (const part of parts) this.#inquired.delete(part);
+  }
+
+  #noteTerm(home: GroupId, term: number): void {
+    if (term > (this.#homeTerms.get(home) ?? 0)) this.#homeTerms.set(home, term);
+  }
+
+  /** Whether the attempt's coordinator is gone. Its waiting prepares would otherwise lock a key one after the other. */
+  #isOutdated({ home, term }: AttemptId): boolean {
+    return term < (this.#homeTerms.get(home) ?? 0) || term < (this.#deps.leaderOf(home)?.term ?? 0);
+  }
+}

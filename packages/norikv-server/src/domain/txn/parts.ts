@@ -1,0 +1,93 @@
+// Splits a transaction by Raft group, and merges the results of the parts. Replicas must merge alike, so a change to
+// those rules needs a new entry format (docs/formats/log-entry.md).
+import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../cluster/groups.js';
+import type { Txn, TxnCheck, TxnError, TxnFailure, TxnSuccess, TxnVerdict, TxnWrite } from '../kv/txn.js';
+import type { PartResult, TxnLayout } from './step.js';
+
+export interface TxnPart {
+  readonly group: GroupId;
+  readonly txn: Txn;
+}
+
+export interface SplitTxn {
+  /** By ascending group. The last one is the home. */
+  readonly parts: readonly TxnPart[];
+  readonly layout: TxnLayout;
+}
+
+type Rejection = TxnFailure | TxnError;
+
+/** The order of evaluation. */
+const PHASES = ['checks', 'writes', 'reads'] as const;
+
+export const splitTxn = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Array) => GroupId): SplitTxn => {
+  const ofChecks = checks.map(({ key }) => groupOf(key));
+  const ofReads = reads.map((key) => groupOf(key));
+  const ofWrites = writes.map(({ key }) => groupOf(key));
+  const groups = [...new Set([...ofChecks, ...ofReads, ...ofWrites])].sort((a, b) => a - b);
+  const partOf = (group: GroupId): number => groups.indexOf(group);
+  const layout = { checks: ofChecks.map(partOf), reads: ofReads.map(partOf), writes: ofWrites.map(partOf) };
+  const parts = groups.map((group) => ({
+    group,
+    txn: { checks: [] as TxnCheck[], reads: [] as Uint8Array[], writes: [] as TxnWrite[] },
+  }));
+  for (let i = 0; i < checks.length; i++) parts[layout.checks[i]!]!.txn.checks.push(checks[i]!);
+  for (let i = 0; i < reads.length; i++) parts[layout.reads[i]!]!.txn.reads.push(reads[i]!);
+  for (let i = 0; i < writes.length; i++) parts[layout.writes[i]!]!.txn.writes.push(writes[i]!);
+  return { parts, layout };
+};
+
+const phaseOf = ({ reason }: Rejection): number => (reason === 'check' ? 0 : reason === 'reads_too_large' ? 2 : 1);
+
+/** The rejection that an evaluation of the whole transaction would have met first, with its position there. */
+const firstRejection = (layout: TxnLayout, results: readonly PartResult[]): Rejection | undefined => {
+  let first: Rejection | undefined;
+  for (let part = 0; part < results.length; part++) {
+    const { verdict } = results[part]!;
+    if (verdict.ok) continue;
+    const phase = phaseOf(verdict);
+    let index = -1;
+    for (let left = verdict.index; left >= 0; left--) index = layout[PHASES[phase]!].indexOf(part, index + 1);
+    const isFirst = first === undefined || phase < phaseOf(first) || (phase === phaseOf(first) && index < first.index);
+    if (isFirst) first = { ...verdict, index };
+  }
+  return first;
+};
+
+/** Takes each item from the list of its part. */
+const interleave = <T>(parts: readonly number[], lists: readonly (readonly T[])[]): T[] => {
+  const taken = new Array<number>(lists.length).fill(0);
+  return parts.map((part) => lists[part]![taken[part]!++]!);
+};
+
+const tooLarge = (reason: TxnError['reason']): TxnError => ({ ok: false, reason, index: 0, current: undefined });
+
+/** The size of the values that a verdict returns. */
+export const readBytesOf = (verdict: TxnVerdict): number =>
+  verdict.ok ? verdict.reads.reduce((bytes, read) => bytes + (read?.value.length ?? 0), 0) : 0;
+
+/**
+ * Replaces each result whose values take the total beyond the limit, so that a decision has a bounded size. The
+ * transaction cannot succeed then.
+ */
+export const withinReadLimit = <Result extends PartResult>(layout: TxnLayout, results: readonly Result[]): Result[] => {
+  let leftBytes = layout.writes.length === 0 ? LIMITS.txnReadBytesMax : LIMITS.txnStoredReadBytesMax;
+  return results.map((result) => {
+    const bytes = readBytesOf(result.verdict);
+    leftBytes -= bytes;
+    return bytes > 0 && leftBytes < 0 ? { ...result, verdict: tooLarge('reads_too_large') } : result;
+  });
+};
+
+/** The verdict of the whole transaction. @param results one for each part */
+export const mergeResults = (layout: TxnLayout, results: readonly PartResult[]): TxnVerdict => {
+  const rejection = firstRejection(layout, layout.reads.length === 0 ? results : withinReadLimit(layout, results));
+  if (rejection !== undefined && rejection.reason !== 'reads_too_large') return rejection;
+  const bytes = results.reduce((sum, result) => sum + result.bytes, 0);
+  if (bytes > LIMITS.requestBytesMax) return tooLarge('touches_too_large');
+  if (rejection !== undefined) return rejection;
+  const reads = results.map(({ verdict }) => (verdict as TxnSuccess).reads);
+  const writes = results.map(({ verdict }) => (verdict as TxnSuccess).writes);
+  return { ok: true, reads: interleave(layout.reads, reads), writes: interleave(layout.writes, writes) };
+};

@@ -1,0 +1,143 @@
+// The log commands of a transaction over several Raft groups, and their encoding (docs/formats/log-entry.md).
+import { asGroupId, type GroupId } from '../cluster/groups.js';
+import type { ByteReader } from '../codec/byte-reader.js';
+import type { ByteWriter } from '../codec/byte-writer.js';
+import type { TxnVerdict } from '../kv/txn.js';
+import { decodeList, decodeTag, decodeVerdict, encodeList, encodeVerdict } from '../kv/txn-codec.js';
+import type { Version } from '../kv/version.js';
+
+/** One try to commit a transaction. Only the leader of `home` in `term` can decide it. */
+export interface AttemptId {
+  readonly home: GroupId;
+  readonly term: number;
+  readonly counter: number;
+}
+
+/** The log entry in which a participant has prepared its part. */
+export interface PreparePosition extends Version {
+  readonly group: GroupId;
+}
+
+/** The evaluation of one group's part. */
+export interface PartResult {
+  readonly verdict: TxnVerdict;
+  /** The part's keys and values, with the values that it touches. */
+  readonly bytes: number;
+}
+
+export interface Vote extends PreparePosition, PartResult {}
+
+/** The part that has each check, read and write of a transaction. Parts are numbered by ascending group. */
+export interface TxnLayout {
+  readonly checks: readonly number[];
+  readonly reads: readonly number[];
+  readonly writes: readonly number[];
+}
+
+/** Evaluates the command's transaction and locks its keys. */
+export interface PrepareStep {
+  readonly kind: 'prepare';
+  readonly attempt: AttemptId;
+}
+
+/** The commit point. The command's transaction is the home's part, which is the last one. */
+export interface DecideStep {
+  readonly kind: 'decide';
+  readonly attempt: AttemptId;
+  readonly layout: TxnLayout;
+  readonly votes: readonly Vote[];
+}
+
+/** Applies or discards a prepared part, and unlocks its keys. */
+export interface ResolveStep {
+  readonly kind: 'resolve';
+  readonly attempt: AttemptId;
+  /** The index of the prepare's entry. 0, only in an abort: any prepare of the attempt. */
+  readonly index: number;
+  readonly commits: boolean;
+}
+
+/** Deletes commit records whose participants have all resolved. */
+export interface ForgetStep {
+  readonly kind: 'forget';
+  readonly attempts: readonly AttemptId[];
+}
+
+export type TxnStep = PrepareStep | DecideStep | ResolveStep | ForgetStep;
+
+/** The positions are stored, so only append. */
+const KINDS = ['prepare', 'decide', 'resolve', 'forget'] as const;
+
+/** Lets an attempt index a map. */
+export const nameOf = ({ home, term, counter }: AttemptId): string => `${home}.${term}.${counter}`;
+
+/** Whether the command of a step has a transaction. */
+export const hasPart = ({ kind }: TxnStep): boolean => kind === 'prepare' || kind === 'decide';
+
+export const encodeAttempt = ({ home, term, counter }: AttemptId, to: ByteWriter): void => {
+  to.varint(home);
+  to.varint(term);
+  to.varint(counter);
+};
+
+export const decodeAttempt = (from: ByteReader): AttemptId => ({
+  home: asGroupId(from.varint()),
+  term: from.varint(),
+  counter: from.varint(),
+});
+
+export const encodePosition = ({ group, term, index }: PreparePosition, to: ByteWriter): void => {
+  to.varint(group);
+  to.varint(term);
+  to.varint(index);
+};
+
+export const decodePosition = (from: ByteReader): PreparePosition => ({
+  group: asGroupId(from.varint()),
+  term: from.varint(),
+  index: from.varint(),
+});
+
+const encodeVote = (vote: Vote, to: ByteWriter): void => {
+  encodePosition(vote, to);
+  to.varint(vote.bytes);
+  encodeVerdict(vote.verdict, to);
+};
+
+const decodeVote = (from: ByteReader): Vote => {
+  const { group, term, index } = decodePosition(from);
+  return { group, term, index, bytes: from.varint(), verdict: decodeVerdict(from) };
+};
+
+const encodeNumber = (value: number, to: ByteWriter): void => to.varint(value);
+const decodeNumber = (from: ByteReader): number => from.varint();
+
+export const encodeStep = (step: TxnStep, to: ByteWriter): void => {
+  to.u8(KINDS.indexOf(step.kind));
+  if (step.kind === 'forget') {
+    encodeList(step.attempts, to, encodeAttempt);
+    return;
+  }
+  encodeAttempt(step.attempt, to);
+  if (step.kind === 'resolve') {
+    to.varint(step.index);
+    to.u8(step.commits ? 1 : 0);
+  } else if (step.kind === 'decide') {
+    const { checks, reads, writes } = step.layout;
+    for (const parts of [checks, reads, writes]) encodeList(parts, to, encodeNumber);
+    encodeList(step.votes, to, encodeVote);
+  }
+};
+
+/** @throws RangeError if the bytes are not what {@link encodeStep} writes */
+export const decodeStep = (from: ByteReader): TxnStep => {
+  const kind = KINDS[decodeTag(from, KINDS.length - 1, 'kind of a step')]!;
+  if (kind === 'forget') return { kind, attempts: decodeList(from, decodeAttempt) };
+  const attempt = decodeAttempt(from);
+  if (kind === 'prepare') return { kind, attempt };
+  if (kind === 'resolve') return { kind, attempt, index: from.varint(), commits: decodeTag(from, 1, 'decision') === 1 };
+  const checks = decodeList(from, decodeNumber);
+  const reads = decodeList(from, decodeNumber);
+  const writes = decodeList(from, decodeNumber);
+  return { kind, attempt, layout: { checks, reads, writes }, votes: decodeList(from, decodeVote) };
+};

@@ -1,0 +1,48 @@
+// The calls between the leaders that take part in a transaction over several Raft groups (docs/rules.md, 18).
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { Txn } from '../domain/kv/txn.js';
+import type { AttemptId, ResolveStep, Vote } from '../domain/txn/step.js';
+
+export interface PrepareRequest {
+  readonly group: GroupId;
+  readonly attempt: AttemptId;
+  /** The group's part. */
+  readonly txn: Txn;
+  /** Whether to wait for locked keys instead of responding `busy`. */
+  readonly mayWait: boolean;
+  readonly timeoutMs: number;
+}
+
+export type Resolution = Omit<ResolveStep, 'kind'>;
+
+/** Asks about the part that `group` has prepared at `index`. */
+export interface Inquiry {
+  readonly attempt: AttemptId;
+  readonly group: GroupId;
+  readonly index: number;
+}
+
+export type Decision = 'running' | 'commit' | 'abort';
+
+export interface Decisions {
+  /** One for each inquiry. */
+  readonly decisions: readonly Decision[];
+  /** The home's term. No attempt of an earlier one can commit any more. */
+  readonly term: number;
+}
+
+/** What one node serves. Each call throws a `NodeError`, which is `NOT_LEADER` if another node leads the group. */
+export interface TxnCalls {
+  /** After an error, the part may be prepared or may still become so. */
+  prepare(request: PrepareRequest): Promise<Vote | 'busy'>;
+  /** Returns once the resolves are applied. */
+  resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void>;
+  inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions>;
+}
+
+/** A key lock in `group` that waits for the decision of `home`. */
+export interface OldestLock {
+  readonly group: GroupId;
+  readonly home: GroupId;
+  readonly ageMs: number;
+}

@@ -2,12 +2,13 @@
 // neither on the effect records nor on the code that derives changes from them.
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from 'nori-io';
-import { type EffectSink, GroupStateMachine } from '../../src/core/store/group-state-machine.js';
+import { type ApplyResult, type EffectSink, GroupStateMachine } from '../../src/core/store/group-state-machine.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import type { Command } from '../../src/domain/kv/command.js';
+import { nameOf, type TxnStep } from '../../src/domain/txn/step.js';
 import type { EntryPosition } from '../../src/ports/replicated-log.js';
 import type { ApplyStorage } from '../../src/ports/storage.js';
-import { fold, GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
+import { fold, GroupModel, type ObservedEntry, type ObservedPart, type TextChange } from './group-model.js';
 import { type Cell, textOf } from './txn-requests.js';
 
 interface AppliedEntry {
@@ -25,7 +26,9 @@ interface AppliedGroup {
 
 export interface AppliedLogObserver {
   /** The first replica has applied an entry. @throws Error for a violation */
-  onEntry(entry: ObservedEntry, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void;
+  onEntry(entry: ObservedEntry, changes: readonly TextChange[], model: GroupModel): void;
+  /** The same for each of its requests. */
+  onRequest(group: GroupId, step: TxnStep | undefined, result: ApplyResult): void;
   onViolation(error: unknown): void;
 }
 
@@ -51,7 +54,9 @@ GroupStateMachine.prototype.apply = function (...args) {
   };
   const results = apply.call(this, entry, entryTimeMs, format, commands, tap(storage, entry, staged), sink, ...rest);
   const { group, index } = entry;
-  recording.add(group, { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) });
+  const observed = { index, format, timeMs: this.timeMs, staged, reported, ...keysOf(commands) };
+  recording.addRequests(entry, commands, results);
+  recording.add(group, { ...observed, ...stepsOf(entry, commands, results) });
   return results;
 };
 
@@ -65,14 +70,37 @@ const keysOf = (commands: readonly Command[]): Pick<ObservedEntry, 'named' | 'de
   };
 };
 
+const verdictOf = (result: ApplyResult) =>
+  typeof result === 'object' && 'verdict' in result ? result.verdict : undefined;
+
+const stepsOf = (
+  { term, index }: EntryPosition,
+  commands: readonly Command[],
+  results: readonly ApplyResult[],
+): Pick<ObservedEntry, 'prepared' | 'resolves'> => ({
+  prepared: commands.flatMap((command, at): ObservedPart | [] => {
+    const verdict = verdictOf(results[at]!);
+    if (command.step?.kind !== 'prepare' || verdict === undefined) return [];
+    const writes = verdict.ok ? command.txn!.writes : [];
+    return {
+      attempt: nameOf(command.step.attempt),
+      version: { term, index },
+      keys: keysOf([command]).named,
+      writes: new Map(writes.map(({ key, kind }) => [textOf(key), kind === 'increment' ? 'put' : kind])),
+    };
+  }),
+  resolves: commands.flatMap(({ step }) =>
+    step?.kind === 'resolve' ? { ...step, attempt: nameOf(step.attempt) } : [],
+  ),
+});
+
 const tap = (storage: ApplyStorage, entry: EntryPosition, staged: TextChange[]): ApplyStorage => ({
   get: (...args) => storage.get(...args),
   commit: () => storage.commit(),
   stagePut: (group, key, value, term, index, expiresAtMs) => {
-    // Only a touch stores a version other than that of its entry.
+    // A touch stores a version other than that of its entry. So does a resolve, which the model tells apart.
     const kind = index === entry.index && term === entry.term ? 'put' : 'touch';
-    const text = kind === 'put' ? textOf(value) : '';
-    staged.push({ kind, key: textOf(key), value: text, version: { term, index }, expiresAtMs });
+    staged.push({ kind, key: textOf(key), value: textOf(value), version: { term, index }, expiresAtMs });
     storage.stagePut(group, key, value, term, index, expiresAtMs);
   },
   stageDelete: (group, key) => {
@@ -87,6 +115,10 @@ export class AppliedLog {
   readonly #observer: AppliedLogObserver;
   readonly #clock: Clock;
   readonly #groups = new Map<GroupId, AppliedGroup>();
+  /** The entry of each attempt's decision. */
+  readonly #decisions = new Map<string, EntryPosition>();
+  /** The parts that have committed, with the index of their resolve. */
+  readonly #commits: { attempt: string; group: GroupId; index: number; changes: readonly TextChange[] }[] = [];
 
   constructor(observer: AppliedLogObserver, clock: Clock) {
     this.#observer = observer;
@@ -98,6 +130,24 @@ export class AppliedLog {
     return this.#groups.get(group)!;
   }
 
+  /** Call it before {@link AppliedLog.add}. */
+  addRequests(entry: EntryPosition, commands: readonly Command[], results: readonly ApplyResult[]): void {
+    if (this.#group(entry.group).entries.has(entry.index)) return;
+    for (const [at, { step }] of commands.entries()) {
+      if (step?.kind === 'decide' && verdictOf(results[at]!)?.ok) this.#decisions.set(nameOf(step.attempt), entry);
+      this.#observer.onRequest(entry.group, step, results[at]!);
+    }
+  }
+
+  /** The writes that were decided at a cut, and that their participants have applied only after it. */
+  unresolvedAt(positions: ReadonlyMap<GroupId, { readonly index: number }>): TextChange[] {
+    const isInCut = ({ group, index }: { group: GroupId; index: number }): boolean =>
+      index <= (positions.get(group)?.index ?? 0);
+    return this.#commits.flatMap((commit) =>
+      !isInCut(commit) && isInCut(this.#decisions.get(commit.attempt)!) ? commit.changes : [],
+    );
+  }
+
   add(group: GroupId, entry: ObservedEntry): void {
     const { entries, model } = this.#group(group);
     const { index, staged, reported } = entry;
@@ -106,7 +156,11 @@ export class AppliedLog {
       if (known === undefined) {
         const changes = model.apply(entry);
         entries.set(index, { staged, changes, atMs: this.#clock.monotonic() });
-        this.#observer.onEntry(entry, changes, model.state);
+        for (const [{ attempt, writes }, commits] of model.resolved) {
+          if (commits)
+            this.#commits.push({ attempt, group, index, changes: changes.filter(({ key }) => writes.has(key)) });
+        }
+        this.#observer.onEntry(entry, changes, model);
       } else if (!isDeepStrictEqual(known, staged)) {
         const both = `${JSON.stringify(known)} and ${JSON.stringify(staged)}`;
         throw new Error(`Replicas apply entry ${index} of group ${group} as ${both}`);
@@ -127,6 +181,15 @@ export class AppliedLog {
   changes(group: GroupId, after: number, upTo: number): (readonly TextChange[])[] {
     const { entries } = this.#group(group);
     return Array.from({ length: upTo - after }, (_, i) => entries.get(after + 1 + i)?.changes ?? []);
+  }
+
+  /** The changes of an entry, and those of the parts that it has prepared. */
+  changesOfVersion(group: GroupId, index: number): TextChange[] {
+    const resolved = this.#commits.flatMap((commit) => (commit.group === group ? commit.changes : []));
+    return [
+      ...this.changes(group, index - 1, index).flat(),
+      ...resolved.filter(({ version }) => version.index === index),
+    ];
   }
 
   /** The group's keys after an entry, including the expired ones that have had no event. */

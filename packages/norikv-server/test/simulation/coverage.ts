@@ -59,6 +59,18 @@ const REQUIRED = {
   txnLocks: { common: ['lock acquired', 'lock order checked'], rare: ['lock lost', 'lock not acquired'] },
   txnBackups: { common: ['restored total checked'], rare: ['expired after a restore'] },
   txnRecovery: { common: ['restored total checked'], rare: [] },
+  crossMixed: {
+    common: ['part committed', 'part aborted', 'contention checked', 'change checked'],
+    rare: ['request met a lock', 'expired while locked', 'scan in a history'],
+  },
+  crossSteps: {
+    common: ['part committed'],
+    rare: [
+      ...(['interrupted after a prepare', 'interrupted after a decide', 'interrupted after a resolve'] as const),
+      ...(['interrupted after a forget', 'decision void'] as const),
+    ],
+  },
+  crossBackups: { common: ['restored total checked'], rare: ['part committed by a restore'] },
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];

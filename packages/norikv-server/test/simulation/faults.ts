@@ -4,6 +4,7 @@ import { cutsAtDeposedLeader, linksStutter } from './backups.js';
 import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
+import { CROSS_GROUP_FAULTS } from './cross-group.js';
 import { keyFilesDamaged, keyFilesTorn } from './key-files.js';
 import { consumerStalled, sweepsLate } from './lagging-watches.js';
 import { writesOvertaken } from './overtaken-writes.js';
@@ -394,6 +395,7 @@ export const FAULTS = {
   ...WIPE_FAULTS,
   zoneLost,
   ...WORKER_FAULTS,
+  ...CROSS_GROUP_FAULTS,
 } satisfies Record<string, Fault>;
 
 export type FaultName = keyof typeof FAULTS;

@@ -11,6 +11,22 @@ export interface TextChange extends Cell {
   readonly key: string;
 }
 
+/** A part of a transaction over several groups that an entry has prepared. */
+export interface ObservedPart {
+  readonly attempt: string;
+  readonly version: Cell['version'];
+  readonly keys: ReadonlySet<string>;
+  /** The kind of each key's write. Empty if the part was rejected. */
+  readonly writes: ReadonlyMap<string, TextChange['kind']>;
+}
+
+export interface ObservedResolve {
+  readonly attempt: string;
+  /** Of the prepare; 0: any. */
+  readonly index: number;
+  readonly commits: boolean;
+}
+
 /** An entry as a state machine has applied it. */
 export interface ObservedEntry {
   readonly index: number;
@@ -23,6 +39,8 @@ export interface ObservedEntry {
   readonly named: ReadonlySet<string>;
   readonly deleted: ReadonlySet<string>;
   readonly swept: readonly string[];
+  readonly prepared: readonly ObservedPart[];
+  readonly resolves: readonly ObservedResolve[];
   /** The keys that the replica has recorded as expired. The model does not use them. */
   readonly reported: readonly string[];
 }
@@ -41,25 +59,59 @@ export class GroupModel {
   /** After the last entry. Values that expired before the activation stay. */
   readonly state = new Map<string, Cell>();
   activation: Pick<ObservedEntry, 'index' | 'timeMs'> | undefined;
+  /** The prepared parts, by attempt. */
+  readonly parts = new Map<string, ObservedPart>();
+  /** The parts that the last entry has resolved, and whether each has committed. */
+  resolved: ReadonlyMap<ObservedPart, boolean> = new Map();
   #timeMs = 0;
 
   /**
    * Returns the entry's changes: first its expiries, sorted by key, then its writes.
    * @throws Error if it removes a live value unasked
    */
-  apply({ index, format, timeMs, staged, named, deleted, swept }: ObservedEntry): TextChange[] {
+  apply({ index, format, timeMs, staged, named, deleted, swept, prepared, resolves }: ObservedEntry): TextChange[] {
     this.#timeMs = timeMs;
     if (format >= EXPIRY_FORMAT) this.activation ??= { index, timeMs };
     const last = staged.filter(({ key }, at) => staged.findLastIndex((later) => later.key === key) === at);
-    const expiries = [...new Set([...named, ...swept])].flatMap((key): TextChange[] =>
+    const locked = new Set([...this.parts.values()].flatMap(({ keys }) => [...keys]));
+    const committed = this.#resolve(resolves);
+    // A lock postpones the expiry until the resolve, and a committed write replaces the value in time.
+    const unlocked = [...this.resolved.keys()].flatMap(({ keys }) => [...keys].filter((key) => !committed.has(key)));
+    const examined = [...[...named, ...swept].filter((key) => !locked.has(key)), ...unlocked];
+    for (const part of prepared) {
+      const writes = [...part.writes].filter(([key, kind]) => kind !== 'delete' || this.isLive(this.state.get(key)));
+      this.parts.set(part.attempt, { ...part, writes: new Map(writes) });
+    }
+    const expiries = [...new Set(examined)].flatMap((key): TextChange[] =>
       this.#isPending(key) ? [{ kind: 'expire', key, ...this.state.get(key)!, value: '' }] : [],
     );
-    const writes = last.filter(({ kind, key }) => kind !== 'delete' || this.isLive(this.state.get(key)));
-    const early = writes.find(({ kind, key }) => kind === 'delete' && !deleted.has(key));
+    const writes = last.flatMap((change): TextChange | [] => {
+      const { kind: stagedKind, key, value } = change;
+      const part = committed.get(key);
+      if (part === undefined && stagedKind === 'delete' && !this.isLive(this.state.get(key))) return [];
+      const kind = part?.writes.get(key) ?? stagedKind;
+      const version = part === undefined || kind !== 'delete' ? change.version : part.version;
+      return { ...change, kind, version, value: kind === 'put' ? value : '' };
+    });
+    const early = writes.find(({ kind, key }) => kind === 'delete' && !deleted.has(key) && !committed.has(key));
     if (early !== undefined) throw new Error(`Entry ${index} removes ${early.key}, which has not expired`);
     const changes = [...expiries.sort(byKey), ...writes];
     for (const change of changes) fold(this.state, change);
     return changes;
+  }
+
+  /** Returns the part that writes each key. */
+  #resolve(resolves: readonly ObservedResolve[]): Map<string, ObservedPart> {
+    const resolved = new Map<ObservedPart, boolean>();
+    for (const { attempt, index, commits } of resolves) {
+      const part = this.parts.get(attempt);
+      if (part === undefined || (index !== 0 && index !== part.version.index)) continue;
+      this.parts.delete(attempt);
+      resolved.set(part, commits);
+    }
+    this.resolved = resolved;
+    const committed = [...resolved.keys()].filter((part) => resolved.get(part));
+    return new Map(committed.flatMap((part) => [...part.writes.keys()].map((key) => [key, part] as const)));
   }
 
   /** By the group's time now. */

@@ -10,6 +10,8 @@ import { type Cell, TXN_PREFIX, versionText } from './txn-requests.js';
 const KEY = `${TXN_PREFIX}{lock}`;
 /** Holders write their tokens here, with the lock's check. */
 const FENCED_KEY = `${KEY} fenced`;
+/** The same in another group. */
+const REMOTE_KEY = `${TXN_PREFIX}fenced`;
 const TTL_MS = 2000;
 /** After healing, every waiter has had its turn within this time. */
 const PROGRESS_MS = 60_000;
@@ -28,6 +30,8 @@ export class Locks {
   /** Who has claimed each token, according to the applied log. */
   readonly #owners = new Map<number, string>();
   #calls = 0;
+  /** The index of the token that {@link REMOTE_KEY} has. */
+  #fencedIndex = 0;
 
   constructor(sim: Simulation) {
     this.#sim = sim;
@@ -46,7 +50,8 @@ export class Locks {
     const lock = await (timeoutMs === undefined ? this.#inTime(acquiring) : acquiring.catch(this.#tolerate));
     if (lock === undefined) return sim.count('lock not acquired');
     await sim.pause(rng.chance(0.1) ? rng.range(300, TTL_MS) : rng.range(0, 50));
-    const writes = [{ kind: 'put', key: FENCED_KEY, value: versionText(lock.token) }] as const;
+    const fenced = sim.profile.spansGroups ? REMOTE_KEY : FENCED_KEY;
+    const writes = [{ kind: 'put', key: fenced, value: versionText(lock.token) }] as const;
     await caller.send({ kind: 'txn', key: KEY, txn: { checks: [{ key: KEY, is: lock.token }], writes } });
     if (lock.signal.aborted) sim.count('lock lost');
     await lock.release().catch(this.#tolerate);
@@ -94,6 +99,12 @@ export class Locks {
       const token = state.get(KEY)?.version;
       if (key === FENCED_KEY && value !== (token && versionText(token))) {
         throw new Error(`A write with the token ${value} is applied without that lock`);
+      }
+      if (key === REMOTE_KEY) {
+        const index = Number(value.split('.')[1]);
+        if (index < this.#fencedIndex)
+          throw new Error(`A write with the token ${value} follows one with a later token`);
+        this.#fencedIndex = index;
       }
       if (key !== KEY) continue;
       this.#owners.set(version.index, value);

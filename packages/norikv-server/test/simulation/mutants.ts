@@ -1,4 +1,5 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
+import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SCAN_MUTANTS } from './scan-mutants.js';
@@ -331,4 +332,5 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...WORKER_MUTANTS,
+  ...CROSS_GROUP_MUTANTS,
 ];

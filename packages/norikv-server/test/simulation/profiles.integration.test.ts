@@ -1,4 +1,4 @@
-// One seed of the main profiles that seeds.test.ts leaves out. The long form runs both rotations of profiles in full.
+// One seed of the main profiles that seeds.test.ts leaves out. The long form runs all rotations of profiles in full.
 import { availableParallelism } from 'node:os';
 import { IS_LONG } from 'nori-testkit';
 import { FIRST_TXN_SEED, firstSeedOf, PROFILES, type ProfileName, QUICK_PROFILES, seedsOf } from './profiles.js';
@@ -10,10 +10,14 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['backupsPerShard', 'backupsOfOneGroup', 'backupsAndMoves'] as const),
   ...(['txnPerShard', 'txnShortHistory', 'txnClocks', 'txnMoves', 'txnCorruption', 'txnWipes'] as const),
   ...(['txnBackups', 'txnRecovery', 'txnBrokenLink', 'txnLag', 'txnLocksUpgrade', 'txnLeaders'] as const),
+  ...(['crossRetries', 'crossPerShard', 'crossShortHistory', 'crossWorkers', 'crossCorruption'] as const),
+  ...(['crossOneGroup', 'crossClocks', 'crossMoves', 'crossUpgrade', 'crossWipes', 'crossRecovery'] as const),
+  ...(['crossLocks', 'crossBackups'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
-const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 16)] : [];
+const crossGroup = seedsOf(undefined, firstSeedOf('crossMixed'), 16);
+const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 16), ...crossGroup] : [];
 /** Three seeds in a row have all placements. */
 const placements = (IS_LONG ? ['leaders', 'txnLeaders'] : ['leaders']).flatMap((name) =>
   seedsOf([name], 1, IS_LONG ? 3 : 2),

@@ -62,6 +62,8 @@ export interface Profile {
   readonly hasWorkers?: boolean;
   /** Allows the jobs of transactions.ts, and applies its oracles. */
   readonly hasTransactions?: boolean;
+  /** The keys of those jobs are in several shards, and the checks of cross-group.ts apply. */
+  readonly spansGroups?: boolean;
   /** The nodes start as a release without transactions or expiry events, and are upgraded during the faults. */
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
@@ -161,7 +163,7 @@ const LOCKS = {
   callers: { write: ['forwarded'], lock: ['sdk', 'sdk', 'sdk', 'sdk', 'forwarded'] },
 } satisfies Profile;
 
-export const PROFILES = {
+const BASIC = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
   groupPerShard: { groups: SHARD_COUNT, faults: [MIXED, MIXED], callers: EVERYTHING },
   fiveNodes: { nodes: [5], faults: [MIXED, MIXED], callers: { ...EVERYTHING, write: FEW, scan: ['forwarded'] } },
@@ -396,6 +398,34 @@ export const PROFILES = {
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
 } satisfies Record<string, Profile>;
 
+/** A profile of transactions, with keys in several groups and with further sequences of faults. */
+const across = (profile: Profile, ...faults: readonly (readonly FaultName[])[]): Profile => ({
+  ...profile,
+  faults: [...profile.faults, ...faults],
+  spansGroups: true,
+});
+
+const CROSS_GROUP = {
+  crossMixed: across(BASIC.txnMixed),
+  crossSteps: across({ ...TXNS, groups: 8, faults: [] }, ['stepInterrupted'], ['decisionsDelayed']),
+  crossWaits: across({ ...TXNS, groups: 8, faults: [], restMs: 50 }, ['stepsDelayed'], ['jitter', 'txnsContended']),
+  crossRetries: across(BASIC.txnRetries),
+  crossBackups: across(BASIC.txnBackups, ['stepsDelayed']),
+  crossPerShard: across(BASIC.txnPerShard),
+  crossShortHistory: across(BASIC.txnShortHistory, ['stepInterrupted']),
+  crossWorkers: across({ ...BASIC.workers, callers: TXN_CALLERS, hasTransactions: true }),
+  crossCorruption: across(BASIC.txnCorruption),
+  crossOneGroup: across({ ...TXNS, groups: 1 }),
+  crossClocks: across(BASIC.txnClocks),
+  crossMoves: across(BASIC.txnMoves),
+  crossUpgrade: across(BASIC.txnUpgrade),
+  crossWipes: across(BASIC.txnWipes),
+  crossRecovery: across(BASIC.txnRecovery),
+  crossLocks: across({ ...LOCKS, groups: 8 }),
+} satisfies Record<string, Profile>;
+
+export const PROFILES = { ...BASIC, ...CROSS_GROUP };
+
 export type ProfileName = keyof typeof PROFILES;
 
 const COMMON: readonly ProfileName[] = [
@@ -428,14 +458,16 @@ const TXN_ROTATION: readonly ProfileName[] = [
 
 /** The last seeds of each range select the profile of that rotation which varies the leaders' placement. */
 const LEADER_SEEDS = 10_000;
-/** In a range without transactions, so many seeds before those select `workers`. */
+/** So many seeds before those select `workers`, or in a range with transactions the profiles that span groups. */
 const WORKER_SEEDS = 10_000;
+const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
-  if (!hasTransactions && offset >= RANGE - LEADER_SEEDS - WORKER_SEEDS) return 'workers';
+  const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
+  if (late >= 0) return hasTransactions ? CROSS_ROTATION[late % CROSS_ROTATION.length]! : 'workers';
   return hasTransactions
     ? TXN_ROTATION[offset % TXN_ROTATION.length]!
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;
@@ -455,4 +487,4 @@ export const seedsOf = (profiles: readonly string[] | undefined, first: number, 
 export const firstSeedOf = (profile: ProfileName): number => seedsOf([profile], 1, 1)[0]!;
 
 /** The profiles of `npm test`. profiles.integration.test.ts runs the others. */
-export const QUICK_PROFILES: readonly ProfileName[] = ['mixed', 'failover', 'txnRetries'];
+export const QUICK_PROFILES: readonly ProfileName[] = ['mixed', 'failover', 'txnRetries', 'crossSteps'];

@@ -2,21 +2,27 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../src/backup/key-row.js';
+import type { ApplyResult } from '../../src/core/store/group-state-machine.js';
 import {
   AUTOMATIC_LEVEL_MAX,
+  CROSS_SHARD_LEVEL,
   EXPIRY_LEVEL,
   FEATURE_LEVEL,
   TRANSACTIONS_LEVEL,
 } from '../../src/domain/cluster/features.js';
+import type { GroupId } from '../../src/domain/cluster/groups.js';
+import { STEP_FORMAT } from '../../src/domain/kv/command.js';
+import type { TxnStep } from '../../src/domain/txn/step.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from './applied-log.js';
 import type { Expectation } from './backup-oracles.js';
 import type { Caller } from './caller.js';
+import { checkContention, checkSettled } from './cross-group.js';
 import { Expiries, isShortLived } from './expiries.js';
-import { EXPIRY_FORMAT, type ObservedEntry, type TextChange } from './group-model.js';
+import { EXPIRY_FORMAT, fold, type GroupModel, type ObservedEntry, type TextChange } from './group-model.js';
 import { Locks } from './locks.js';
 import type { Simulation } from './simulation.js';
 import { TxnHistories } from './txn-histories.js';
-import { COUNTERS, checkInvariants, ROSTERS, TxnInvariants } from './txn-invariants.js';
+import { COUNTERS, checkInvariants, SPREAD, TxnInvariants } from './txn-invariants.js';
 import { type Cell, TXN_PREFIX, textOf } from './txn-requests.js';
 import { plainWatch, type WatchRequest } from './watch-streams.js';
 import { Watcher } from './watcher.js';
@@ -47,6 +53,7 @@ export class Transactions implements AppliedLogObserver {
   readonly #rng: Rng;
   readonly #log: AppliedLog;
   readonly #watchers = new Map<Caller, Watcher>();
+  readonly #stepWaiters = new Map<(groups: readonly GroupId[]) => void, TxnStep['kind']>();
 
   constructor(sim: Simulation, rng: Rng) {
     this.#sim = sim;
@@ -61,7 +68,8 @@ export class Transactions implements AppliedLogObserver {
     // Locks need transactions.
     const isRecent = sim.profile.callers.lock !== undefined || rng.chance(0.5);
     const oldest = isRecent ? TRANSACTIONS_LEVEL : AUTOMATIC_LEVEL_MAX;
-    const newest = (isRecent ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL) - 1;
+    const lacked = sim.profile.spansGroups ? CROSS_SHARD_LEVEL : EXPIRY_LEVEL;
+    const newest = (isRecent ? lacked : TRANSACTIONS_LEVEL) - 1;
     for (const node of sim.nodes) node.featureLevel = rng.range(oldest, newest);
   }
 
@@ -114,9 +122,30 @@ export class Transactions implements AppliedLogObserver {
     return new Watcher(this.#sim, this.#log, { name, watch }, rng, { keys: [], prefixes: [''] }, wantsExpiries);
   }
 
-  onEntry(entry: ObservedEntry, changes: readonly TextChange[], state: ReadonlyMap<string, Cell>): void {
+  /** Resolves when a group has applied such a step, with that group and the transaction's home. */
+  nextStep(kind: TxnStep['kind']): Promise<readonly GroupId[]> {
+    return new Promise((resolve) => this.#stepWaiters.set(resolve, kind));
+  }
+
+  onRequest(group: GroupId, step: TxnStep | undefined, result: ApplyResult): void {
+    if (result === 'locked') this.#sim.count('request met a lock');
+    if (result === 'void') this.#sim.count('decision void');
+    for (const [resolve, kind] of this.#stepWaiters) {
+      if (step?.kind !== kind) continue;
+      this.#stepWaiters.delete(resolve);
+      // A fault must not run inside a node's apply.
+      this.#sim.clock.setTimer(0, () => resolve(step.kind === 'forget' ? [group] : [group, step.attempt.home]));
+    }
+  }
+
+  onEntry(entry: ObservedEntry, changes: readonly TextChange[], { state, resolved }: GroupModel): void {
     const { format } = entry;
-    const level = format >= EXPIRY_FORMAT ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
+    const olderLevel = format >= EXPIRY_FORMAT ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
+    const level = format >= STEP_FORMAT ? CROSS_SHARD_LEVEL : olderLevel;
+    for (const [{ keys }, commits] of resolved) {
+      this.#sim.count(commits ? 'part committed' : 'part aborted');
+      if (changes.some(({ kind, key }) => kind === 'expire' && keys.has(key))) this.#sim.count('expired while locked');
+    }
     const old = this.#sim.nodes.find((node) => (node.holdFeatureLevel || node.featureLevel) < level);
     if (format > 2 && old) throw new Error(`An entry of format ${format} exists while ${old.nodeId} is old or held`);
     if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
@@ -131,10 +160,14 @@ export class Transactions implements AppliedLogObserver {
   /** @param isHealed false if the cluster has lost its quorum. @throws Error that describes the first violation */
   async check(isHealed: boolean): Promise<void> {
     const watchers = [...this.#watchers.values()];
+    const { spansGroups } = this.#sim.profile;
     if (isHealed) {
+      if (spansGroups && this.#sim.profile.callers.transact) await checkContention(this.#sim, this.#rng);
+      if (spansGroups) await checkSettled(this.#sim);
       await this.expiries.drain();
       await this.#locks.checkOrder(this.#rng);
       await Promise.all([...watchers.map((watcher) => watcher.finish()), this.invariants.check()]);
+      if (spansGroups) await checkSettled(this.#sim);
     } else for (const watcher of watchers) watcher.close();
     this.histories.check();
     // A restored node has another log.
@@ -149,10 +182,16 @@ export class Transactions implements AppliedLogObserver {
       restored.set(textOf(key), { value: textOf(value), version: { term, index }, expiresAtMs });
     }
     checkInvariants(name, (key) => restored.get(key)?.value);
+    // A recovery has no cut, and may tear a transaction.
+    if (positions !== undefined) checkInvariants(name, (key) => restored.get(key)?.value, SPREAD);
     this.#sim.count('restored total checked');
     const applied = new Map(
       [...(positions ?? [])].flatMap(([group, { index }]) => [...this.#log.stateAt(group, index)]),
     );
+    for (const change of positions === undefined ? [] : this.#log.unresolvedAt(positions)) {
+      fold(applied, change);
+      this.#sim.count('part committed by a restore');
+    }
     for (const key of positions === undefined ? [] : new Set([...applied.keys(), ...restored.keys()])) {
       const cells = [restored.get(key), applied.get(key)];
       // A restore may omit a key that has expired.
@@ -170,7 +209,7 @@ export const txnsContended = async (sim: Simulation, rng: Rng): Promise<void> =>
   const caller = sim.writers.find(({ kind }) => kind === 'sdk');
   if (caller === undefined) return;
   sim.log(`${caller.name} sends a burst of transactions on the same keys`);
-  for (const doctors of ROSTERS) {
+  for (const doctors of invariants.keys.rosters) {
     sim.background(invariants.comeBack(caller, rng.fork(), doctors));
     sim.background(invariants.leave(caller, rng.fork(), doctors));
     sim.background(invariants.leave(caller, rng.fork(), doctors.toReversed()));

@@ -1,4 +1,4 @@
-// Short histories of transactions and plain operations on three keys, checked for strict serializability. The model
+// Short histories of transactions and plain operations on a few keys, checked for strict serializability. The model
 // holds all keys of a history together, and shares no code with the server.
 import { checkLinearizability, FAILED, type Operation, type Rng, type SequentialModel, UNKNOWN } from 'nori-testkit';
 import type { Caller } from './caller.js';
@@ -8,6 +8,9 @@ import { type TextCheck, type TextTxn, type TextWrite, TXN_PREFIX, versionText }
 
 const OPERATIONS_PER_HISTORY = 30;
 const KEY_NAMES = ['a', 'b', 'c'];
+/** In a profile that spans groups: two keys with the history's hash tag, and two without. */
+const spreadKeysOf = (tag: string): string[] => [`${tag}a`, `${tag}b`, `${untagged(tag)}c`, `${untagged(tag)}d`];
+const untagged = (tag: string): string => tag.replace(/[{}]/g, '.');
 /** Clocks truncate to whole milliseconds, and the callers round their times. */
 const ROUNDING_MS = 1.01;
 
@@ -68,6 +71,10 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
   }
   const changes = Object.fromEntries(writes.map(({ key }, at) => [key, slots[at] as Slot | undefined]));
   if (output === UNKNOWN) return { ...state, ...changes };
+  if (output.kind === 'page') {
+    const valueAt = (key: string) => output.entries.find((entry) => entry.key === key)?.value;
+    return reads.every((key) => state[key]?.value === valueAt(key)) ? state : undefined;
+  }
   if (output.kind === 'value') return observe(state, reads[0]!, output);
   if (output.kind === 'absent') return observe(state, reads[0]!, undefined);
   if (output.kind !== 'committed' && output.kind !== 'written') return undefined;
@@ -129,16 +136,47 @@ export class TxnHistories {
   async step(caller: Caller, rng: Rng): Promise<void> {
     const id = ++this.#count;
     const tag = `${TXN_PREFIX}{history ${Math.floor(id / OPERATIONS_PER_HISTORY)}}`;
-    const keys = rng.shuffle(KEY_NAMES).map((name) => tag + name);
+    const { spansGroups } = this.#sim.profile;
+    const keys = spansGroups ? rng.shuffle(spreadKeysOf(tag)) : rng.shuffle(KEY_NAMES).map((name) => tag + name);
+    if (spansGroups && caller.kind !== 'sdk' && rng.chance(0.2)) return this.#scan(caller, rng, tag, id, keys[0]!);
     const { request, txn } = rng.chance(0.6) ? this.#txn(rng, tag, keys) : this.#plain(rng, caller, keys);
+    const result = await this.#send(caller, { tag, id, request: request.kind, txn }, request);
+    if (!spansGroups || result.kind !== 'committed' || result.writes.length === 0) return;
+    // The participants may not have resolved yet.
+    const { key } = rng.pick(txn.writes!);
+    const roll = rng.int(100);
+    if (roll < 45 && caller.kind !== 'sdk') return this.#scan(caller, rng, tag, id, key);
+    const read = { reads: [key] };
+    const next: Request = roll < 80 ? { kind: 'get', key, consistency: 'lease' } : { kind: 'txn', key, txn: read };
+    await this.#send(caller, { tag, id, request: next.kind, txn: read }, next);
+  }
+
+  async #send(caller: Caller, input: Extract<Input, { txn: TextTxn }>, request: Request): Promise<Result> {
     const callAt = caller.nowMs();
     const result = await caller.send(request);
     const output = result.kind === 'unknown' ? UNKNOWN : result.kind === 'failed' ? FAILED : result;
-    const input = { tag, id, request: request.kind, txn };
     this.#operations.push({ process: caller.number, input, output, callAt, returnAt: caller.nowMs() });
     if (result.kind === 'value' || result.kind === 'written') this.#versions.set(request.key, result.version);
-    if (result.kind !== 'committed') return;
-    for (const [at, { version }] of result.writes.entries()) this.#versions.set(txn.writes![at]!.key, version);
+    if (result.kind !== 'committed') return result;
+    for (const [at, { version }] of result.writes.entries()) this.#versions.set(input.txn.writes![at]!.key, version);
+    return result;
+  }
+
+  /** A page of a hash tag is one read of its keys. Any other page is a separate read of each. */
+  async #scan(caller: Caller, rng: Rng, tag: string, id: number, covered: string): Promise<void> {
+    // Without its closing brace, a hash tag selects all groups.
+    const prefix = covered.startsWith(tag) ? rng.pick([tag, tag.slice(0, -1)]) : untagged(tag);
+    const keys = spreadKeysOf(tag).filter((key) => key.startsWith(prefix));
+    const consistency = rng.pick(['lease', 'linearizable'] as const);
+    const paging = { consistency, output: 'entries', reverse: rng.chance(0.5), limit: 200 } as const;
+    const callAt = caller.nowMs();
+    const output = await caller.send({ kind: 'scan', key: prefix, ...paging, token: new Uint8Array(0) });
+    if (output.kind !== 'page' || output.nextToken.length > 0) return;
+    this.#sim.count('scan in a history');
+    for (const reads of prefix === tag ? [keys] : keys.map((key) => [key])) {
+      const input = { tag, id, request: 'scan', txn: { reads } } as const;
+      this.#operations.push({ process: caller.number, input, output, callAt, returnAt: caller.nowMs() });
+    }
   }
 
   #txn(rng: Rng, tag: string, keys: readonly string[]): { request: Request; txn: TextTxn } {
@@ -167,7 +205,7 @@ export class TxnHistories {
     }
     if (kind === 'delete') return { request: { kind, key }, txn: { writes: [{ kind, key }] } };
     const put = this.#put(rng, key);
-    if (kind === 'batch' && caller.kind !== 'sdk') {
+    if (kind === 'batch' && caller.kind !== 'sdk' && key.includes('{') && keys[1]!.includes('{')) {
       // The first put is overwritten within the batch.
       const puts = [this.#put(rng, key), this.#put(rng, keys[1]!), put];
       return { request: { kind, key, puts }, txn: { writes: puts.slice(1) } };
@@ -183,6 +221,16 @@ export class TxnHistories {
     return { kind: 'put', key, value: `${++this.#values * 1000}`, ttlMs: ttlOf(rng) } as const;
   }
 
+  /** The transactions that may have locked a key by then. A lock postpones its expiry. */
+  #holdersOf(key: string, untilAt: number): Operation<Input, Output>[] {
+    if (!this.#sim.profile.spansGroups) return [];
+    return this.#operations.filter(({ input, callAt }) => {
+      if (!('txn' in input) || input.request !== 'txn' || callAt > untilAt) return false;
+      const { checks = [], reads = [], writes = [] } = input.txn;
+      return reads.includes(key) || [...checks, ...writes].some((named) => named.key === key);
+    });
+  }
+
   /** @throws Error that explains why a history has no serial order */
   check(): void {
     const toleranceMs = this.#sim.shared.clocks.ms + ROUNDING_MS;
@@ -191,13 +239,18 @@ export class TxnHistories {
       if (!('txn' in input) || output === FAILED) return [];
       if (output !== UNKNOWN && output?.kind !== 'committed' && output?.kind !== 'written') return [];
       const expiring = input.txn.writes?.filter(({ ttlMs }) => ttlMs) ?? [];
-      return expiring.map(({ key, ttlMs }) => ({
-        process: 0,
-        input: { tag: input.tag, id: input.id, expires: key },
-        output: output === UNKNOWN ? UNKNOWN : undefined,
-        callAt: Math.max(callAt, callAt + ttlMs! - toleranceMs),
-        returnAt: returnAt! + ttlMs! + toleranceMs,
-      }));
+      return expiring.map(({ key, ttlMs }) => {
+        const dueAt = returnAt! + ttlMs! + toleranceMs;
+        const holders = this.#holdersOf(key, dueAt + toleranceMs);
+        const isOpen = output === UNKNOWN || holders.some((holder) => typeof holder.output === 'symbol');
+        return {
+          process: 0,
+          input: { tag: input.tag, id: input.id, expires: key },
+          output: isOpen ? UNKNOWN : undefined,
+          callAt: Math.max(callAt, callAt + ttlMs! - toleranceMs),
+          returnAt: Math.max(dueAt, ...holders.map((holder) => holder.returnAt!)),
+        };
+      });
     });
     const verdict = checkLinearizability(TXN_MODEL, [...this.#operations, ...expiries]);
     if (verdict.result === 'not-linearizable') throw new Error(`Not strictly serializable: ${verdict.violation.text}`);

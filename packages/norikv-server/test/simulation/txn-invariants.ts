@@ -14,19 +14,32 @@ export const BANKS = tagged('bank', 2, 4);
 const BALANCE_MIN = -50;
 /** A key exists while its doctor is off duty. Each may leave only if the other has not: both leaving is write skew. */
 export const ROSTERS = tagged('roster', 2, 2);
+export interface InvariantKeys {
+  readonly banks: readonly (readonly string[])[];
+  readonly rosters: readonly (readonly string[])[];
+}
+const TAGGED: InvariantKeys = { banks: BANKS, rosters: ROSTERS };
+const untagged = (sets: readonly string[][]): string[][] =>
+  sets.map((keys) => keys.map((key) => key.replace(/[{}]/g, '.')));
+/** The same without hash tags. */
+export const SPREAD: InvariantKeys = { banks: untagged(BANKS), rosters: untagged(ROSTERS) };
 export const COUNTERS = tagged('counter', 6, 1).flat();
 /** The share of results that are requested again, as by a client that has lost the response. */
 const REPEATED_SHARE = 0.1;
 const FINAL_ATTEMPTS_MAX = 20;
 
 /** @throws Error if the values of the keys of one moment break the invariant of a bank or of a roster */
-export const checkInvariants = (where: string, valueAt: (key: string) => string | undefined): void => {
-  for (const accounts of BANKS) {
+export const checkInvariants = (
+  where: string,
+  valueAt: (key: string) => string | undefined,
+  { banks, rosters }: InvariantKeys = TAGGED,
+): void => {
+  for (const accounts of banks) {
     const balances = accounts.map((key) => Number(valueAt(key) ?? 0));
     if (balances.reduce((sum, balance) => sum + balance) === 0 && Math.min(...balances) >= BALANCE_MIN) continue;
     throw new Error(`${where} has the balances ${balances.join(', ')} in ${accounts.join(', ')}`);
   }
-  const skewed = ROSTERS.find((doctors) => doctors.every((key) => valueAt(key) !== undefined));
+  const skewed = rosters.find((doctors) => doctors.every((key) => valueAt(key) !== undefined));
   if (skewed !== undefined) throw new Error(`${where} shows write skew: it has both ${skewed.join(' and ')}`);
 };
 
@@ -39,6 +52,7 @@ interface Tally {
 }
 
 export class TxnInvariants {
+  readonly keys: InvariantKeys;
   readonly #sim: Simulation;
   readonly #tallies = new Map<string, Tally>(
     COUNTERS.map((key) => [key, { returned: new Set(), highest: 0, unknown: 0 }]),
@@ -46,26 +60,31 @@ export class TxnInvariants {
 
   constructor(sim: Simulation) {
     this.#sim = sim;
+    this.keys = sim.profile.spansGroups ? SPREAD : TAGGED;
   }
 
   /** Runs one random action of the three workloads. */
   async step(caller: Caller, rng: Rng): Promise<void> {
     const roll = rng.int(100);
-    if (roll < 25) await this.#transfer(caller, rng, rng.pick(BANKS));
-    else if (roll < 40) await this.#checkedTransfer(caller, rng, rng.pick(BANKS));
-    else if (roll < 50) await this.#audit(caller, rng.pick([...BANKS, ...ROSTERS]));
-    else if (roll < 60) await this.leave(caller, rng, rng.shuffle(rng.pick(ROSTERS)));
-    else if (roll < 70) await this.comeBack(caller, rng, rng.pick(ROSTERS));
+    const { banks, rosters } = this.keys;
+    if (roll < 25) await this.transfer(caller, rng, rng.pick(banks));
+    else if (roll < 40) await this.#checkedTransfer(caller, rng, rng.pick(banks));
+    else if (roll < 50) await this.#audit(caller, rng.pick([...banks, ...rosters]));
+    else if (roll < 60) await this.leave(caller, rng, rng.shuffle(rng.pick(rosters)));
+    else if (roll < 70) await this.comeBack(caller, rng, rng.pick(rosters));
     else if (roll < 90) await this.increment(caller, rng, rng.pick(COUNTERS));
     else await this.readCounter(caller, rng.pick(COUNTERS));
   }
 
-  async #transfer(caller: Caller, rng: Rng, accounts: readonly string[]): Promise<void> {
+  /** It also reads the accounts, and checks their total if they are a whole bank. */
+  async transfer(caller: Caller, rng: Rng, accounts: readonly string[]): Promise<Result> {
     const [from, to] = rng.shuffle(accounts) as [string, string];
     const by = rng.range(1, 60);
     const debit = { kind: 'increment', key: from, by: -by, min: BALANCE_MIN } as const;
     const writes = rng.shuffle([debit, { kind: 'increment', key: to, by } as const]);
-    this.#checkReads(accounts, await this.#write(caller, rng, { reads: accounts, writes }));
+    const result = await this.#write(caller, rng, { reads: accounts, writes });
+    if (this.keys.banks.includes(accounts)) this.#checkReads(accounts, result);
+    return result;
   }
 
   async #checkedTransfer(caller: Caller, rng: Rng, accounts: readonly string[]): Promise<void> {
@@ -99,16 +118,20 @@ export class TxnInvariants {
   }
 
   #checkReads(keys: readonly string[], result: Result): void {
-    if (result.kind === 'committed') checkInvariants('A transaction', (key) => result.reads[keys.indexOf(key)]?.value);
+    if (result.kind !== 'committed') return;
+    checkInvariants('A transaction', (key) => result.reads[keys.indexOf(key)]?.value, this.keys);
   }
 
   async increment(caller: Caller, rng: Rng, key: string): Promise<void> {
     const tally = this.#tallies.get(key)!;
     const before = tally.highest;
-    const result = await this.#write(caller, rng, { writes: [{ kind: 'increment', key, by: 1 }] });
+    const keys = this.#sim.profile.spansGroups ? [key, key.replace(/[{}]/g, '.')] : [key];
+    const result = await this.#write(caller, rng, { writes: keys.map((key) => ({ kind: 'increment', key, by: 1 })) });
     if (result.kind === 'unknown') tally.unknown++;
     if (result.kind !== 'committed') return;
     const { value } = result.writes[0]!;
+    if (result.writes.at(-1)!.value !== value)
+      throw new Error(`${keys.join(' and ')} differ after an increment of both`);
     if (tally.returned.has(value)) throw new Error(`Two increments of ${key} returned ${value}`);
     if (value <= before) throw new Error(`An increment of ${key} returned ${value}, after it had reached ${before}`);
     tally.returned.add(value);
@@ -144,7 +167,7 @@ export class TxnInvariants {
   /** Reads everything from the healed cluster. @throws Error that describes the first violation */
   async check(): Promise<void> {
     const caller = this.#sim.newCaller('forwarded');
-    for (const keys of [...BANKS, ...ROSTERS, ...COUNTERS.map((key) => [key])]) {
+    for (const keys of [...this.keys.banks, ...this.keys.rosters, ...COUNTERS.map((key) => [key])]) {
       let result = await this.#audit(caller, keys);
       for (let attempt = 1; result.kind !== 'committed'; attempt++) {
         if (attempt === FINAL_ATTEMPTS_MAX) throw new Error(`No transaction can read ${keys[0]} after healing`);

@@ -142,7 +142,7 @@ export class WatchOracle {
     for (const change of changes) {
       const { kind, key, value, version } = change;
       // A key may have another expiry by the time that the scan reads it.
-      const origins = this.#log.changes(groupOf(this.#sim, key), version.index - 1, version.index).flat();
+      const origins = this.#log.changesOfVersion(groupOf(this.#sim, key), version.index);
       const isReal = origins.some((origin) => origin.key === key && (kind !== 'put' || origin.value === value));
       if (!isReal) this.#fail(`received ${describe(change)}, which was never applied`);
       const newest = this.#newest.get(key) ?? 0;

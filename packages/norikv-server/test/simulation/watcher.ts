@@ -5,7 +5,7 @@ import type { Caller } from './caller.js';
 import { LEASE_PREFIX } from './expiries.js';
 import { isExpectedError, shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
-import { BANKS, COUNTERS, ROSTERS } from './txn-invariants.js';
+import { BANKS, COUNTERS, ROSTERS, SPREAD } from './txn-invariants.js';
 import { TXN_PREFIX } from './txn-requests.js';
 import { WatchOracle } from './watch-oracle.js';
 import type { TextBatch, WatchRequest, WatchStream } from './watch-streams.js';
@@ -32,7 +32,8 @@ const pickRanges = (sim: Simulation, rng: Rng): Ranges => {
     return { keys: [], prefixes: [rng.pick(['', TXN_PREFIX, LEASE_PREFIX, `${TXN_PREFIX}{history`])] };
   }
   const families = [...BANKS, ...ROSTERS, ...sim.families.slice(0, 2)];
-  const keys = rng.shuffle([...families.flat(), ...COUNTERS]).slice(0, rng.range(0, 12));
+  const spread = sim.profile.spansGroups ? [...SPREAD.banks, ...SPREAD.rosters].flat() : [];
+  const keys = rng.shuffle([...families.flat(), ...COUNTERS, ...spread]).slice(0, rng.range(0, 12));
   const tags = rng.shuffle(families).map(([key]) => shardOf(key!));
   return {
     keys,

@@ -1,0 +1,79 @@
+// Bugs in transactions over several Raft groups. See mutants.ts.
+import { mutant, patch, type WorldMutant } from './mutant.js';
+
+const PROPOSE = 'const write = new StepRequest(new HomePart(';
+
+export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
+  mutant(
+    'decided-in-any-term',
+    'crossSteps',
+    'A decision counts in a later term, in which its participants have already been told to abort.',
+    patch('core/store/group-state-machine', 'step.attempt.term !== entry.term', 'false'),
+  ),
+  mutant(
+    'aborted-after-proposing',
+    'crossWaits',
+    'The coordinator aborts when its proposed decision takes too long.',
+    patch('core/txn/coordinator', PROPOSE, `clock.setTimer(200, () => this.#abort(attempt)); ${PROPOSE}`),
+  ),
+  mutant(
+    'forgotten-early',
+    'crossSteps',
+    'A commit record is forgotten before its participants have resolved.',
+    patch('core/txn/resolver', "this.#states.set(record, 'resolving');", "this.#states.set(record, 'resolved');"),
+  ),
+  mutant(
+    'failure-not-logged',
+    'crossWaits',
+    'The home stores no outcome for a rejected decision, so a copy of the request can still commit.',
+    patch(
+      'core/store/group-state-machine',
+      '[decision.whole, decision.own];',
+      '[decision.whole, decision.whole.verdict.ok ? decision.own : undefined];',
+    ),
+  ),
+  mutant(
+    'get-ignores-locks',
+    'crossWaits',
+    'A get returns a locked key.',
+    patch('core/store/read-path', 'return this.#tableOf(group)?.isLocked(key) === true;', 'return false;'),
+  ),
+  mutant(
+    'write-ignores-locks',
+    'crossWaits',
+    'A put or delete is applied to a locked key.',
+    patch(
+      'core/store/group-state-machine',
+      'for (const { key } of operations) if (table.isLocked(key)) return true;',
+      '',
+    ),
+  ),
+  mutant(
+    'txn-read-ignores-locks',
+    'crossWaits',
+    'A transaction without writes reads locked keys of its home.',
+    patch('core/store/txn-read-path', 'this.#deps.tableOf(group)?.hasLocks !== true', 'true'),
+  ),
+  mutant(
+    'scan-ignores-locks',
+    'crossWaits',
+    'A scan does not wait for prepared transactions.',
+    patch('core/scan/scan-locks', 'if (this.#locked === undefined) return;', 'return;'),
+  ),
+  mutant(
+    'locked-key-expires',
+    'crossWaits',
+    'A locked key gets its expiry event, although its transaction may renew it.',
+    patch('core/store/entry-expiries', 'if (!this.#txns.isLocked(key)) this.#lookUp(key);', 'this.#lookUp(key);'),
+  ),
+  mutant(
+    'restore-drops-prepared',
+    'crossBackups',
+    'A restore aborts a prepared part whose home has committed.',
+    patch(
+      'backup/restore/prepared-txns',
+      '.hasCommitted(attempt, group, index)) return true;',
+      '.isEmpty === 0) return true;',
+    ),
+  ),
+];

@@ -86,7 +86,7 @@ export const TRANSACTIONS: readonly CoordinationCase[] = [
   },
   {
     name: 'a transaction that fails writes nothing',
-    async run({ db, untagged }) {
+    async run({ db }) {
       await db.txn({ writes: [put('text'), put('largest', `${INT64_MAX}`)] });
       for (const [write, code] of [
         [increment('text'), 'NOT_A_NUMBER'],
@@ -96,13 +96,20 @@ export const TRANSACTIONS: readonly CoordinationCase[] = [
         await db.fails({ op: 'txn', writes: [put('written'), write] }, code);
       }
       expect(await db.get('written')).toBeUndefined();
-
-      const checks = [{ key: '{b}', absent: true }];
-      for (const other of [{ checks }, { reads: ['{b}'] }, { writes: [put('{a}'), put('{b}')] }]) {
-        await untagged.fails({ op: 'txn', writes: [put('{a}')], ...other }, 'CROSS_SHARD');
-      }
-      await untagged.fails({ op: 'txn', reads: ['{a}', '{b}'] }, 'CROSS_SHARD');
-      expect(await untagged.get('{a}')).toBeUndefined();
+    },
+  },
+  {
+    name: 'a transaction takes keys of any shards',
+    async run({ untagged }) {
+      const keys = ['{a}', '{b}', '{c}', '{d}', '{e}'];
+      const checks = keys.map((key) => ({ key, absent: true }));
+      expect(await untagged.txn({ checks, writes: keys.map((key) => put(key, key)) })).toMatchObject({
+        committed: true,
+      });
+      const late = { checks: [{ key: '{f}', absent: true }, ...checks], writes: [put('{f}')] };
+      expect(await untagged.txn(late)).toMatchObject({ committed: false });
+      expect(await untagged.get('{f}')).toBeUndefined();
+      expect(await untagged.txn({ reads: keys })).toMatchObject({ reads: keys.map((value) => ({ value })) });
     },
   },
   {

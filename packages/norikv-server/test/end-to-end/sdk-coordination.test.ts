@@ -89,7 +89,26 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     expect(await book(at('late'))).toEqual({ ok: false, failed: { reason: 'bounds', index: 1, key: seats }, current });
     expect(await db.txn({ reads: [at('late'), price] })).toEqual({ ok: true, reads: [undefined, entry], writes: [] });
     expect(await db.get(seats)).not.toHaveProperty('expiresAtMs');
-    await expect(db.txn({ reads: ['{a}', '{b}'] })).rejects.toMatchObject({ code: 'CROSS_SHARD' });
+  });
+
+  test('a transaction takes keys of any shards', async () => {
+    const db = await connect(kind);
+    const keys = Array.from({ length: 8 }, (_, i) => `${kind} account ${i}`);
+    for (const key of keys) {
+      const others = keys.filter((other) => other !== key).map((other) => ({ type: 'increment', key: other }) as const);
+      expect(await db.txn({ writes: [{ type: 'increment', key, by: -1 }, ...others] })).toMatchObject({ ok: true });
+    }
+    const checks = [
+      { key: `${kind} nobody`, absent: true },
+      { key: keys[3]!, absent: true },
+    ] as const;
+    expect(await db.txn({ checks, writes: [{ type: 'delete', key: keys[0]! }] })).toMatchObject({
+      failed: { index: 1 },
+    });
+    const result = await db.txn({ reads: keys });
+    expect(result.ok && result.reads.map((read) => new TextDecoder().decode(read!.value))).toEqual(
+      new Array(8).fill('6'),
+    );
   });
 
   test('concurrent increments are exact, and stop at their bounds', async () => {

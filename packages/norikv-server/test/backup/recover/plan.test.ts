@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkNothingMissing, planRecovery, type RecoveryPlan } from '../../../src/backup/recover/plan.js';
 import { describePlan, planJson } from '../../../src/cli/recover/report.js';
+import { CROSS_SHARD_LEVEL } from '../../../src/domain/cluster/features.js';
 import { at, backupAt, placed, replica, surveyOf, usersAt } from './surveys.js';
 
 /** For each group: `lost` or `intact`, and the node or the kind of its origin. */
@@ -113,4 +114,7 @@ test('the plan for 1,024 groups has a few short lines, and its JSON lists every 
   expect(text).toContain('acknowledged writes may be missing, and writes that failed may appear');
   expect(text.split('\n').length).toBeLessThan(20);
   expect(planJson(plan).groups).toHaveLength(1024);
+  expect(text).not.toContain('transaction');
+  const later = { ...plan, layout: { ...plan.layout, featureLevel: CROSS_SHARD_LEVEL } };
+  expect(describePlan(later, '')).toContain('may be applied in part if it wrote to any of 2-3, 6-7,');
 });

@@ -1,0 +1,78 @@
+// Backups whose cut falls into transactions over several groups.
+import { systemClock } from 'nori-io';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { expect, test } from 'vitest';
+import { readKeys } from '../../../src/backup/restore/read-keys.js';
+import type { Outcome } from '../../../src/domain/dedup/outcome.js';
+import { putOf, txnOf } from '../../core/txns.js';
+import { bytesOf, openRestored, restore, SourceGroups, textOf } from './source-groups.js';
+
+const GROUPS = 4;
+
+/** `decided` has committed in its home, and is only prepared in its participant. `undecided` is only prepared. */
+const openSource = async () => {
+  const source = await SourceGroups.open(GROUPS);
+  const tagIn = (group: number): string =>
+    Array.from({ length: 50 }, (_, i) => `{${i}}`).find((tag) => source.router.groupOf(bytesOf(tag)) === group)!;
+  const [low, high] = [tagIn(1), tagIn(GROUPS)];
+  const [group, home] = [low, high].map((tag) => source.router.groupOf(bytesOf(tag)));
+  const partOf = (key: string) => ({
+    identity: undefined,
+    operations: [],
+    txn: txnOf({ writes: [putOf(key, 'new')] }),
+  });
+  const attempt = { home: home!, term: 2, counter: 1 };
+  await source.put(`${low}undecided`, 'old');
+  const vote = (await source.write({ ...partOf(`${low}decided`), step: { kind: 'prepare', attempt } })) as Outcome;
+  await source.write({ ...partOf(`${low}undecided`), step: { kind: 'prepare', attempt: { ...attempt, counter: 2 } } });
+  const votes = [{ group: group!, term: vote.term, index: vote.index, verdict: vote.verdict!, bytes: 0 }];
+  const layout = { checks: [], reads: [], writes: [0, 1] };
+  await source.write({ ...partOf(`${high}decided`), step: { kind: 'decide', attempt, layout, votes } });
+  const rows = { [`${low}decided`]: 'new 2.4 0', [`${low}undecided`]: 'old 2.3 0', [`${high}decided`]: 'new 2.3 0' };
+  return Object.assign(source, { low, group: group!, home: home!, rows });
+};
+
+/** Claims that the groups are so large that each is replayed on its own. */
+const oneByOne = (source: SourceGroups) =>
+  source.reader({
+    groups: new Map(
+      [...source.reader().backup.groups].map(([group, each]) => [group, { ...each, snapshotBytes: 2 ** 26 }]),
+    ),
+  });
+
+test.each([GROUPS, 1, 24].flatMap((groupCount) => [true, false].map((inSnapshots) => ({ groupCount, inSnapshots }))))(
+  'a restore into $groupCount groups has whole transactions and no locks (in snapshots: $inSnapshots)',
+  async ({ groupCount, inSnapshots }) => {
+    await using source = await openSource();
+    if (inSnapshots) for (const group of source.machines.keys()) await source.snapshot(group);
+    const fs = new MemoryFileSystem();
+    expect(await restore(fs, oneByOne(source), { groupCount })).not.toHaveProperty('doubtfulTxns');
+    await using restored = await openRestored(fs);
+    expect(restored.rows()).toEqual(source.rows);
+    expect([...restored.machines.values()].filter(({ txns }) => !txns.isEmpty)).toEqual([]);
+  },
+);
+
+test('an export has whole transactions, also if its prefix selects only a participant', async () => {
+  await using source = await openSource();
+  for (const prefix of ['', source.low]) {
+    const fs = new MemoryFileSystem();
+    const options = { reader: oneByOne(source), prefix: bytesOf(prefix), fs, clock: systemClock, tempDir: '/tmp' };
+    const rows: Record<string, string> = {};
+    for await (const batch of readKeys(options)) for (const { key, value } of batch) rows[textOf(key)] = textOf(value);
+    const expected = Object.entries(source.rows).filter(([key]) => key.startsWith(prefix));
+    expect(rows).toEqual(Object.fromEntries(expected.map(([key, row]) => [key, row.slice(0, 3)])));
+    expect(await fs.readdir('/tmp')).toEqual([]);
+  }
+});
+
+test('the restore of a recovery lists dropped parts, and commits whose part is lost', async () => {
+  await using source = await openSource();
+  const { low, group, home } = source;
+  const doubtsOf = async () =>
+    (await restore(new MemoryFileSystem(), source.reader({ kind: 'recovery' }))).doubtfulTxns;
+  expect(await doubtsOf()).toEqual([{ kind: 'undecided', home, group, keys: [bytesOf(`${low}undecided`)] }]);
+  source.archives.get(group)!.entries.length = 1;
+  source.machines.get(group)!.index = 3;
+  expect(await doubtsOf()).toEqual([{ kind: 'incomplete', home, group }]);
+});

@@ -1,0 +1,348 @@
+// Transactions over several Raft groups on one real store. The cluster simulation covers the faults between nodes.
+import { MemoryFileSystem } from 'nori-io/memory';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
+import { LIMITS, loadKeyHasher } from 'norikv-protocol';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Router } from '../../../src/core/service/router.js';
+import { KEY_WAITERS_MAX } from '../../../src/core/store/key-waits.js';
+import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
+import type { TxnResult, TxnWrite } from '../../../src/domain/kv/txn.js';
+import { NodeError } from '../../../src/domain/node-error.js';
+import type { Vote } from '../../../src/domain/txn/step.js';
+import {
+  ALL_FEATURES,
+  type FixtureOptions,
+  get,
+  HeldClock,
+  openFixture,
+  put,
+  scanAll,
+  scanQuery,
+  text,
+  utf8,
+} from '../fixture.js';
+import { check, deleteOf, incrementOf, putOf, type TxnParts, touchOf, transact, txnOf, valuesOf } from '../txns.js';
+
+const GROUPS = 4;
+const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, GROUPS));
+const groupOf = (key: string) => router.groupOf(utf8(key));
+const keysIn = (group: number): string[] =>
+  Array.from({ length: 100 }, (_, i) => `k${String(i).padStart(2, '0')}`).filter((key) => groupOf(key) === group);
+const [A, B, C, D] = [1, 2, 3, 4].map((group) => keysIn(group)[0]!) as [string, string, string, string];
+const HOME = asGroupId(GROUPS);
+const IDENTITY = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
+
+const failure = (code: string, message = '') => ({ code, message: expect.stringContaining(message) });
+
+const open = async (options: FixtureOptions = {}) => {
+  const clock = new HeldClock();
+  const sizes = { memtableBytes: 16 * 1024 * 1024, logSegmentBytes: 2 ** 23 };
+  const fixture = await openFixture({ clock, groupCount: GROUPS, hasGroupPerShard: false, ...sizes, ...options });
+  const { store, txns } = fixture;
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await store.close({ flush: false });
+  });
+  /** Returns when the commands that are queued now, and those that they cause at once, have been applied. */
+  const settle = async (): Promise<void> => {
+    for (let round = 0; round < 3; round++) {
+      await Promise.all(
+        [...store.activeGroups()].map((group) => new Promise((done) => store.commitTime(group, 0, Infinity, done))),
+      );
+    }
+  };
+  const pass = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 100) {
+      clock.advance(Math.min(left, 100));
+      await settle();
+    }
+  };
+  let counter = 1000;
+  /** Prepares a part that no coordinator knows of. Its home is asked only when time passes. */
+  const prepare = async (key: string, parts: TxnParts) => {
+    const group = groupOf(key);
+    const attempt = { home: HOME, term: await store.awaitLeadership(HOME), counter: ++counter };
+    const vote = (await txns.calls.prepare({
+      group,
+      attempt,
+      txn: txnOf(parts),
+      mayWait: true,
+      timeoutMs: 60_000,
+    })) as Vote;
+    return {
+      vote,
+      attempt,
+      end: (commits: boolean) => txns.calls.resolve(group, [{ attempt, index: vote.index, commits }]),
+    };
+  };
+  const isPending = async (work: Promise<unknown>): Promise<boolean> =>
+    (await Promise.race([work, settle().then(() => 'pending')])) === 'pending';
+  const held = () => [...store.activeGroups()].map((group) => store.tableOf(group)!).filter(({ isEmpty }) => !isEmpty);
+  return { ...fixture, clock, settle, pass, prepare, isPending, held };
+};
+
+test('random transactions have the same results in four groups as in one', async () => {
+  const seed = seedFromEnv();
+  const rng = new Rng(seed);
+  const keys = [1, 2, 3, 4].flatMap((group) => keysIn(group).slice(0, 2));
+  const nodes = [await open(), await open({ groupCount: 1 })];
+  const write = (key: string): TxnWrite =>
+    rng.pick([
+      ...[putOf(key, rng.pick(['1', '5', 'text', `${2n ** 63n - 1n}`]), rng.pick([0, 5000])), deleteOf(key)],
+      ...[incrementOf(key, BigInt(rng.range(-3, 3)), { min: 0n }), touchOf(key, rng.pick([0, 7000]))],
+      { kind: 'put', key: utf8(key), value: utf8('2'), ttlMs: 0, keepTtl: true },
+    ]);
+  const comparable = (result: TxnResult) =>
+    result.ok
+      ? [result.reads, result.writes].map((items) => items.map((item) => item && { ...item, version: undefined }))
+      : { ...result, current: result.current !== undefined };
+  const kinds = new Set<string>();
+  for (let round = 0; round < roundsFromEnv(150, 3000); round++) {
+    const some = (share: number): string[] => rng.shuffle(keys).filter(() => rng.chance(share));
+    const checks = some(0.12).map((key) => check(key, rng.pick(['absent', 'present'] as const)));
+    const parts = { checks, reads: [...some(0.3), ...some(0.1)], writes: some(0.25).map(write) };
+    const [several, one] = await Promise.all(
+      nodes.map(({ node }) => transact(node, parts).then(comparable, ({ message }: NodeError) => message)),
+    );
+    expect(several, `seed ${seed}, round ${round}`).toEqual(one);
+    kinds.add(typeof one === 'string' ? 'error' : Array.isArray(one) ? 'success' : 'rejection');
+  }
+  expect(kinds.size).toBe(3);
+  expect(await scanAll(nodes[0]!.node)).toEqual(await scanAll(nodes[1]!.node));
+  await nodes[0]!.pass(300);
+  expect(nodes[0]!.held()).toEqual([]);
+});
+
+test('the limits on values read and touched hold for all groups together', async () => {
+  const { node } = await open();
+  for (const key of [A, B, D]) await put(node, key, 'x'.repeat(40_000));
+  const tooLarge = (message: string) => failure('INVALID_ARGUMENT', message);
+  for (const reads of [
+    [A, B],
+    [A, D],
+  ]) {
+    await expect(transact(node, { reads, writes: [putOf(C, '')] })).rejects.toMatchObject(tooLarge('that also writes'));
+  }
+  expect(valuesOf(await transact(node, { reads: [A, B, D] }))).toHaveLength(3);
+  for (const key of [A, B, D]) await put(node, key, 'x'.repeat(LIMITS.valueBytesMax - 100));
+  await expect(transact(node, { reads: [A, B, D] })).rejects.toMatchObject(tooLarge('Read fewer keys'));
+  const touches = [A, B, D].map((key) => touchOf(key));
+  await expect(transact(node, { writes: [...touches, putOf(C, '')] })).rejects.toMatchObject(tooLarge('Touch fewer'));
+  expect(await get(node, C)).toBeUndefined();
+  expect(await transact(node, { writes: touches.slice(1) })).toMatchObject({ ok: true });
+});
+
+test('keys of one group take one entry, and need the feature level like any others', async () => {
+  const { node, store } = await open();
+  const keys = keysIn(1).slice(0, 2);
+  const gate = vi.spyOn(ALL_FEATURES as { requireCrossShard(): unknown }, 'requireCrossShard');
+  gate.mockImplementation(() => Promise.reject(new NodeError('UNIMPLEMENTED', 'held')));
+  for (const parts of [{ reads: keys }, { reads: [A, B] }, { writes: [putOf(A, ''), putOf(B, '')] }]) {
+    await expect(transact(node, parts)).rejects.toMatchObject(failure('UNIMPLEMENTED'));
+  }
+  expect([...store.activeGroups()]).toEqual([]);
+  gate.mockRestore();
+  const { index } = await put(node, keys[0]!, '1');
+  await transact(node, { writes: keys.map((key) => incrementOf(key)) });
+  expect([[...store.activeGroups()], store.position(asGroupId(1))!.index]).toEqual([[1], index + 1]);
+});
+
+test('a retry gets the original result, also a rejection, and also beside the first attempt', async () => {
+  const { node } = await open();
+  const transfer = { reads: [A], writes: [incrementOf(A, -1n), incrementOf(B), incrementOf(D)] };
+  const results = await Promise.all([1, 2, 3].map(() => transact(node, transfer, { identity: IDENTITY })));
+  expect(results).toEqual(new Array(3).fill(await transact(node, transfer, { identity: IDENTITY })));
+  expect(valuesOf(await transact(node, { reads: [A, B, D] }))).toEqual(['-1', '1', '1']);
+
+  const guarded = { checks: [check(C, 'present')], writes: [deleteOf(D)] };
+  const second = { identity: { ...IDENTITY, sequence: 2 } };
+  const rejection = await transact(node, guarded, second);
+  await put(node, C, '');
+  expect([rejection.ok, await transact(node, guarded, second)]).toEqual([false, rejection]);
+  expect(await get(node, D)).toMatchObject({ value: '1' });
+});
+
+test('transactions on the same keys in any order all complete, beside plain writes and reads', async () => {
+  const { node, pass, held } = await open();
+  const rng = new Rng(seedFromEnv());
+  const work = Array.from({ length: 60 }, async () => {
+    const keys = rng.shuffle([A, B, C, D]).slice(0, rng.range(2, 4));
+    const writes = keys.map((key, at) => incrementOf(key, BigInt(at === 0 ? 1 - keys.length : 1)));
+    await Promise.all([transact(node, { writes }), transact(node, { writes: [incrementOf(keys[0]!, 0n)] })]);
+    const values = valuesOf(await transact(node, { reads: [A, B, C, D] }));
+    expect(values.reduce((sum, value) => sum + Number(value ?? 0), 0)).toBe(0);
+  });
+  await Promise.all(work);
+  await pass(300);
+  expect(held()).toEqual([]);
+});
+
+describe('a locked key', () => {
+  test('delays every read but an unbounded stale one, and then has the version of the prepare', async () => {
+    const { node, prepare, isPending } = await open();
+    const [first, locked] = keysIn(1) as [string, string];
+    await put(node, first, 'free');
+    const { vote, end } = await prepare(locked, { writes: [putOf(locked, 'new')] });
+    const reads = [
+      ...[get(node, locked), get(node, locked, 'linearizable'), get(node, locked, 'stale_ok', 60_000)],
+      transact(node, { reads: [locked] }).then(valuesOf),
+      ...[scanAll(node), scanAll(node, { consistency: 'stale_ok', maxStalenessMs: 60_000, reverse: true })],
+      node.scan(scanQuery({ countOnly: true })).then(({ count }) => count),
+    ];
+    for (const read of reads) expect(await isPending(read)).toBe(true);
+    expect(await get(node, locked, 'stale_ok')).toBeUndefined();
+    expect(await scanAll(node, { consistency: 'stale_ok' })).toEqual([[first, 'free']]);
+    expect(await scanAll(node, { end: utf8(locked) })).toEqual([[first, 'free']]);
+    await end(true);
+    const value = { value: 'new', term: vote.term, index: vote.index };
+    const entries = [
+      [first, 'free'],
+      [locked, 'new'],
+    ];
+    expect(await Promise.all(reads)).toEqual([value, value, value, ['new'], entries, entries.toReversed(), 2]);
+  });
+
+  test('does not delay a page that ends before it, and fails one that covers it after a while', async () => {
+    const { node, txns, clock, prepare, settle } = await open();
+    txns.close();
+    const keys = keysIn(1);
+    for (const key of keys.slice(0, 2)) await put(node, key, '');
+    await prepare(keys[2]!, { writes: [putOf(keys[2]!, '')] });
+    expect((await node.scan(scanQuery({ limit: 1 }))).entries).toHaveLength(1);
+    const page = node.scan(scanQuery({ keysOnly: true })).catch((error: unknown) => error);
+    await settle();
+    clock.advance(4100);
+    expect(await page).toMatchObject(failure('UNAVAILABLE', `Raft group ${HOME} has a quorum`));
+  });
+
+  test('serves its waiters in order, so that later prepares starve no write and no page of a hash tag', async () => {
+    const { node, prepare, settle, isPending } = await open();
+    const [one, two] = ['{k00}1', '{k00}2'];
+    const { end } = await prepare(one, { writes: [putOf(one, 'first')] });
+    const page = scanAll(node, { prefix: utf8('{k00}') });
+    await settle();
+    const beside = prepare(two, { writes: [putOf(two, 'later')] });
+    const write = put(node, one, 'plain');
+    await settle();
+    const next = prepare(one, { reads: [one] });
+    for (const waiter of [page, beside, write, next]) expect(await isPending(waiter)).toBe(true);
+    await end(true);
+    expect(await page).toEqual([[one, 'first']]);
+    expect((await next).vote.verdict).toMatchObject({ reads: [{ value: utf8('plain') }] });
+    await beside;
+  });
+
+  test('fails a write at its deadline, names the home, and bounds the waiters', async () => {
+    const { node, clock, prepare, settle } = await open();
+    const { end } = await prepare(A, { checks: [check(A, 'absent')] });
+    const late = put(node, A, '', { deadlineMs: clock.monotonic() + 10 }).catch((error: unknown) => error);
+    await settle();
+    clock.advance(60);
+    expect(await late).toMatchObject(failure('DEADLINE_EXCEEDED', `Raft group ${HOME} has a quorum`));
+    const gets = Array.from({ length: KEY_WAITERS_MAX }, () => get(node, A));
+    await expect(get(node, A)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED', retryAfterMs: 50 });
+    await end(false);
+    expect(new Set(await Promise.all(gets))).toEqual(new Set([undefined]));
+  });
+
+  test('outlives its expiry if the transaction renews it', async () => {
+    const { node, prepare, pass, isPending } = await open();
+    const { term, index } = await put(node, A, 'lease', { ttlMs: 100 });
+    const { end } = await prepare(A, { writes: [touchOf(A, 5000)] });
+    await pass(300);
+    const read = get(node, A);
+    expect(await isPending(read)).toBe(true);
+    await end(true);
+    expect(await read).toEqual({ value: 'lease', term, index });
+  });
+
+  test('gets the event of a TTL that has ended before its resolve, although other keys were swept', async () => {
+    const { node, store, txns, prepare, pass } = await open();
+    txns.close();
+    const [locked, other] = keysIn(1) as [string, string];
+    const { end } = await prepare(locked, { writes: [putOf(locked, '', 50)] });
+    const events: string[] = [];
+    store.history.listen(groupOf(A), {
+      onEntry: (_, { changes }) => events.push(...changes.map(({ kind, key }) => `${kind} ${text(key)}`)),
+      onMoved: () => {},
+      onReplaced: () => {},
+    });
+    await pass(100);
+    await put(node, other, '', { ttlMs: 100 });
+    await pass(1500);
+    await end(true);
+    await pass(1500);
+    expect(events).toEqual([`put ${other}`, `expire ${other}`, `put ${locked}`, `expire ${locked}`]);
+  });
+
+  test('is unlocked when its home has no decision, and a late commit changes nothing', async () => {
+    const { node, prepare, pass, held } = await open();
+    const { end } = await prepare(A, { writes: [putOf(A, 'orphan')] });
+    await pass(800);
+    expect(held()).toEqual([]);
+    await end(true);
+    expect(await get(node, A)).toBeUndefined();
+  });
+});
+
+test('a group refuses prepared state beyond its bound with a retryable error, and still resolves', async () => {
+  const { node, prepare } = await open();
+  const value = 'x'.repeat(LIMITS.valueBytesMax);
+  const keys = keysIn(1);
+  const parts = await Promise.all(keys.slice(0, 3).map((key) => prepare(key, { writes: [putOf(key, value)] })));
+  const large = { writes: [putOf(keys[3]!, value), incrementOf(D)] };
+  await expect(transact(node, large, { identity: IDENTITY })).rejects.toMatchObject({
+    ...failure('RESOURCE_EXHAUSTED', 'not applied'),
+    retryAfterMs: 50,
+  });
+  await parts[0]!.end(false);
+  expect(await transact(node, large, { identity: IDENTITY })).toMatchObject({ writes: [{}, { value: 1n }] });
+});
+
+test('large parts are resolved in separate entries, so that a watch can send each at once', async () => {
+  const { store, prepare } = await open();
+  const value = 'x'.repeat(LIMITS.valueBytesMax);
+  const parts = await Promise.all(
+    keysIn(1)
+      .slice(0, 3)
+      .map((key) => prepare(key, { writes: [putOf(key, value)] })),
+  );
+  const { index } = store.position(groupOf(A))!;
+  await Promise.all(parts.map(({ end }) => end(true)));
+  expect(store.position(groupOf(A))!.index).toBe(index + 3);
+});
+
+test.each([true, false])('a restart finishes a decided transaction (flushed: %s)', async (flush) => {
+  const fs = new MemoryFileSystem();
+  const before = await open({ fs });
+  vi.spyOn(before.txns.calls, 'resolve').mockRejectedValue(new NodeError('UNAVAILABLE', 'The node has crashed.'));
+  await transact(before.node, { writes: [putOf(A, 'a'), putOf(D, 'd')] });
+  expect(before.held()).toHaveLength(2);
+  await before.store.close({ flush });
+
+  const { node, pass, held } = await open({ fs });
+  expect(held()).toHaveLength(2);
+  await pass(400);
+  expect([held(), valuesOf(await transact(node, { reads: [A, D] }))]).toEqual([[], ['a', 'd']]);
+});
+
+test('an attempt whose proposed decision has timed out stays running until that is applied', async () => {
+  const { node, store, txns, pass, settle } = await open();
+  await put(node, D, '0');
+  const { write } = store.writes;
+  const spy = vi.spyOn(store.writes, 'write').mockImplementation(function (this: unknown, group, request) {
+    write.call(this, group, request);
+    const { step, fail } = request as { step?: { kind: string }; fail?: (error: NodeError) => void };
+    // The entry has just left for the log.
+    if (step?.kind === 'decide') queueMicrotask(() => fail!(new NodeError('COMMIT_TIMEOUT', 'Not confirmed.')));
+  });
+  const resolves = vi.spyOn(txns.calls, 'resolve');
+  await expect(transact(node, { writes: [incrementOf(A), incrementOf(D)] })).rejects.toMatchObject(
+    failure('COMMIT_TIMEOUT'),
+  );
+  spy.mockRestore();
+  await settle();
+  await pass(200);
+  expect(resolves.mock.calls.flatMap(([, all]) => all.map(({ commits }) => commits))).not.toContain(false);
+  expect(valuesOf(await transact(node, { reads: [A, D] }))).toEqual(['1', '1']);
+});

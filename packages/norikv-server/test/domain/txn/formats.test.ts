@@ -1,0 +1,187 @@
+// Entry format 5, applied state format 7 and effect record format 3. NORI_UPDATE_GOLDEN=cross-group writes the golden
+// file if it is missing.
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
+import { expect, test } from 'vitest';
+import { decodeEntry } from '../../../src/core/store/decoded-entry.js';
+import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { asGroupId } from '../../../src/domain/cluster/groups.js';
+import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
+import { toHex } from '../../../src/domain/codec/hex.js';
+import { MULTI_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
+import { type Command, encodeCommands, STEP_FORMAT } from '../../../src/domain/kv/command.js';
+import type { TxnStep } from '../../../src/domain/txn/step.js';
+import { changesOf } from '../../../src/domain/watch/changes-of.js';
+import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../../src/domain/watch/effect-record.js';
+import { text, utf8 } from '../../core/fixture.js';
+import { check, deleteOf, incrementOf, putOf, type TxnParts, touchOf, txnOf } from '../../core/txns.js';
+
+const GROUP = asGroupId(7);
+const TIME_MS = 1_800_000_000_000;
+const OLD = { term: 2, index: 70 };
+const REMOTE = { home: asGroupId(9), term: 5, counter: 300 };
+const OWN = { home: GROUP, term: 3, counter: 1 };
+const IDENTITY = { clientId: '0d'.repeat(16), sequence: 4, floor: 2, ageMs: 9 };
+
+const commandOf = (step: TxnStep, parts?: TxnParts): Command => ({
+  identity: step.kind === 'decide' ? IDENTITY : undefined,
+  operations: [],
+  txn: parts && txnOf(parts),
+  step,
+});
+
+const WRITTEN = { version: { term: 4, index: 40 }, deleted: false, value: -1n, expiresAtMs: 0 };
+const VOTE = {
+  group: asGroupId(2),
+  term: 4,
+  index: 40,
+  bytes: 2,
+  verdict: { ok: true, reads: [undefined], writes: [WRITTEN] },
+} as const;
+const OPENING = [
+  commandOf(
+    { kind: 'prepare', attempt: REMOTE },
+    {
+      checks: [check('short', 'present')],
+      writes: [putOf('a', 'v', 5000), deleteOf('old 1'), deleteOf('none'), incrementOf('n', 2n), touchOf('old 2')],
+    },
+  ),
+  commandOf(
+    { kind: 'decide', attempt: OWN, layout: { checks: [], reads: [0], writes: [1, 0] }, votes: [VOTE] },
+    { writes: [incrementOf('m')] },
+  ),
+];
+const CLOSING = [
+  commandOf({ kind: 'resolve', attempt: REMOTE, index: 1, commits: true }),
+  commandOf({ kind: 'forget', attempts: [OWN] }),
+];
+
+const storage = {
+  get: (_group: unknown, key: Uint8Array) => {
+    if (text(key) === 'short') return { value: utf8(''), ...OLD, expiresAtMs: TIME_MS + 5 };
+    return text(key).startsWith('old') ? { value: utf8('was'), ...OLD, expiresAtMs: 0 } : undefined;
+  },
+  stagePut: () => {},
+  stageDelete: () => {},
+  commit: () => {},
+};
+
+const encoded = (encode: (to: ByteWriter) => void): Uint8Array => {
+  const to = new ByteWriter();
+  encode(to);
+  return to.view();
+};
+
+const entryOf = (commands: readonly Command[], timeMs: number): Uint8Array =>
+  encoded((to) => {
+    to.varint(timeMs);
+    encodeCommands(commands, to, STEP_FORMAT);
+  });
+
+const stateOf = (machine: GroupStateMachine): Uint8Array => encoded((to) => machine.encodeAppliedState(to));
+
+const apply = (machine: GroupStateMachine, data: Uint8Array, term = 3) => {
+  const { position, timeMs, format, commands } = decodeEntry({ group: GROUP, term, index: machine.index + 1 }, data);
+  let record: EffectRecord | undefined;
+  const stage = (_: unknown, staged: EffectRecord | undefined): void => {
+    record = staged;
+  };
+  return { results: machine.apply(position, timeMs, format, commands, storage, { stage }), record };
+};
+
+const prepared = (): GroupStateMachine => {
+  const machine = new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS);
+  apply(machine, entryOf(OPENING, TIME_MS));
+  return machine;
+};
+
+const SAMPLES = {
+  opening: entryOf(OPENING, TIME_MS),
+  state: stateOf(prepared()),
+  closing: entryOf(CLOSING, TIME_MS + 10),
+  record: encodeEffectRecord(apply(prepared(), entryOf(CLOSING, TIME_MS + 10)).record!),
+};
+
+test('reads and writes the golden entries, applied state and effect record', () => {
+  const file = new URL('./golden/cross-group.hex', import.meta.url);
+  const written = Object.values(SAMPLES).map((bytes) => toHex(bytes));
+  if (process.env.NORI_UPDATE_GOLDEN === 'cross-group' && !existsSync(file)) {
+    mkdirSync(new URL('.', file), { recursive: true });
+    writeFileSync(file, `${written.join('\n')}\n`);
+  }
+  const golden = readFileSync(file, 'utf8').trim().split(/\s+/);
+  expect(written).toEqual(golden);
+  const [opening, state, closing, record] = golden.map((hex) => Uint8Array.from(Buffer.from(hex, 'hex')));
+  expect([opening![6], state![0], record![0]]).toEqual([5, 7, 3]);
+  expect(decodeEntry({ group: GROUP, ...OLD }, opening!).commands).toEqual(OPENING);
+
+  const machine = GroupStateMachine.fromAppliedState(GROUP, state!);
+  expect([...machine.txns.locks.keys()]).toEqual(['short', 'a', 'old 1', 'none', 'n', 'old 2']);
+  expect([40, 41].map((index) => machine.txns.hasCommitted(OWN, VOTE.group, index))).toEqual([true, false]);
+  expect(machine.outcomeOf(IDENTITY)?.verdict).toMatchObject({ reads: [undefined], writes: [{ value: 1n }, WRITTEN] });
+  expect(encodeEffectRecord(apply(machine, closing!).record!)).toEqual(record);
+  expect(stateOf(machine)[0]).toBe(6);
+
+  const version = { term: 3, index: 1 };
+  const entry = { term: 3, index: 2, timeMs: TIME_MS + 10, commands: CLOSING };
+  expect(changesOf(entry, decodeEffectRecord(record!))).toEqual([
+    { kind: 'expire', key: utf8('short'), value: utf8(''), version: OLD, expiresAtMs: TIME_MS + 5 },
+    { kind: 'put', key: utf8('a'), value: utf8('v'), version, expiresAtMs: TIME_MS + 5000 },
+    { kind: 'delete', key: utf8('old 1'), value: utf8(''), version, expiresAtMs: 0 },
+    { kind: 'put', key: utf8('n'), value: utf8('2'), version, expiresAtMs: 0 },
+    { kind: 'touch', key: utf8('old 2'), value: utf8(''), version: OLD, expiresAtMs: 0 },
+  ]);
+});
+
+test('a decision outside its term is void, and stores nothing', () => {
+  const machine = new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS);
+  expect(apply(machine, entryOf(OPENING.slice(1), TIME_MS), 4).results).toEqual(['void']);
+  expect([machine.txns.isEmpty, machine.outcomeOf(IDENTITY)]).toEqual([true, undefined]);
+});
+
+test('a commit applies only to the prepare that it names', () => {
+  for (const index of [0, 2]) {
+    const machine = prepared();
+    apply(machine, entryOf([commandOf({ kind: 'resolve', attempt: REMOTE, index, commits: true })], TIME_MS));
+    expect(machine.txns.parts.size).toBe(1);
+  }
+});
+
+test('the consistency check compares the prepared parts', () => {
+  const other = prepared();
+  other.txns.removePart(other.txns.oldest!);
+  const [one, two] = [prepared(), other].map((machine) => encoded((to) => machine.encodeComparableState(to)));
+  expect(one).not.toEqual(two);
+});
+
+const recodeEntry = (bytes: Uint8Array): Uint8Array => {
+  const { commands, timeMs } = decodeEntry({ group: GROUP, ...OLD }, bytes);
+  return entryOf(commands, timeMs);
+};
+
+test.each([
+  ['opening', recodeEntry],
+  ['closing', recodeEntry],
+  ['state', (bytes: Uint8Array) => stateOf(GroupStateMachine.fromAppliedState(GROUP, bytes))],
+  ['record', (bytes: Uint8Array) => encodeEffectRecord(decodeEffectRecord(bytes))],
+] as const)('damaged bytes of the %s give a RangeError, or survive a round trip', (name, recode) => {
+  const seed = seedFromEnv();
+  const rng = new Rng(seed);
+  const intact = SAMPLES[name];
+  expect(recode(intact)).toEqual(intact);
+  for (let length = 0; length < intact.length; length++) {
+    expect(() => recode(intact.subarray(0, length))).toThrow(RangeError);
+  }
+  for (let round = 0; round < roundsFromEnv(500, 20_000); round++) {
+    const damaged = intact.slice();
+    for (let left = rng.range(1, 3); left > 0; left--) damaged[rng.int(damaged.length)] = rng.int(256);
+    let once: Uint8Array;
+    try {
+      once = recode(damaged);
+    } catch (error) {
+      expect(error, `seed ${seed}`).toBeInstanceOf(RangeError);
+      continue;
+    }
+    expect(recode(once), `seed ${seed}`).toEqual(once);
+  }
+});

@@ -10,6 +10,7 @@ import { cpuSecondsOf, residentMibOf } from './process-stats.mjs';
 import { startEtcdClient, startGo } from './sdks/generators.mjs';
 import { fastestEtcdClient, inRounds } from './sdks/rounds.mjs';
 import { limitRow, pairedRow, runWorkloads } from './workload-command.mjs';
+import { withClusters } from './writes/clusters.mjs';
 
 const NODES = 3;
 const MB_PER_MIB = 2 ** 20 / 1e6;
@@ -17,12 +18,13 @@ const LOAD = { callers: 64, keys: 20_000, valueBytes: 100, idleWatches: 10_000 }
 /** `idleMs` is longer than the time after which an idle node releases its garbage. */
 const FULL = { ...LOAD, rounds: 5, windowMs: 2500, warmupMs: 15_000, idleMs: 26_000 };
 const QUICK = { ...LOAD, rounds: 2, windowMs: 1500, warmupMs: 3000, idleMs: 5000 };
-const USAGE = `npm run bench -- transactions [WORKLOAD…] [--quick]
+const USAGE = `npm run bench -- transactions [WORKLOAD…] [--previous DIR] [--quick]
 
-Workloads: txn-64, txn-512, increment, key-latency, prefix-latency, fan-out-64, fan-out-512, idle (default: all).
-They take about 9 minutes, and need Go.
+Workloads: txn-64, txn-512, increment, transfer-64, transfer-512, transfer-hot, transfer-latency, previous,
+key-latency, prefix-latency, fan-out-64, fan-out-512, idle (default: all). They take about 17 minutes, and need Go.
 
-  --quick        smoke test with short measurements
+  --previous DIR   built checkout that the workload previous compares with
+  --quick          smoke test with short measurements
 `;
 
 /** One caller is fastest on the leader, which is also the first to apply a write. */
@@ -49,6 +51,46 @@ const besideEtcd = (operation, callers, what, floor, goal) => {
     rows: ({ etcd, peer, ours }) => [pairedRow(`${what}; etcd ${etcd}`, peer, ours, floor, goal)],
     note: ({ peer, ours }) => `${what}: NoriKV ${format(mean(ours))}, etcd ${format(mean(peer))}`,
   };
+};
+
+const transferLatency = {
+  run: (plan) =>
+    withNori(NODES, async ({ endpoints }) => {
+      const nori = await startGo(endpoints, plan);
+      for (const operation of ['put', 'transfer']) await nori.run(operation, plan.warmupMs / 2);
+      return inRounds(plan, { put: [nori, 'put-latency'], transfer: [nori, 'transfer-latency'] });
+    }),
+  rows: ({ put, transfer }) => [pairedRow("one caller's transfer, median; a put", put, transfer, 2.5, 2)],
+  note: ({ put, transfer }) =>
+    `one caller: a transfer takes ${fineMilliseconds(mean(transfer))}, a put ${fineMilliseconds(mean(put))}`,
+};
+
+const UNCHANGED = { put: 'puts', get: 'gets', txn: 'transactions in one group' };
+
+/** What must not pay for transactions over several groups. */
+const besidePrevious = {
+  needsPrevious: true,
+  run: (plan) =>
+    withClusters({ previous: { root: plan.previous }, ours: {} }, async (clusters) => {
+      const previous = await startGo(clusters.previous.endpoints, plan);
+      const ours = await startGo(clusters.ours.endpoints, plan);
+      const results = [];
+      for (const generator of [previous, ours]) await generator.run('load');
+      for (const [operation, what] of Object.entries(UNCHANGED)) {
+        for (const generator of [previous, ours]) await generator.run(operation, plan.warmupMs / 2);
+        const loads = { previous: [previous, operation], ours: [ours, operation] };
+        results.push({ what, ...(await inRounds({ ...plan, rounds: 2 * plan.rounds }, loads)) });
+      }
+      return results;
+    }),
+  rows: (results) =>
+    results.map(({ what, previous, ours }) =>
+      pairedRow(`${what}, 64 callers; previous build`, previous, ours, 0.97, 1),
+    ),
+  note: (results) =>
+    results
+      .map(({ what, previous, ours }) => `${what}: ${perSecond(mean(ours))}, previous ${perSecond(mean(previous))}`)
+      .join('; '),
 };
 
 /** The nodes' resident memory after an idle period, and their CPU use in its first half. */
@@ -85,6 +127,12 @@ await runWorkloads({
     'txn-64': besideEtcd('txn', 64, 'two-key transactions, 64 callers', 2, 5),
     'txn-512': besideEtcd('txn', 512, 'two-key transactions, 512 callers', 2, 5),
     increment: besideEtcd('increment', 64, 'increments of one key, 64 callers', 10, 50),
+    // NoriKV sends two increments in one transaction. etcd reads both keys, and then compares and swaps them.
+    'transfer-64': besideEtcd('transfer', 64, 'transfers among 20,000 keys, 64 callers', 1, 3),
+    'transfer-512': besideEtcd('transfer', 512, 'transfers among 20,000 keys, 512 callers', 1, 3),
+    'transfer-hot': besideEtcd('hot-transfer', 64, 'transfers among 10 keys, 64 callers', 1, 5),
+    'transfer-latency': transferLatency,
+    previous: besidePrevious,
     'key-latency': besideEtcd('key-latency', 64, 'put to event, watching a key', 1.1, 0.5),
     'prefix-latency': besideEtcd('prefix-latency', 64, 'put to event, watching a prefix', 1.1, 0.5),
     'fan-out-64': besideEtcd('fan-out', 64, 'events to each of ten watchers, 64 writers', 2, 5),

@@ -11,7 +11,7 @@ import (
 )
 
 // connectEtcd spreads the callers over several clients, each with one connection.
-func connectEtcd(endpoints []string, value string, count int) store {
+func connectEtcd(endpoints []string, value string, count, keys int) store {
 	connect := func(i int) *clientv3.Client {
 		endpoint := endpoints[i%len(endpoints)]
 		return must(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
@@ -37,6 +37,9 @@ func connectEtcd(endpoints []string, value string, count int) store {
 			return compareAndSwap(ctx, clients[caller%count], "counter")
 		},
 	}
+	transfers(operations, keys, func(ctx context.Context, caller int, from, to string) error {
+		return swapBoth(ctx, clients[caller%count], from, to)
+	})
 	clientOf := watchClients(connect)
 	watch := func(ctx context.Context, watcher int, key string, isPrefix bool, onEvents func(int)) {
 		options := []clientv3.OpOption{clientv3.WithCreatedNotify()}
@@ -75,4 +78,27 @@ func compareAndSwap(ctx context.Context, client *clientv3.Client, key string) er
 		}
 		current = result.Responses[0].GetResponseRange().Kvs
 	}
+}
+
+// swapBoth moves 1 between two keys. It reads both in one request, and a failed attempt returns both again.
+func swapBoth(ctx context.Context, client *clientv3.Client, from, to string) error {
+	reads := []clientv3.Op{clientv3.OpGet(from), clientv3.OpGet(to)}
+	result, err := client.Txn(ctx).Then(reads...).Commit()
+	for err == nil {
+		var compares []clientv3.Cmp
+		var puts []clientv3.Op
+		for at, key := range []string{from, to} {
+			balance, revision := 0, int64(0)
+			if current := result.Responses[at].GetResponseRange().Kvs; len(current) > 0 {
+				balance, revision = must(strconv.Atoi(string(current[0].Value))), current[0].ModRevision
+			}
+			compares = append(compares, clientv3.Compare(clientv3.ModRevision(key), "=", revision))
+			puts = append(puts, clientv3.OpPut(key, strconv.Itoa(balance+2*at-1)))
+		}
+		result, err = client.Txn(ctx).If(compares...).Then(puts...).Else(reads...).Commit()
+		if err == nil && result.Succeeded {
+			break
+		}
+	}
+	return err
 }

@@ -38,6 +38,20 @@ func indexOf(key string) int { return must(strconv.Atoi(key[len(prefix):])) }
 // companion is a second key in the shard of key.
 func companion(key string) string { return "{" + key + "}:2" }
 
+// hotAccounts is the number of accounts in the contended transfers.
+const hotAccounts = 10
+
+// transfers adds the operations that move 1 between two different random accounts. They have no hash tag.
+func transfers(operations map[string]operation, keys int, move func(context.Context, int, string, string) error) {
+	for name, count := range map[string]int{"transfer": keys, "hot-transfer": hotAccounts} {
+		operations[name] = func(ctx context.Context, caller int, _ string) error {
+			from := rand.IntN(count)
+			to := (from + 1 + rand.IntN(count-1)) % count
+			return move(ctx, caller, "account:"+strconv.Itoa(from), "account:"+strconv.Itoa(to))
+		}
+	}
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		log.Fatal(err)
@@ -109,7 +123,7 @@ func main() {
 	}
 	var db store
 	if len(os.Args) > 5 {
-		db = connectEtcd(endpoints, string(value), number(5))
+		db = connectEtcd(endpoints, string(value), number(5), keys)
 	} else {
 		db = connectNori(endpoints, value, callers, keys)
 	}
@@ -130,6 +144,8 @@ func main() {
 			fmt.Println(runCallers(callers, db.operations["put"], eachKey(keys)))
 		case "put-latency":
 			fmt.Println(medianLatency(db.operations["put"], randomKey))
+		case "transfer-latency":
+			fmt.Println(medianLatency(db.operations["transfer"], randomKey))
 		case "key-latency":
 			fmt.Println(eventLatency(db, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) }))
 		case "prefix-latency":

@@ -46,6 +46,13 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 			return err
 		},
 	}
+	transfers(operations, keys, func(ctx context.Context, _ int, from, to string) error {
+		result, err := client.Txn(ctx).Then(norikv.Increment(from, -1), norikv.Increment(to, 1)).Commit()
+		if err == nil && !result.Succeeded {
+			return errors.New("a transfer was rejected")
+		}
+		return err
+	})
 	separate := perCaller(callers, connect)
 	operations["put-separately"] = func(ctx context.Context, caller int, key string) error {
 		_, err := separate()[caller].Put(ctx, key, value)

@@ -52,7 +52,7 @@ test('the SDK examples run against a node', async () => {
     const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
     expect(output).toBe('alice\nuser:42\n');
     const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 3);
-    expect(lines).toEqual(['true', 'put {show:7}:ann row 4', 'put {show:7}:sold 1']);
+    expect(lines).toEqual(['true', 'put show:7:ann row 4', 'put show:7:sold 1']);
   } finally {
     await node.stop();
   }

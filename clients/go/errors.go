@@ -25,7 +25,7 @@ const (
 	ErrVersionMismatch Code = "VERSION_MISMATCH"
 	// ErrAlreadyExists means that the IfAbsent condition failed. [Error.Current] is the key's version.
 	ErrAlreadyExists Code = "ALREADY_EXISTS"
-	// ErrCrossShard means that an atomic batch or a transaction spans shards. Use a common hash tag.
+	// ErrCrossShard means that an atomic batch spans shards. Use [Client.Txn], or a common hash tag.
 	ErrCrossShard Code = "CROSS_SHARD"
 	// ErrNotLeader means that no leader was found before the deadline. Retry later.
 	ErrNotLeader Code = "NOT_LEADER"

@@ -51,7 +51,7 @@ type Lock struct {
 // it: see [Version.Compare].
 func (l *Lock) Token() Version { return l.token }
 
-// Check returns a check that holds only while this holder has the lock. Fenced keys need the lock's hash tag.
+// Check returns a check that holds only while this holder has the lock. It can fence any keys.
 func (l *Lock) Check() Check { return HasVersion(l.key, l.token) }
 
 // Err returns nil while the lock is held, and otherwise [ErrLockLost], [ErrUnlocked] or [ErrClientClosed]. It reads the

@@ -98,8 +98,8 @@ type Txn struct {
 	ticket uint64
 }
 
-// Txn starts a transaction, which checks, reads and writes several keys in one atomic step. The keys must share a
-// shard: use a common hash tag. Nothing is sent before [Txn.Commit].
+// Txn starts a transaction, which checks, reads and writes any keys in one atomic step. Keys with a common hash tag
+// are faster. Nothing is sent before [Txn.Commit].
 //
 //	result, err := db.Txn(ctx).
 //		If(norikv.Absent("{show:7}:booking:ann")).

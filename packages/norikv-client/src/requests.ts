@@ -50,7 +50,7 @@ export const checkAtomic = (rows: readonly WriteRow[], shardOf: (key: Uint8Array
     throw new NoriError(
       'CROSS_SHARD',
       `An atomic batch cannot span shards: operations[0] is in shard ${shard}, operations[${at}] in ${other}. ` +
-        'Give the keys a common hash tag, as in {user:42}:name, or pass atomic: false',
+        'Use txn, give the keys a common hash tag, as in {user:42}:name, or pass atomic: false',
     );
   });
   if (bytes > LIMITS.requestBytesMax - FRAME_OVERHEAD_BYTES) {

@@ -289,7 +289,7 @@ class AsyncClient(Core):
         writes: Iterable[Write] = (),
         timeout: Optional[Seconds] = None,
     ) -> TxnResult:
-        """Checks, reads and writes keys of one shard atomically. Checks and reads see the state before the writes.
+        """Checks, reads and writes any keys atomically. Checks and reads see the state before the writes.
 
         If a condition does not hold, nothing is written, and the result is falsy and names it in ``failed``.
         """

@@ -136,10 +136,10 @@ export abstract class BaseClient {
   }
 
   /**
-   * Checks, reads and writes keys of one shard atomically. If a condition does not hold, nothing is written and the
-   * result has `ok: false`.
+   * Checks, reads and writes any keys atomically. If a condition does not hold, nothing is written and the result has
+   * `ok: false`.
    *
-   * @throws NoriError `CROSS_SHARD` if the keys lack a common hash tag, `OUTCOME_UNKNOWN` as for {@link put}
+   * @throws NoriError `OUTCOME_UNKNOWN` as for {@link put}
    */
   txn<const Writes extends readonly TxnWrite[] = []>(
     txn: Txn<Writes>,

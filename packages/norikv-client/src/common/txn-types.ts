@@ -32,7 +32,7 @@ export type TxnWrite =
   | ({ readonly type: 'increment'; readonly key: Bytes } & Increment)
   | { readonly type: 'touch'; readonly key: Bytes; readonly ttlMs: number | null };
 
-/** The argument of `txn`. All keys must be in one shard. */
+/** The argument of `txn`. It takes any keys; those with a common hash tag are faster. */
 export interface Txn<Writes extends readonly TxnWrite[] = readonly TxnWrite[]> {
   readonly checks?: readonly TxnCheck[] | undefined;
   readonly reads?: readonly Bytes[] | undefined;

@@ -1216,7 +1216,7 @@ export const Kv: GenService<{
     output: typeof ScanResponseSchema;
   },
   /**
-   * Checks, reads and writes keys of one shard atomically.
+   * Checks, reads and writes any keys atomically.
    *
    * @generated from rpc norikv.v1.Kv.Txn
    */

@@ -391,7 +391,7 @@ public final class NoriClient implements AutoCloseable {
   // Transactions and counters.
 
   /**
-   * Checks, reads and writes keys of one shard atomically. A condition that does not hold is a result, not an
+   * Checks, reads and writes keys of any shards atomically. A condition that does not hold is a result, not an
    * exception. Reads are never stale, whatever the consistency of this view.
    *
    * @param txn the checks, reads and writes

@@ -26,7 +26,7 @@ public final class NoriException extends RuntimeException {
     VERSION_MISMATCH,
     /** The {@code ifAbsent} condition failed. The write was not applied. */
     ALREADY_EXISTS,
-    /** A transaction or atomic batch spans shards. Use a common hash tag, or {@link NoriClient#writeAll}. */
+    /** An atomic batch spans shards. Use a transaction, a common hash tag, or {@link NoriClient#writeAll}. */
     CROSS_SHARD,
     /** No leader was found before the deadline. Retry later. */
     NOT_LEADER,

@@ -11,12 +11,12 @@ import java.util.stream.Stream;
  *
  * <pre><code>
  * Txn.create()
- *     .check(Check.absent("{show:7}:booking:ann"))
- *     .write(Put.of("{show:7}:booking:ann", "row 4"), Increment.of("{show:7}:seats").by(-1).min(0))
+ *     .check(Check.absent("show:7:booking:ann"))
+ *     .write(Put.of("show:7:booking:ann", "row 4"), Increment.of("show:7:seats").by(-1).min(0))
  * </code></pre>
  *
- * <p>Checks and reads see the state before the writes, in whatever order they were added. All keys must share a shard:
- * use a common hash tag.
+ * <p>Checks and reads see the state before the writes, in whatever order they were added. The keys may be in any
+ * shards; those with a common hash tag are faster.
  */
 @CheckReturnValue
 public final class Txn {

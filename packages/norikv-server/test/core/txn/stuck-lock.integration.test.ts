@@ -42,7 +42,7 @@ test('a lock that waits for its home is a critical problem that names the home',
   await vi.waitFor(async () => expect(await read('/health')).toContain('KEYS_LOCKED'), WAIT);
   const { status, problems } = JSON.parse(await read('/health'));
   expect(status).not.toBe('healthy');
-  expect(problems).toMatchObject([{ isCritical: true, message: expect.stringContaining('waits for Raft group 2') }]);
+  expect(problems).toMatchObject([{ critical: true, message: expect.stringContaining('waits for Raft group 2') }]);
   expect(await ageSeconds()).toBeGreaterThan(5);
 
   silence.mockRestore();

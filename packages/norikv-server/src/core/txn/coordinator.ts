@@ -51,6 +51,8 @@ class HomePart implements TxnRequest {
   readonly identity: WriteIdentity | undefined;
   readonly deadlineMs: number;
   readonly trace: Trace | undefined;
+  /** A decision that has failed and then met a lock must not be proposed again: its attempt may have been aborted. */
+  hasFailed = false;
   readonly #request: TxnRequest;
 
   constructor({ request, parts, arrivedMs }: Attempt, nowMs: number) {
@@ -63,7 +65,7 @@ class HomePart implements TxnRequest {
   }
 
   get cancelled(): boolean {
-    return this.#request.cancelled;
+    return this.hasFailed || this.#request.cancelled;
   }
 }
 
@@ -208,17 +210,19 @@ export class Coordinator {
   #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     const { store, clock } = this.#deps;
     const { id, request, layout } = attempt;
+    const part = new HomePart(attempt, clock.monotonic());
     return new Promise((respond) => {
       const applied = (outcome: Outcome): void => {
         this.#conclude(attempt);
         respond(resultOfOutcome(request.txn, outcome));
       };
       const failed = (error: NodeError): void => {
+        part.hasFailed = true;
         void this.#untilDecided(id).then(() => this.#conclude(attempt));
         respond(error);
       };
       const step = { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) } as const;
-      const write = new StepRequest(new HomePart(attempt, clock.monotonic()), step, applied, failed);
+      const write = new StepRequest(part, step, applied, failed);
       if (store.waits.areFree(id.home, keysOf(write.txn))) store.writes.write(id.home, write);
       else store.writeWhenUnlocked(id.home, write);
     });

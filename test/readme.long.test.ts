@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
+import { lacking, runs } from './prerequisites.js';
 import { root } from './workspace.js';
 
 /** Inside the repository, so that the examples can import packages by name. */
@@ -16,11 +17,13 @@ const run = promisify(execFile);
 
 let blocks: string[];
 let dir: string;
+let env: NodeJS.ProcessEnv;
 
 beforeAll(async () => {
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   blocks = [...readme.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code!);
   dir = await mkdtemp(join(tmpdir(), 'norikv-readme-'));
+  env = { ...process.env, NO_COLOR: '1', DENO_DIR: join(dir, 'deno'), DENO_NO_UPDATE_CHECK: '1' };
   await mkdir(SCRATCH, { recursive: true });
 });
 afterAll(() => rm(dir, { recursive: true, force: true }));
@@ -31,38 +34,56 @@ const saveBlock = async (name: string, code: string): Promise<string> => {
   return file;
 };
 
-const runBlock = async (name: string, code: string): Promise<string> =>
-  (await run(process.execPath, [await saveBlock(name, code)])).stdout;
+const { NORI_NEWEST_NODE = '' } = process.env;
+const newestNode = join(NORI_NEWEST_NODE, 'node');
+const RUNTIMES = [
+  ['this Node.js', [process.execPath], false],
+  [
+    'Node.js 26',
+    [newestNode],
+    lacking(NORI_NEWEST_NODE !== '' && runs(newestNode, '--version'), 'set NORI_NEWEST_NODE to the folder of Node 26'),
+  ],
+  ['Bun', ['bun'], lacking(runs('bun', '--version'), 'install Bun')],
+  ['Deno', ['deno', 'run', '--allow-all', '--no-lock'], lacking(runs('deno', '--version'), 'install Deno')],
+] as const;
 
-/** For an example that does not end by itself. */
-const firstLines = async (name: string, code: string, count: number): Promise<string[]> => {
-  const child = spawn(process.execPath, [await saveBlock(name, code)], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const exited = once(child, 'exit');
-  const lines: string[] = [];
-  for await (const line of createInterface({ input: child.stdout })) if (lines.push(line) === count) break;
-  child.kill();
-  await exited;
-  return lines;
-};
+for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
+  describe.skipIf(isMissing)(`on ${runtime}`, () => {
+    const runBlock = async (name: string, code: string): Promise<string> =>
+      (await run(command, [...flags, await saveBlock(name, code)], { env })).stdout;
 
-test('the SDK examples run against a node', async () => {
-  const node = await NodeProcess.start(join(dir, 'node'));
-  try {
-    expect(blocks[0]).toContain('127.0.0.1:7447');
-    const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
-    expect(output).toBe('alice\nuser:42\n');
-    const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 3);
-    expect(lines).toEqual(['true', 'put show:7:ann row 4', 'put show:7:sold 1']);
-  } finally {
-    await node.stop();
-  }
-});
+    /** For an example that does not end by itself. */
+    const firstLines = async (name: string, code: string, count: number): Promise<string[]> => {
+      const args = [...flags, await saveBlock(name, code)];
+      const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+      const exited = once(child, 'exit');
+      const lines: string[] = [];
+      for await (const line of createInterface({ input: child.stdout })) if (lines.push(line) === count) break;
+      child.kill();
+      await exited;
+      return lines;
+    };
 
-test('the embedded example runs on a directory', async () => {
-  expect(blocks[2]).toContain('./my-data');
-  const output = await runBlock('embedded', blocks[2]!.replace('./my-data', join(dir, 'embedded')));
-  expect(output).toContain('Uint8Array');
-});
+    test('the SDK examples run against a node', async () => {
+      const node = await NodeProcess.start(join(dir, runtime, 'node'));
+      try {
+        expect(blocks[0]).toContain('127.0.0.1:7447');
+        const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
+        expect(output).toBe('alice\nuser:42\n');
+        const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 3);
+        expect(lines).toEqual(['true', 'put show:7:ann row 4', 'put show:7:sold 1']);
+      } finally {
+        await node.stop();
+      }
+    });
+
+    test('the embedded example runs on a directory', async () => {
+      expect(blocks[2]).toContain('./my-data');
+      const output = await runBlock('embedded', blocks[2]!.replace('./my-data', join(dir, runtime, 'embedded')));
+      expect(output).toContain('Uint8Array');
+    });
+  });
+}
 
 /** The rows of bench/README.md that the README's performance table shows, in the README's order. */
 const HEADLINE_ROWS = [

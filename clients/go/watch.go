@@ -36,7 +36,7 @@ type WatchRequest struct {
 
 // WatchBatch is one step of a watch. The caller may keep and modify it.
 type WatchBatch struct {
-	// Changes may be empty. The changes of one transaction or atomic batch are never split.
+	// Changes may be empty. What one transaction or atomic batch changes in one shard is never split.
 	Changes []Change
 	// Cursor is the position after this batch. It is empty until the initial state is complete.
 	Cursor string

@@ -111,7 +111,7 @@ class TxnResult(NamedTuple):
 
 
 class Txn:
-    """The row of a transaction. Whether its keys share a shard is for the server to decide."""
+    """The row of a transaction."""
 
     has_value = True
 

@@ -52,7 +52,7 @@ export type ChangeOrExpiry = Change | ExpireChange;
 
 /** One step of a watch. */
 export interface WatchBatch<C extends ChangeOrExpiry = Change> {
-  /** Possibly none. The changes of one transaction or atomic batch are always in one batch. */
+  /** Possibly none. What one transaction or atomic batch changes in one shard is always in one batch. */
   readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
   readonly cursor: string | undefined;

@@ -39,7 +39,7 @@ final class TxnCodec {
       return message.getWritesList().stream().anyMatch(write -> write.getKind() == Kind.KIND_PUT_KEEP_TTL);
     }
 
-    /** Throws {@code INVALID_ARGUMENT}. Only nodes check that the keys share a shard. */
+    /** Throws {@code INVALID_ARGUMENT}. */
     void check() {
       if (size() > OPERATIONS_MAX) {
         throw NoriException.invalid("The transaction has " + size() + " checks, reads and writes; the limit is "

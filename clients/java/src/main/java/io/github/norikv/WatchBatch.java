@@ -7,7 +7,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 
-/** Changes from a {@link Watcher}, and its state after them. The changes of one transaction are in one batch. */
+/** Changes from a {@link Watcher}, and its state after them. A transaction's changes in one shard are in one batch. */
 public final class WatchBatch {
   /** In the order of the protocol's numbers, which start at 1. */
   private static final List<Change.Kind> KINDS =

@@ -1,7 +1,7 @@
 // Bugs in transactions over several Raft groups. See mutants.ts.
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
-const PROPOSE = 'const write = new StepRequest(new HomePart(';
+const PROPOSE = 'const write = new StepRequest(';
 
 export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(

@@ -180,7 +180,7 @@ test('the manual lists every metric with its help text and labels', async () => 
     ([, name, help]) => `| \`${name}\` | ${help} | ${labelsOf(name!)}|`,
   );
   expect(served.length).toBeGreaterThan(50);
-  const manual = await fileAt('docs/operations/metrics.md');
+  const manual = await fileAt('docs/metrics.md');
   expect(served.filter((line) => !manual.includes(`${line}\n`))).toEqual([]);
 });
 

@@ -13,7 +13,7 @@ const good = await nodeFiles(ca);
 test('the manual lists every metric of a node with TLS', async () => {
   const { read, lines } = await startSecureNode(good);
   const served = [...(await read('/metrics')).matchAll(/^# HELP (norikv_\S+) (.*)$/gm)];
-  const manual = readFileSync(new URL('../../../../docs/operations/metrics.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../../../docs/metrics.md', import.meta.url), 'utf8');
   expect(served.map(([, name]) => name)).toContain('norikv_tls_handshakes_total');
   expect(served.map(([, name, help]) => `| \`${name}\` | ${help} |`).filter((row) => !manual.includes(row))).toEqual(
     [],

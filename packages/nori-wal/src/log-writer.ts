@@ -53,7 +53,8 @@ interface Waiting {
  * 5. Acknowledge. `visibleEnd` advances and the group's promises resolve. `os` appends resolve before step 4.
  *
  * There is no batching timer. An idle writer starts in the next event loop iteration (in a microtask for `sync`
- * durability), and a busy one as soon as the previous group completes.
+ * durability), and a busy one as soon as the previous group completes. Writes stay off the event loop: blocking ones
+ * lower throughput, and a slow disk would stall everything.
  *
  * Invariants:
  * - Groups are written in call order, and at most one is in flight.

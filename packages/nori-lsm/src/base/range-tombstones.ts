@@ -1,5 +1,6 @@
 // Range tombstones (docs/formats/manifest.md). A tombstone with sequence number S hides the older entries in its range
-// from readers at S and later.
+// from readers at S and later. Tombstones are stored in the manifest, not in SSTables, so a range delete has constant
+// cost, covered tables are never read, and one manifest edit can replace a key range.
 
 import { compareKeys, compareRange, prefixHigh, prefixLow } from './bytes.js';
 import { stripeOf } from './snapshot-stripes.js';

@@ -42,7 +42,10 @@ export const sampleExpiries = async (
     }));
 };
 
-/** Reads one block per event loop iteration. The sample is empty if the table is removed meanwhile, or damaged. */
+/**
+ * Reads one block per event loop iteration, and blocks even on a slow disk. The sample is empty if the table is removed
+ * meanwhile, or damaged.
+ */
 const sampleTable = async (table: Table, background: BackgroundContext): Promise<ExpirySample> => {
   const count = Math.min(SAMPLES_MAX, table.meta.entries);
   const entries: SampledEntry[] = [];

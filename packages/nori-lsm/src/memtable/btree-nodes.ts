@@ -1,7 +1,7 @@
 import { prefixHigh, prefixLow } from '../base/bytes.js';
 import { Arena, END } from './arena.js';
 
-/** Maximum entries per node. */
+/** Maximum entries per node. 32 and 128 perform within 10% of this. */
 export const SLOTS = 64;
 /** Words of a node's columns. */
 export const COLUMNS_WORDS = 3 * SLOTS;

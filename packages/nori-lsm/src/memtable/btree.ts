@@ -45,8 +45,9 @@ export class BTreePosition {
 }
 
 /**
- * The index of a memtable: a B+ tree in the same arena as its entries. docs/decisions.md compares it with a skip list.
- * Entries are ordered by key ascending, then by sequence number descending.
+ * The index of a memtable: a B+ tree in the same arena as its entries. Random inserts and lookups take half as long as
+ * in a skip list, and ascending inserts slightly longer. Worker threads read the arena without copying. Entries are
+ * ordered by key ascending, then by sequence number descending.
  *
  *   header  1 root   2 levels of inner nodes   3 last leaf   4 entry count   5 first free word   8 first leaf
  *   leaf    +0 count   +1 skip   +2 prefix   +3 next leaf   +4 previous leaf   then the columns

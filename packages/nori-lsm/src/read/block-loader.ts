@@ -10,7 +10,8 @@ export const CACHE_ONLY: BlockSource = {
 };
 
 /**
- * The `BlockSource` of one operation that can wait: a point read or a cursor move.
+ * The `BlockSource` of one operation that can wait: a point read or a cursor move. It lets blocking and asynchronous
+ * reads share one lookup path.
  *
  * 1. On a cache miss while the disk is slow, it starts an asynchronous read and throws `READ_DEFERRED`.
  * 2. The operation awaits {@link BlockLoader.pending} and runs again.

@@ -21,7 +21,8 @@ let scratch: Uint8Array | undefined;
 
 /**
  * Brings tables into the operating system's page cache. After a read that reached the device, it reads the surrounding
- * region in the background, which costs about as much as six single blocks and saves up to 64.
+ * region in the background, which costs about as much as six single blocks and saves up to 64. Node.js has no
+ * posix_fadvise(2) with which to ask the kernel instead.
  *
  * The bytes are discarded: filling the block cache this fast would cause full garbage collections. They are not
  * verified, and failures are ignored, so warming never fails a read or reports damage. A region that the limits refuse

@@ -1,7 +1,8 @@
 // Chooses the keys at which a flush is split into tables.
 //
 // If successive flushes are split at the same keys, L0 falls into partitions that can be compacted independently. So a
-// boundary stays for as long as the partitions around it hold between a quarter and twice the target size.
+// boundary stays for as long as the partitions around it hold between a quarter and twice the target size. The
+// boundaries are not stored, and are chosen again after a restart.
 import { compareKeys, compareRange } from '../base/bytes.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import type { FlushSplit, FlushTask } from '../base/task.js';

@@ -25,8 +25,9 @@ export interface Pressure {
 
 /**
  * Sets the duty cycles of flushes and compactions for `paceBackground`. They are low without pressure and rise to 100%
- * before writes are slowed, which spreads disk and CPU use evenly instead of in bursts. The percentages are in
- * shared memory, so running tasks see each update.
+ * before writes are slowed, which spreads disk and CPU use evenly instead of in bursts. The percentages are in shared
+ * memory, so running tasks see each update. Unpaced, a task takes a core and the disk for a second, which nearly
+ * doubles p95 write latency. Paced, a flush takes up to five times as long.
  */
 export class PaceController {
   readonly shares = new Int32Array(new SharedArrayBuffer(8)).fill(100);

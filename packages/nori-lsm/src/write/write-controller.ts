@@ -37,7 +37,8 @@ interface Waiter {
  * 3. It stalls writes while too many memtables are sealed or L0 has `l0Stop` runs. An ingestion also stalls them.
  *
  * Writers see a pause as a stall of a few milliseconds. They resume in the order in which they began to wait, or are
- * rejected if the flush or compaction that would end a stall is failing.
+ * rejected if the flush or compaction that would end a stall is failing. Under sustained overload they settle at the
+ * rate that compaction sustains, and L0 holds many runs, which slows scans.
  */
 export class WriteController {
   readonly #background: BackgroundContext;

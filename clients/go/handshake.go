@@ -24,8 +24,9 @@ var (
 	errNoView     = errors.New("the node has not reported its cluster; it is starting or has stopped responding")
 )
 
-// open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views and
-// the round-trip time. end cancels ctx.
+// open verifies the node's cluster, opens a stream and makes the pipeline available. It also returns the views and the
+// round-trip time. end cancels ctx. Reading the cluster ID from the first view costs a round trip, but also works with
+// older nodes.
 func (p *pipeline) open(
 	ctx context.Context, end context.CancelCauseFunc,
 ) (grpc.ClientStream, *viewStream, time.Duration, error) {

@@ -1,5 +1,6 @@
 // Operations for lists that are usually empty or hold one item. Each group has a dozen such lists, and sharing one
 // empty array keeps them in the CPU cache. With 1,024 groups, plain arrays cost about a tenth more CPU per proposal.
+// Sharing settings, configurations or peer maps between groups has no measurable effect.
 //
 // Change these lists only through the functions here. Declaring their fields `readonly T[]` enforces that.
 

@@ -1,5 +1,6 @@
 // Cluster ID succession. A cluster that is restored to replace another derives its ID from the former one, so that
-// clients can follow. Nodes compare whole IDs, and treat a successor like any other cluster.
+// clients can follow. Nodes compare whole IDs, and treat a successor like any other cluster. This needs no further
+// protocol field, but two restores of one cluster do not succeed each other.
 //
 // An ID has 32 lower-case hex digits: 12 random, 4 for the generation, and 16 for the lineage. The first cluster of a
 // lineage chooses all of them at random. The random digits come first because displays abbreviate IDs.

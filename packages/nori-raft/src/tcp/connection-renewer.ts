@@ -19,6 +19,7 @@ export interface Renewable {
  *
  * It closes one connection, and the next when that one is back or `retryDelayMaxMs` has passed. The others keep
  * carrying heartbeats, so no group loses its leader. A peer that fails the new check loses all of them at once.
+ * Forwarded requests and snapshots in flight on a closed connection are retried.
  */
 export class ConnectionRenewer {
   readonly #context: TransportContext;

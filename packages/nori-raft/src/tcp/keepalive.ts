@@ -3,7 +3,8 @@ import type { DriverClock } from '../multi/ports.js';
 const SILENT_INTERVALS_MAX = 4;
 
 /**
- * Detects a dead connection, for which TCP alone may take a quarter of an hour.
+ * Detects a dead connection, for which TCP alone may take a quarter of an hour. TCP keepalive does not help, because it
+ * does not run while data is unacknowledged.
  *
  * It counts intervals rather than milliseconds. So a node whose own event loop was blocked does not blame its peers: it
  * reads their data between two intervals.

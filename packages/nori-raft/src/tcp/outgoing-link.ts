@@ -28,7 +28,8 @@ const WRITE_BYTES_MAX = 1024 * 1024;
  *        ▲                  │                     │
  *        └──────────────────┴────── failed ◀──────┘          any state ──close──▶ closed
  *
- * Frames are accepted while connecting and while open. The queue is lost with the connection, and Raft resends.
+ * Frames are accepted while connecting and while open. The queue is lost with the connection, and Raft resends. Stale
+ * frames would only delay new ones.
  */
 export class OutgoingLink implements Renewable {
   readonly direction = 'out';

@@ -1,5 +1,6 @@
 // The index of applied entries whose data is only on disk. They are read again only for a lagging follower, or to be
-// carried by a checkpoint.
+// carried by a checkpoint. Those reads block the event loop. Keeping the data in memory would cause a full garbage
+// collection every few seconds.
 //
 //   written ─► durable, position known ─► applied, evicted ─► compacted
 //              (DataPositions)            (StoredEntries)

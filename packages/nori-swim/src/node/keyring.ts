@@ -1,4 +1,5 @@
 // AES-256-GCM with several keys. The primary key encrypts and all keys decrypt, which allows online key rotation.
+// Gossip uses shared keys instead of certificates because probes are UDP datagrams, and Node.js has no DTLS.
 //
 //   sealed = key id 4 | nonce 12 | ciphertext | tag 16
 //

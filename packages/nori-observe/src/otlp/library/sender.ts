@@ -1,4 +1,5 @@
-// Sends OTLP/HTTP requests through opentelemetry-js.
+// Sends OTLP/HTTP requests through opentelemetry-js, which maintains the transport and the span and log encodings.
+// Loading it takes about 0.2 s and 15 MiB.
 //
 // This assembles an exporter from the same exported parts as the library's `OTLPTraceExporter` and `OTLPLogExporter`.
 // Those classes cannot send our encoded metrics, and they merge `process.env` into explicit options, which would send

@@ -1,7 +1,8 @@
 // Memory options that must be set when a node's process starts.
 //
 // - `GLIBC_TUNABLES` makes malloc use huge pages, which makes writes about 20% faster.
-// - The semi-space sizes let the garbage of one burst of requests die before V8 promotes it.
+// - The semi-space sizes let the garbage of one burst of requests die before V8 promotes it. A maximum of 8 MiB
+//   gives 8% fewer writes, and 64 MiB no more than 32. The minimum keeps the young generation from shrinking when idle.
 
 const LARGE_PAGES = 'glibc.malloc.hugetlb=1';
 

@@ -1,4 +1,5 @@
-// Sizes libuv's thread pool, which runs a node's slow disk reads and its fsyncs.
+// Sizes libuv's thread pool, which runs a node's slow disk reads and its fsyncs. With io_uring instead, the kernel's
+// thread takes a core, and writes halve on a two-core machine.
 //
 // libuv reads UV_THREADPOOL_SIZE once, when the pool is first used, and starts all threads then. nori-lsm reads the
 // same variable to bound its reads, so the variable must never claim more threads than the pool has.

@@ -1,5 +1,6 @@
 // What a cluster offers to `norikv backup` and `norikv recover`. A backup catches up like a Raft follower: for each
-// group it reads log entries if they are still retained, and otherwise a snapshot. Nodes never see the destination.
+// group it reads log entries if they are still retained, and otherwise a snapshot. Nodes never see the destination, so
+// they need no storage credentials and no scheduler. All data passes through the command.
 
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { TimeRange } from '../domain/kv/timed-position.js';

@@ -33,7 +33,8 @@ interface Parts {
 type Listener = (current: CredentialSet, previous: CredentialSet) => void;
 
 /**
- * A node's `certs-dir`, reloaded while the node runs.
+ * A node's `certs-dir`, reloaded while the node runs. It is polled, because file system events miss changes on network
+ * file systems, and SIGHUP stops a node.
  *
  * 1. Every two seconds, all files are read by path and compared with the last reading. This follows renames and the
  *    symbolic links that Kubernetes swaps, and it needs neither timestamps nor file system events.

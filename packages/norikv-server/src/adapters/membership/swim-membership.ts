@@ -18,7 +18,10 @@ import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.
 import type { PeerSecurity } from '../peer/peer-security.js';
 import { asAdvertised } from './own-addresses.js';
 
-/** All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. */
+/**
+ * All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. A shared
+ * name also lets a node report that it has met another cluster or version.
+ */
 const GOSSIP_NAME = 'norikv';
 /** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
 const FOREIGN_MAX = 256;

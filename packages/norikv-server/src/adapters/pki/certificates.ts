@@ -1,4 +1,5 @@
-// Creates X.509 certificates, which node:crypto can only read. Nodes never load this module.
+// Creates X.509 certificates, which node:crypto can only read. Nodes never load this module, because `@peculiar/x509`
+// needs a global polyfill.
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import { PkiError } from './pki-error.js';

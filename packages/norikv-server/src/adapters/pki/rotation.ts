@@ -5,7 +5,8 @@
 //   promote    the new secret is used, and the old one is still accepted
 //   remove     only the new secret is accepted
 //
-// Each step rewrites the CA's directory and the node directories in it. An interrupted step can be run again.
+// Each step rewrites the CA's directory and the node directories in it. An interrupted step can be run again. The
+// operator names the step, so that a repeated command cannot advance the rotation.
 //
 // Operators may add entries by hand, so a shared file does not show whether `promote` has run. `.next/SECRET.state`
 // does: it holds the SHA-256 of the promoted entry until `remove`, and otherwise `idle`.

@@ -1,6 +1,7 @@
 // Releases memory after load: first the storage engine's spare buffers, then garbage. V8 schedules full collections by
-// allocation, so an idle node would keep its garbage for minutes. A collection can pause the node for more than
-// 100 ms, so it waits until the node is idle.
+// allocation, so an idle node would keep its garbage for minutes. A collection can pause the node for more than 100 ms,
+// so it waits until the node is idle. The node then uses about a quarter less memory, and its next flush has to start a
+// thread.
 import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -31,8 +31,9 @@ import { RaftRebuild } from './raft-rebuild.js';
 import { WritePacer } from './write-pacer.js';
 
 /**
- * Twice nori-raft's default. No group is quiesced under load, where fewer heartbeats raise throughput
- * (docs/decisions.md).
+ * Twice nori-raft's default. No group is quiesced under load, where fewer heartbeats raise throughput by about 10% with
+ * 1,024 groups. A follower can learn of a commit this late, so `stale_ok` reads can be as stale. 900 ms gives another
+ * 10% but slows failure detection.
  */
 const HEARTBEAT_MS = 300;
 /** Concurrent snapshots. The time for a small group is mostly overhead, and snapshot bytes have their own limit. */

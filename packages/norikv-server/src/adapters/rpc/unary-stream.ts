@@ -1,4 +1,5 @@
 // A unary `Kv` call in the gRPC wire format, directly on a node:http2 stream. Generated gRPC clients use this path.
+// Serving the call through Connect takes over seven times the CPU.
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { ConnectError } from '@connectrpc/connect';
 import type { Clock, TimerHandle } from 'nori-io';

@@ -58,7 +58,9 @@ class GroupIndex {
 
 /**
  * {@link ExpiryIndex} on the tree of `LsmStorage` (docs/formats/expiry-index.md). Its entries share tables with the
- * effect records. How far it is complete is a mark, which a corrupt table cannot take with it.
+ * effect records. How far it is complete is a mark, which a corrupt table cannot take with it. A write only adds
+ * entries, so a put needs no read, and each outdated entry costs a lookup later. The index is local, so snapshots and
+ * backups need no format for it.
  *
  * A seal collects the marks before the batch that caused it. The mark is lowered before entries are deleted, and raised
  * after they are written, so a durable mark never claims too much.

@@ -10,7 +10,10 @@ import { checkSize, listObjects } from './objects.js';
 import { resolveChains } from './piece-index.js';
 import { newestWholeId, verifyRepository } from './verify.js';
 
-/** Less than a day, so that every nightly backup reads what it builds on. */
+/**
+ * Less than a day, so that every nightly backup reads what it builds on. Backups share objects, so one damaged object
+ * would break all later ones. The check reads one copy of the data from the destination.
+ */
 const VERIFY_AGE_MS = 20 * 3_600_000;
 /** An inspection lists the whole repository, so the pause between two grows with the number of backups. */
 const INSPECT_PAUSE = { perBackupMs: 100, minMs: 2000, maxMs: 600_000 };

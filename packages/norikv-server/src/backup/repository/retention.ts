@@ -15,7 +15,8 @@ const SCHEDULE_JITTER = 1.1;
  * - The intervals between the later backups add up to more than `keepMs`.
  *
  * The second measure holds when all clocks jump together. A jump looks like a pause in the schedule, so an unusual
- * interval counts only up to a limit. A step back counts against it, so that a flapping clock adds up to nothing.
+ * interval counts only up to a limit. A step back counts against it, so that a flapping clock adds up to nothing. A
+ * minimum number of backups would not do: it protects only seconds of a continuous backup.
  */
 export const keepFor =
   (keepMs: number, nowMs: number): Retention =>

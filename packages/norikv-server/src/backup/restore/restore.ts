@@ -54,6 +54,7 @@ export interface RestoreReport {
 
 /**
  * Writes the data directory of a new one-node cluster with the contents of a backup. Blank nodes can then join it.
+ * Bootstrap and joining thus need no special case, and the new cluster ID keeps a copy from disturbing its original.
  *
  *  1. Claim the directory ({@link TargetDir}) and check the free space.
  *  2. Rebuild the groups at the cut: in place ({@link GroupReplay}), or for another group count ({@link Regrouping}).

@@ -50,7 +50,9 @@ interface Session {
 }
 
 /**
- * Serves snapshots of this node's intact replicas to nodes that repair theirs. It needs no leadership.
+ * Serves snapshots of this node's intact replicas to nodes that repair theirs. It needs no leadership. The damaged
+ * replica pulls, outside Raft's own snapshot transfer, so that any intact replica can be the source and Raft's wire
+ * format needs no change.
  *
  * Invariants:
  *

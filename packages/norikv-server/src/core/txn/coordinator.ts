@@ -95,7 +95,8 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  *
  * Several participants are first prepared at once, without waiting for locks. If one is busy, a second attempt prepares
  * them in ascending order and waits. A transaction therefore waits only in groups above those in which it holds locks,
- * so there is no deadlock.
+ * so there is no deadlock. With the highest group as home, retries also find the same one, and a restore needs one
+ * descending pass. High groups coordinate more in return.
  *
  * Invariants:
  *

@@ -46,7 +46,8 @@ export const compacted = (why: string): NodeError =>
   new NodeError('COMPACTED', `${why} Watch again with the initial state and without a cursor.`);
 
 /**
- * The changes of one watch after its positions, merged over its groups.
+ * The changes of one watch after its positions, merged over its groups. Merging on the serving node costs a hop for
+ * groups that others lead, but an SDK opens one stream and never parses a cursor.
  *
  * 1. The leader of each group confirms it with a read barrier. That sets or checks the position, and sets a target.
  * 2. The stream reads from the leader until the live tail covers its position. If the leader lacks the history, the

@@ -55,6 +55,7 @@ const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
 
 /**
  * Follows the ends of the watched groups' logs for all watches of this node, with one long poll per leader node.
+ * Followers would not do, because they learn of a commit up to a heartbeat interval late.
  *
  * 1. A subscriber that has caught up with a group opens its window ({@link LiveTail.follow}).
  * 2. The polls extend the windows. They carry one filter: a summary of all subscribers' ranges, of bounded size.

@@ -25,7 +25,8 @@
 //
 // A node with `hold-feature-level` registers that level in place of its own, so to the meta state machine of every
 // release it is an older node. Whatever protects older nodes from a level therefore enforces the hold too, and the hold
-// needs no format of its own. The entry that records a node's upgrade is also the one that records its hold.
+// needs no format of its own. The entry that records a node's upgrade is also the one that records its hold. The hold
+// is a setting because an older release could not read a new command, so releasing it takes a rolling restart.
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */

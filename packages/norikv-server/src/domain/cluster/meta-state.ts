@@ -85,7 +85,10 @@ export class MetaState {
   #groups: GroupDescriptor[] = [];
   #groupOfShard: Uint16Array = new Uint16Array(0);
   #users = UserTable.EMPTY;
-  /** By node ID. Undefined until the cluster is at {@link TOPOLOGY_LEVEL}. */
+  /**
+   * By node ID. Undefined until the cluster is at {@link TOPOLOGY_LEVEL}. Gossip has the zones too, but placement also
+   * needs those of nodes that are down.
+   */
   #zones: Map<string, string> | undefined;
   /** The level that `raise-level` has set. Undefined unless it is above {@link TOPOLOGY_LEVEL}. */
   #raisedLevel: number | undefined;

@@ -11,7 +11,7 @@ import { inEmptyDirectory } from '../storage/directories.mjs';
 import { assertAlive, freePorts, startProcess, stopServers, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** The memory options that `norikv` sets itself (docs/decisions.md, "Memory"). Runs with Node options need them. */
+/** The memory options that `norikv` sets itself (docs/operations/sizing.md). Runs with Node options need them. */
 const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
 /** Leadership counts as balanced when the numbers of shards that the nodes lead differ by at most this. */

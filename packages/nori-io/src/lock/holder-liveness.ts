@@ -42,7 +42,7 @@ export function systemProbes(own: OwnProcess): LivenessProbes {
  * 6. Otherwise unknown, which the caller treats as alive.
  *
  * The kernel is the same if the boot IDs match. Without boot IDs, Linux compares hostnames and other systems assume the
- * same kernel. docs/decisions.md gives the reasons.
+ * same kernel. docs/decisions.md, "Directory lock", gives the reasons for the socket.
  */
 export async function holderLiveness(found: FoundLock, probes: LivenessProbes): Promise<Liveness> {
   const { record } = found;

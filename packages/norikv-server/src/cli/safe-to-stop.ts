@@ -1,4 +1,5 @@
 // norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView } from 'norikv-protocol';
 import { type MemberStatus, type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
 import { hostsOf, memberIdOf } from '../domain/cluster/hosts.js';
@@ -7,11 +8,40 @@ import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
+import { REPORT_INTERVAL_MS, SILENT_MS } from './workers/messages.js';
 
 /** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
   const groups = replicasByShard(view).map((replicas) => ({ shards: 1, replicas }));
   return stopObstacles({ nodes: view.nodes, groups }, statuses, nodeId);
+};
+
+interface Survey {
+  readonly statuses: Map<string, MemberStatus | undefined>;
+  readonly responding: string[];
+  /** The refusals of credentials. */
+  readonly causes: string[];
+}
+
+const survey = async (session: SessionOptions, view: ClusterView, endpoints: readonly string[]): Promise<Survey> => {
+  const { timeoutMs } = session;
+  const found: Survey = { statuses: new Map(), responding: [], causes: [] };
+  const call = async (endpoint: string): Promise<void> => {
+    try {
+      const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
+      // Another process may have taken over a member's address.
+      if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
+      const { nodeId: host, workers, problems } = status;
+      found.responding.push(endpoint);
+      if (workers.length === 0) found.statuses.set(host, status);
+      for (const { number, ready } of workers) found.statuses.set(memberIdOf(host, number), { ready, problems });
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error;
+      if (isCredentialFailure(error)) found.causes.push(`${endpoint}: ${asSentence(error.message)}`);
+    }
+  };
+  await Promise.all(endpoints.map(call));
+  return found;
 };
 
 /** Asks every member, at the address that the cluster advertises for it. @throws CommandFailure */
@@ -21,23 +51,15 @@ export const checkSafeToStop = async (session: SessionOptions, nodeId: string): 
   if (!ids.includes(nodeId)) {
     throw usageFailure(`--safe-to-stop: the cluster has no node ${JSON.stringify(nodeId)}. Nodes: ${ids.join(', ')}.`);
   }
-  const { timeoutMs } = session;
-  const statuses = new Map<string, MemberStatus | undefined>();
-  const causes: string[] = [];
-  const call = async (endpoint: string): Promise<void> => {
-    try {
-      const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
-      // Another process may have taken over a member's address.
-      if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
-      const { nodeId: host, workers, problems } = status;
-      if (workers.length === 0) statuses.set(host, status);
-      for (const { number, ready } of workers) statuses.set(memberIdOf(host, number), { ready, problems });
-    } catch (error) {
-      if (!(error instanceof CommandFailure)) throw error;
-      if (isCredentialFailure(error)) causes.push(`${endpoint}: ${asSentence(error.message)}`);
-    }
-  };
-  await Promise.all([...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])].map(call));
-  const obstacles = obstaclesToStop(view, statuses, nodeId);
-  return obstacles.length === 0 ? [] : [...obstacles, ...causes.sort()];
+  const startMs = performance.now();
+  const endpoints = [...new Set([...session.endpoints, ...view.stores.map(({ address }) => address)])];
+  const first = await survey(session, view, endpoints);
+  const obstaclesOf = ({ statuses }: Survey): string[] => obstaclesToStop(view, statuses, nodeId);
+  let obstacles = obstaclesOf(first);
+  if (obstacles.length === 0 && first.responding.length < endpoints.length && ids.length < view.nodes.length) {
+    // The silent address may be that of a frozen worker, which its node still reported as ready.
+    await sleep(Math.max(0, startMs + SILENT_MS + 2 * REPORT_INTERVAL_MS - performance.now()));
+    obstacles = obstaclesOf(await survey(session, view, first.responding));
+  }
+  return obstacles.length === 0 ? [] : [...obstacles, ...first.causes.sort()];
 };

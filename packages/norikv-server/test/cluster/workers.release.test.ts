@@ -132,6 +132,15 @@ describe.skipIf(!hasReleased(RELEASE))('a cluster with workers', { timeout: 400_
     expect(load.failures).toEqual([]);
   });
 
+  test('is not safe to stop right after a worker of another node has frozen', async () => {
+    const { pid } = (await statusOf('n2')).workers[1];
+    process.kill(pid, 'SIGSTOP');
+    const { stderr } = await run(['status', '--safe-to-stop', 'n1', '--timeout-ms', '2000']);
+    process.kill(pid, 'SIGCONT');
+    expect(stderr).toContain('NOT_SAFE_TO_STOP');
+    await balanced(FOUNDERS, 3);
+  });
+
   test('replaces a lost node with all its workers, and protects the others meanwhile', async () => {
     await nodes.n2.kill();
     expect((await run(['status', '--safe-to-stop', 'n1'])).stderr).toContain('Node n2 does not respond.');

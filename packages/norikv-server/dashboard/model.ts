@@ -36,8 +36,10 @@ export const take = ({ report, isWhole }: ClusterFrame): Model => {
     if (own === undefined) continue;
     const samples = samplesOf.get(nodeId) ?? { coarse: [], fine: [] };
     samplesOf.set(nodeId, samples);
-    const lastMs = samples.coarse.at(-1)?.atMs ?? 0;
-    samples.coarse.push(...own.history.map(fromRow).filter(({ atMs }) => atMs > lastMs));
+    // History that is sent again replaces the old, which may lack a worker.
+    const rows = own.history.map(fromRow);
+    const fromMs = rows[0]?.atMs ?? Number.POSITIVE_INFINITY;
+    samples.coarse = [...samples.coarse.filter(({ atMs }) => atMs < fromMs), ...rows];
     if (own.latest !== undefined && own.latest.atMs > (samples.fine.at(-1)?.atMs ?? 0)) samples.fine.push(own.latest);
     const newestMs = samples.fine.at(-1)?.atMs ?? 0;
     samples.coarse = samples.coarse.filter(({ atMs }) => atMs > newestMs - KEPT_MS);

@@ -1,5 +1,5 @@
 // Reads cluster reports from a node's `/ws/events?scope=cluster`.
-import type { ClusterFrame } from '../ports/monitoring.js';
+import type { ClusterFrame, NodeReport } from '../ports/monitoring.js';
 import { isCredentialFailure, openSocket } from './connection.js';
 import type { SessionOptions } from './session.js';
 
@@ -58,12 +58,30 @@ export async function* framesOf(session: SessionOptions, address: string): Async
   }
 }
 
-/** Returns a frame with the whole last hour, or undefined if the node does not respond. */
+/** A later report, with the history and the events of an earlier one. History that is sent again replaces the old. */
+const extended = (before: NodeReport | undefined, report: NodeReport): NodeReport => {
+  const fromMs = report.history[0]?.[0] ?? Number.POSITIVE_INFINITY;
+  const incidents = new Map([...(before?.incidents ?? []), ...report.incidents].map((each) => [each.id, each]));
+  const history = [...(before?.history ?? []).filter(([atMs]) => atMs! < fromMs), ...report.history];
+  return { ...report, history, incidents: [...incidents.values()] };
+};
+
+/**
+ * Returns a frame with the whole last hour, or undefined if the node does not respond. It uses one connection, because
+ * a second one might reach another worker, which has no reports of its peers yet.
+ */
 export const wholeFrame = async (session: SessionOptions, address: string): Promise<ClusterFrame | undefined> => {
+  let whole: ClusterFrame | undefined;
   let count = 0;
-  // The node polls its peers only while it has a subscriber. Their reports have arrived by the third frame.
-  for await (const _ of framesOf(session, address)) if (++count === 3) break;
-  if (count === 0) return undefined;
-  for await (const frame of framesOf(session, address)) return frame;
-  return undefined;
+  for await (const frame of framesOf(session, address)) {
+    const known = new Map(frame.isWhole ? [] : whole?.report.nodes.map(({ nodeId, report }) => [nodeId, report]));
+    const nodes = frame.report.nodes.map((node) => ({
+      ...node,
+      report: node.report && extended(known.get(node.nodeId), node.report),
+    }));
+    whole = { ...frame, isWhole: true, report: { ...frame.report, nodes } };
+    // The node polls its peers only while it has a subscriber. Their reports have arrived by the third frame.
+    if (++count === 3) break;
+  }
+  return whole;
 };

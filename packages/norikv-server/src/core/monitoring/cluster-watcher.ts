@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { hostOf, hostsOf, workerNumberOf } from '../../domain/cluster/hosts.js';
+import { hostOf, hostsOf, onHostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type {
@@ -194,9 +194,12 @@ export class ClusterWatcher implements ClusterWatch {
     // The node has restarted, so its earlier events are obsolete.
     if (report.uptimeMs < known.report.uptimeMs) known.incidents.clear();
     known.report = report;
-    // Subscribers received nothing of this node while it was hidden, so resend its whole history.
+    // Subscribers received nothing of this member while it was hidden, so resend the whole history of its node.
     if (nowMs - known.respondedMs > SILENT_MS) {
-      known.history = known.history.map(({ row }) => ({ position, row }));
+      for (const member of onHostOf(nodeId, this.#known.keys())) {
+        const cache = this.#known.get(member)!;
+        cache.history = cache.history.map(({ row }) => ({ position, row }));
+      }
       for (const [id, { incident }] of known.incidents) known.incidents.set(id, { position, incident });
     }
     known.respondedMs = nowMs;

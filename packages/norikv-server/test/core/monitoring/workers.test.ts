@@ -99,16 +99,23 @@ test("the dashboard's report has one entry for each node, with its workers as de
     ...{ stores: nodes, shardLeaders: [1, 5], shardTerms: [1, 1], replicaCounts: [3, 4] },
     replicas: [1, 2, 3, 4, 5, 6, 2],
   };
-  const watcher = new ClusterWatcher({
-    clock: { now: () => 100_000, monotonic: () => 0 },
-    nodeId: 'n1~1',
-    report: (sinceMs) => reportOf('n1~1', sinceMs),
-    view: () => view,
-    groupOfShard: () => Uint16Array.of(1, 2),
-    calls: () => ({ reachable: () => ['n1', 'n2', 'n3', 'n2~1'], call: async (id) => encodeReport(reportOf(id, 0)) }),
-  });
+  const watcherOn = (nodeId) =>
+    new ClusterWatcher({
+      clock: { now: () => 100_000, monotonic: () => 10_000 },
+      nodeId,
+      report: (sinceMs) => reportOf(nodeId, sinceMs),
+      view: () => view,
+      groupOfShard: () => Uint16Array.of(1, 2),
+      calls: () => ({ reachable: () => IDS.slice(0, -1), call: async (id) => encodeReport(reportOf(id, 0)) }),
+    });
+  const [watcher, main] = ['n1~1', 'n1'].map(watcherOn);
+  const { next } = main.since(0);
   watcher.since(0);
   await new Promise(setImmediate);
+  // The first report had the history of only the serving worker.
+  expect(main.since(next).report.nodes[0].report.history.map((row) => row[SAMPLE_FIELDS.indexOf('puts')])).toEqual([
+    20,
+  ]);
   const { report } = watcher.since(0);
   expect([report.nodeId, ...report.nodes.map(({ nodeId }) => nodeId)]).toEqual(['n1', 'n1', 'n2', 'n3']);
   expect(report.groups).toMatchObject([

@@ -7,7 +7,7 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { LOG_BYTES_MAX } from '../core/store/store.js';
 import { sleep } from '../core/time/waiting.js';
 import { groupIdAt, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
-import { hostsOf } from '../domain/cluster/hosts.js';
+import { hostsOf, isMainWorker, onHostOf, workerNumberOf } from '../domain/cluster/hosts.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
 import { NodeError } from '../domain/node-error.js';
@@ -53,20 +53,20 @@ export interface PreparedCopy {
  */
 export const prepareCopy = async (options: PrepareOptions): Promise<PreparedCopy> => {
   const { dir, fs } = options;
-  const main = await prepareWorker(options, HEAD_START_MS);
+  const main = await prepareWorker(options, true);
   let { groups, term } = main;
   for (const worker of await storedWorkers(fs, dir)) {
     const own = { ...options, dir: workerDir(dir, worker) };
     // A worker that has not joined has no replica.
     if ((await readIdentity(fs, own.dir))?.phase !== 'formed') continue;
-    const prepared = await prepareWorker(own, 0);
+    const prepared = await prepareWorker(own, false);
     groups += prepared.groups;
     term = Math.min(term, prepared.term);
   }
   return { ...main, groups, term };
 };
 
-const prepareWorker = async (options: PrepareOptions, delayMs: number): Promise<PreparedCopy> => {
+const prepareWorker = async (options: PrepareOptions, isMain: boolean): Promise<PreparedCopy> => {
   const { dir, fs, clock, random } = options;
   const identity = await readIdentity(fs, dir);
   if (identity === undefined) {
@@ -74,11 +74,18 @@ const prepareWorker = async (options: PrepareOptions, delayMs: number): Promise<
     throw new StartupError('DATA_DIR_FOREIGN', message);
   }
   const { nodeId, clusterId } = identity;
+  if (isMain && !isMainWorker(nodeId)) {
+    const message = `${dir} belongs to one worker. Nothing was changed. Set --data-dir to the directory above it.`;
+    throw new StartupError('DATA_DIR_FOREIGN', message);
+  }
   const dataDir = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
   try {
     const dirs = await dataDir.store();
     const state = await loadMetaState(options, dirs);
-    await sleep(clock, delayMs);
+    if (isMain) {
+      await checkWorkersPresent(options, nodeId, state);
+      await sleep(clock, HEAD_START_MS);
+    }
     const log = await WalStorage.open({
       ...{ dir: dirs.raft, nodeId, clusterId, fs, clock, random },
       ...{ pinnedBytesMax: LOG_BYTES_MAX, historyBytes: Number.MAX_SAFE_INTEGER, durability: 'sync', lock: false },
@@ -102,6 +109,17 @@ const prepareWorker = async (options: PrepareOptions, delayMs: number): Promise<
     }
   } finally {
     await dataDir.lock.release();
+  }
+};
+
+/** A worker's directory that was put back later would keep its old terms. */
+const checkWorkersPresent = async ({ dir, fs }: PrepareOptions, nodeId: string, state: MetaState): Promise<void> => {
+  for (const member of onHostOf(nodeId, state.nodes.keys())) {
+    const own = workerDir(dir, workerNumberOf(member));
+    const hasReplicas = state.groups.some(({ replicas }) => replicas.some((each) => each.nodeId === member));
+    if (!hasReplicas || (await readIdentity(fs, own)) !== undefined) continue;
+    const message = `${dir} is incomplete: it lacks ${own}. No term was raised. Copy that too, or use another copy.`;
+    throw new StartupError('DATA_DIR_FOREIGN', message);
   }
 };
 

@@ -20,7 +20,7 @@ export const recoverCommand = (): Command =>
   new Command('recover')
     .description("Store the survivors' data as a backup after a permanent loss of quorum")
     .argument('[dest]', "directory or s3://BUCKET/PREFIX; use that of the cluster's backups, if it has any")
-    .option('--lost <NODE,...>', 'all members that are permanently lost', addNodeIds)
+    .option('--lost <NODE,...>', 'all nodes that are permanently lost, or single workers such as db1~3', addNodeIds)
     .option('--yes', 'stop all writes and take the backup; without it, only print the plan')
     .option('--allow-empty', 'give up the keys of Raft groups that have neither a survivor nor a backup')
     .option('--cancel', 'let the survivors accept writes again, and do nothing else')

@@ -1,6 +1,6 @@
 // One node that changes its workers. cluster/workers.release.test.ts does the same with three.
 import { readdirSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
@@ -77,6 +77,8 @@ test('new workers take their share of the groups, and each responds for the whol
   expect((await norikv(['status', '--endpoints', node.rpc, '-o', 'table'])).text).toMatch(/ n1 +ready .* 3\/3\n$/);
   expect((await norikv(['decommission', 'n1~1', '--endpoints', node.rpc])).stderr).toContain('fewer --workers');
   expect(node.log).toMatch(/"node":"n1","worker":2,/);
+  const [{ report, workers }] = JSON.parse((await norikv(['top', '--endpoints', node.rpc, '-o', 'json'])).text).nodes;
+  expect([report, ...workers.map((worker) => worker.report)]).toMatchObject(new Array(4).fill({ ready: true }));
 }, 90_000);
 
 test.each([0, 2])(
@@ -98,6 +100,20 @@ test('a killed supervisor leaves no process behind', async () => {
   await node.kill();
   await expect.poll(() => pids.filter(isRunning), WAIT).toEqual([]);
 }, 60_000);
+
+test('prepare-copy refuses a part of the directory', async () => {
+  const prepare = async (path) => (await norikv(['prepare-copy', '--data-dir', path])).stderr;
+  expect(await prepare(join(dir.path, 'worker-1'))).toContain('belongs to one worker');
+  await rename(join(dir.path, 'worker-2'), join(dir.path, 'aside'));
+  const refusal = await prepare(dir.path);
+  await rename(join(dir.path, 'aside'), join(dir.path, 'worker-2'));
+  expect(refusal).toMatch(/is incomplete: it lacks .*worker-2/);
+});
+
+test('surplus workers need ports of their own', async () => {
+  const error = await start(1, ['--http-addr', `127.0.0.1:${ports[2]}`]).catch((failure) => failure);
+  expect(error.stderr).toContain('is a port of this node itself; set --worker-ports');
+});
 
 test('surplus workers hand over their groups before their directories go', async () => {
   await start(1);

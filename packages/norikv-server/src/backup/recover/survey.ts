@@ -1,6 +1,6 @@
 // Finds out which members respond, and checks that against the operator's list of lost ones.
 import { shown } from '../../config/text.js';
-import { hostOf, hostsOf, wholeHosts } from '../../domain/cluster/hosts.js';
+import { hostOf, hostsOf, onHostOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
@@ -67,7 +67,11 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
     );
   }
   for (const nodeId of lost) {
-    const advice = 'Remove it from --lost, or stop it permanently.';
+    const down = onHostOf(nodeId, failures.keys());
+    const advice =
+      survivors.has(nodeId) && down.length > 0
+        ? `If only some of its workers are lost, name those: --lost '${down.join(',')}'.`
+        : 'Remove it from --lost, or stop it permanently.';
     if (survivors.has(nodeId)) throw refuse(`Node ${nodeId} is named as lost, but responds. ${advice}`);
     const [witness] = [...survivors].find(([, { connected }]) => connected.includes(nodeId)) ?? [];
     if (witness !== undefined) {

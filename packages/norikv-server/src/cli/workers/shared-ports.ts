@@ -68,6 +68,15 @@ export const checkWorkerPorts = async (config: NodeConfig, workers: readonly num
   for (const worker of workers) {
     const { rpcAddr, peerAddr, gossipAddr } = workerAddresses(config, worker);
     for (const address of worker === 0 ? [rpcAddr] : [rpcAddr, peerAddr, gossipAddr]) {
+      // With several workers configured, `checkWorkers` has ruled this out.
+      const own = [config.rpcAddr, config.httpAddr, config.peerAddr, config.gossipAddr];
+      if (address.port !== 0 && own.some(({ port }) => port === address.port)) {
+        throw new CommandFailure(
+          'SERVER_PORT_IN_USE',
+          `The data directory has further workers, which must run to hand over their data. Port ${address.port}, ` +
+            'which one of them needs, is a port of this node itself; set --worker-ports as before',
+        );
+      }
       try {
         await tryTcp(address);
         if (address === gossipAddr) await tryUdp(address);

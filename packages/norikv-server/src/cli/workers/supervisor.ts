@@ -92,6 +92,11 @@ export class Supervisor {
       this.#slots.map(({ number }) => number),
     );
     await Promise.all(this.#slots.map((slot) => slot.inspect()));
+    const surplus = this.#slots.filter(({ number }) => number >= config.workers!).length;
+    if (surplus > 0) {
+      const message = `The data directory has ${surplus} more workers than --workers ${config.workers}. They will leave`;
+      this.#options.logger.warn({}, message);
+    }
     this.#timer = setInterval(() => this.#reconcile(true), REPORT_INTERVAL_MS);
     this.#reconcile();
     return { rpc, http };
@@ -191,6 +196,7 @@ export class Supervisor {
       if (slot.hasJoined) this.#launch(slot, mainGossipAddress);
       else if (admission === undefined) continue;
       else if (slot.number < admission.wanted) {
+        if (isMember(slot) && slot.lastExit === undefined) this.#options.logger.warn({}, lostDirectory(slot));
         if (isMember(slot) || room-- > 0) this.#launch(slot, mainGossipAddress);
       } else if (slot.number >= this.#options.loaded.config.workers! && !isMember(slot)) void this.#clear(slot);
     }
@@ -259,6 +265,10 @@ export class Supervisor {
     return new Map(await Promise.all(slots.map(run)));
   }
 }
+
+const lostDirectory = ({ number, dataDir }: WorkerSlot): string =>
+  `Worker ${number} has no data in ${dataDir}, and copies it from the other nodes. If those have none, stop this ` +
+  'node and put that directory back, or see norikv recover --help';
 
 /** Only a restart of the whole node brings its processes to one version. */
 const isFatal = ({ code }: WorkerExit): boolean => code === 'VERSION_CHANGED';

@@ -4,14 +4,18 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 
-/** A waiter fails at most this long after its deadline, its cancellation or the end of the leadership. */
+/** A waiter fails at most this long after its time is up, its cancellation or the end of the leadership. */
 const CHECK_MS = 50;
+/** A waiter gives up this long before its deadline, so that its caller still learns why, and that it wrote nothing. */
+const RESPONSE_MS = 3 * CHECK_MS;
 /** Well below the margin within which the deduplication table recognizes a delayed write. */
 const WAIT_MS_MAX = 20_000;
 export const KEY_WAITERS_MAX = 10_000;
 const WAITERS_MAX = 100_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 const RETRY_AFTER_MS = 50;
+/** How long a lock that nobody waits for may outlast its transaction. Watches and stale reads lag by as much. */
+const DEFER_MS = 5;
 
 /** A request that needs keys which a transaction may have locked. */
 export interface KeyWaiter {
@@ -37,6 +41,8 @@ interface Place {
   /** The term in which this node led the group at the arrival, if it did. */
   readonly term: number | undefined;
   readonly untilMs: number;
+  /** Whether the deadline sets `untilMs`. */
+  readonly isDeadline: boolean;
   /** A prepare that is on its way through the log. */
   isRunning: boolean;
 }
@@ -85,6 +91,9 @@ export class KeyWaits {
   readonly #groups = new Map<GroupId, GroupQueues>();
   /** The parts whose resolve is on its way to the log. */
   readonly #releasing = new WeakSet<PreparedPart>();
+  /** The resolves that wait to share an entry with their group's next step. */
+  readonly #deferred = new Map<GroupId, (() => void)[]>();
+  #deferTimer: TimerHandle | undefined;
   #arrivals = 0;
   #bytes = 0;
   #timer: TimerHandle | undefined;
@@ -100,6 +109,7 @@ export class KeyWaits {
 
   /** Whether a prepare of these keys would run at once. */
   areFree(group: GroupId, keys: readonly string[]): boolean {
+    this.#runDeferred(group);
     const queues = this.#groups.get(group);
     const table = this.#deps.tableOf(group);
     const isTaken = (key: string): boolean => this.#isHeld(table, key) || queues?.byKey.has(key) === true;
@@ -110,6 +120,7 @@ export class KeyWaits {
   add(waiter: KeyWaiter): void {
     const { clock, log } = this.#deps;
     const { group, keys } = waiter;
+    this.#runDeferred(group);
     const refusal = this.#closed ?? this.#refusalOf(waiter);
     if (refusal !== undefined) {
       waiter.fail(refusal);
@@ -120,8 +131,11 @@ export class KeyWaits {
       queues = { byKey: new Map(), ranges: new Set(), changed: new Set(), isWaking: false };
       this.#groups.set(group, queues);
     }
-    const untilMs = Math.min(waiter.deadlineMs, clock.monotonic() + (waiter.waitMsMax ?? WAIT_MS_MAX));
-    this.#places.set(waiter, { number: ++this.#arrivals, term: log.leaderTerm(group), untilMs, isRunning: false });
+    const nowMs = clock.monotonic();
+    const lastMs = waiter.deadlineMs - Math.min(RESPONSE_MS, (waiter.deadlineMs - nowMs) / 4);
+    const untilMs = Math.min(lastMs, nowMs + (waiter.waitMsMax ?? WAIT_MS_MAX));
+    const [term, isDeadline] = [log.leaderTerm(group), untilMs === lastMs];
+    this.#places.set(waiter, { number: ++this.#arrivals, term, untilMs, isDeadline, isRunning: false });
     this.#bytes += waiter.bytes;
     if (waiter.covers !== undefined) queues.ranges.add(waiter);
     for (const key of keys) queues.byKey.set(key, (queues.byKey.get(key) ?? new Set()).add(waiter));
@@ -163,6 +177,20 @@ export class KeyWaits {
     this.#wake(waiter.group, waiter.keys);
   }
 
+  /**
+   * Calls `resolve` now if a request waits for the part. Otherwise it waits for the next request that asks for keys of
+   * the group, or {@link DEFER_MS}, because an entry of its own would cost a round of replication.
+   */
+  deferResolve(group: GroupId, part: PreparedPart, resolve: () => void): void {
+    const queues = this.#groups.get(group);
+    if (queues !== undefined && (queues.ranges.size > 0 || part.keys.some((key) => queues.byKey.has(key)))) {
+      resolve();
+      return;
+    }
+    if (this.#deferred.get(group)?.push(resolve) === undefined) this.#deferred.set(group, [resolve]);
+    this.#deferTimer ??= this.#deps.clock.setTimer(DEFER_MS, () => this.#runAllDeferred(), { unref: true });
+  }
+
   /** The resolve of a part has been queued for the log, or has ended. */
   setReleasing(group: GroupId, part: PreparedPart, isReleasing: boolean): void {
     if (!isReleasing) this.#releasing.delete(part);
@@ -190,7 +218,21 @@ export class KeyWaits {
     const message = 'The node is shutting down. The request was not applied. Retry on another node.';
     this.#closed = new NodeError('UNAVAILABLE', message);
     this.#timer?.cancel();
+    this.#runAllDeferred();
     this.#failWhere(() => this.#closed);
+  }
+
+  #runDeferred(group: GroupId): void {
+    const resolves = this.#deferred.get(group);
+    if (resolves === undefined) return;
+    this.#deferred.delete(group);
+    for (const resolve of resolves) resolve();
+  }
+
+  #runAllDeferred(): void {
+    this.#deferTimer?.cancel();
+    this.#deferTimer = undefined;
+    for (const group of this.#deferred.keys()) this.#runDeferred(group);
   }
 
   #refusalOf({ group, keys, mode }: KeyWaiter): NodeError | undefined {
@@ -277,21 +319,21 @@ export class KeyWaits {
   #check(): void {
     const { clock, log } = this.#deps;
     const nowMs = clock.monotonic();
-    this.#failWhere((waiter, { term, untilMs }) => {
+    this.#failWhere((waiter, { term, untilMs, isDeadline }) => {
       if (log.leaderTerm(waiter.group) !== term) return leaderChanged(waiter.group);
       if (waiter.isCancelled?.()) return new NodeError('CANCELLED', 'The request was cancelled. It was not applied.');
-      return untilMs <= nowMs ? this.#timedOut(waiter, waiter.deadlineMs <= nowMs) : undefined;
+      return untilMs <= nowMs ? this.#timedOut(waiter, isDeadline) : undefined;
     });
     this.#timer = this.#places.size === 0 ? undefined : clock.setTimer(CHECK_MS, () => this.#check(), { unref: true });
   }
 
-  #timedOut(waiter: KeyWaiter, isPastDeadline: boolean): NodeError {
+  #timedOut(waiter: KeyWaiter, isDeadline: boolean): NodeError {
     const home = this.#holderFor(waiter)?.attempt.home;
     const advice = home === undefined ? '' : ` If this persists, check that Raft group ${home} has a quorum.`;
     const message =
       `The request timed out waiting for a key of Raft group ${waiter.group} that a transaction has locked. ` +
       `It was not applied.${advice}`;
-    if (isPastDeadline) return new NodeError('DEADLINE_EXCEEDED', message);
+    if (isDeadline) return new NodeError('DEADLINE_EXCEEDED', message);
     return new NodeError('UNAVAILABLE', message, { retryAfterMs: RETRY_AFTER_MS });
   }
 

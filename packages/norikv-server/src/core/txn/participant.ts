@@ -135,8 +135,12 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         else reject(error);
       };
       const step = { kind: 'resolve', attempt, index, commits } as const;
-      writes.commitTime(group, 0, Number.POSITIVE_INFINITY, settled, { step, part });
-      if (part !== undefined && !isSettled) waits.setReleasing(group, part, true);
+      const propose = (): void => {
+        writes.commitTime(group, 0, Number.POSITIVE_INFINITY, settled, { step, part });
+        if (part !== undefined && !isSettled) waits.setReleasing(group, part, true);
+      };
+      if (part === undefined) propose();
+      else waits.deferResolve(group, part, propose);
     });
   }
 

@@ -72,7 +72,11 @@ const open = async (options: FixtureOptions = {}) => {
     return {
       vote,
       attempt,
-      end: (commits: boolean) => txns.calls.resolve(group, [{ attempt, index: vote.index, commits }]),
+      end: (commits: boolean, afterMs = 5) => {
+        const resolved = txns.calls.resolve(group, [{ attempt, index: vote.index, commits }]);
+        clock.advance(afterMs);
+        return resolved;
+      },
     };
   };
   const isPending = async (work: Promise<unknown>): Promise<boolean> =>
@@ -232,17 +236,28 @@ describe('a locked key', () => {
     await beside;
   });
 
-  test('fails a write at its deadline, names the home, and bounds the waiters', async () => {
+  test('fails a write before its deadline, names the home, and bounds the waiters', async () => {
     const { node, clock, prepare, settle } = await open();
     const { end } = await prepare(A, { checks: [check(A, 'absent')] });
-    const late = put(node, A, '', { deadlineMs: clock.monotonic() + 10 }).catch((error: unknown) => error);
+    const late = put(node, A, '', { deadlineMs: clock.monotonic() + 1000 }).catch((error: unknown) => error);
     await settle();
-    clock.advance(60);
+    clock.advance(910);
     expect(await late).toMatchObject(failure('DEADLINE_EXCEEDED', `Raft group ${HOME} has a quorum`));
     const gets = Array.from({ length: KEY_WAITERS_MAX }, () => get(node, A));
     await expect(get(node, A)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED', retryAfterMs: 50 });
     await end(false);
     expect(new Set(await Promise.all(gets))).toEqual(new Set([undefined]));
+  });
+
+  test('is unlocked after 5 ms, or as soon as a request needs it', async () => {
+    const { node, clock, prepare, isPending } = await open();
+    const first = (await prepare(A, { writes: [putOf(A, 'first')] })).end(true, 4);
+    expect(await isPending(first)).toBe(true);
+    clock.advance(1);
+    await first;
+    const second = (await prepare(A, { writes: [putOf(A, 'second')] })).end(true, 0);
+    expect(await isPending(second)).toBe(true);
+    expect((await get(node, A)).value).toBe('second');
   });
 
   test('outlives its expiry if the transaction renews it', async () => {

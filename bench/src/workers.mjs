@@ -142,7 +142,7 @@ const previous = {
       }
       for (const operation of ['put', 'get']) {
         const loads = Object.entries(generators).map(([name, generator]) => [name, [generator, operation]]);
-        for (const generator of Object.values(generators)) await generator.run(operation, plan.warmupMs / 3);
+        for (const generator of Object.values(generators)) await generator.run(operation, plan.warmupMs / 2);
         const short = { rounds: 4 * plan.rounds, windowMs: plan.windowMs / 2 };
         results[operation] = await inRounds(short, Object.fromEntries(loads));
       }

@@ -51,7 +51,7 @@ const decisionsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
   const transfer = (from: SimulatedNode | undefined, group: GroupId, to: SimulatedNode): void => {
     const replicaId = to.parts?.opened.log.control(group)?.group.replicaId;
     const replica = from?.parts?.opened.log.control(group)?.group;
-    if (replicaId !== undefined) replica?.transferLeader(replicaId);
+    if (replicaId !== undefined && replica?.role === 'leader') replica.transferLeader(replicaId);
   };
   sim.log(`${node.nodeId} holds its proposals, and loses and regains its leaderships`);
   const resume = opened.store.writes.pause();

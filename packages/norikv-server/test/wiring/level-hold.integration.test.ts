@@ -21,8 +21,8 @@ const addUser = (id = 'n1') =>
   cluster.settle(node(id).users!.admin.change({ expectedRevision: 0, changeId: 1, change: add('shop') }));
 const readOnly = (id = 'n1') => cluster.settle(transact(node(id).forwarder!, { reads: ['a'] }));
 
-const restart = async (id: string, holdFeatureLevel: number, zone = ''): Promise<void> => {
-  cluster.start(id, { disk: node(id).kill(), config: { holdFeatureLevel, zone } });
+const restart = async (id: string, holdFeatureLevel: number, zone = '', workers = 1): Promise<void> => {
+  cluster.start(id, { disk: node(id).kill(), config: { holdFeatureLevel, zone, workers } });
   await cluster.until(() => isReady(node(id)));
   await cluster.clock.advanceAsync(1000);
 };
@@ -46,6 +46,8 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
     expect(Buffer.from(watcher.batches[0].cursor, 'base64url').includes('norikv-cursor-v2')).toBe(hold >= 7);
   },
   8: () => write(cluster, 'n1', { ...put('a'), keepTtl: true }),
+  9: (hold) => restart('n1', hold, '', 2).then(() => cluster.clock.advanceAsync(3000)),
+  10: () => write(cluster, 'n1', [put('a'), put('b')]),
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {

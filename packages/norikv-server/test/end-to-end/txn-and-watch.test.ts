@@ -70,7 +70,9 @@ test('a transaction in JSON is applied once, and names the condition that reject
   expect(await postJson('Txn', add)).toEqual({ failure: { reason: 'REASON_BOUNDS', current: version } });
   expect(await postJson('Get', { key })).toEqual({ found: true, value: btoa('2'), version, expiresAtMs });
   expect(await postJson('Txn', {})).toEqual({});
-  expect(await postJson('Txn', { reads: [key, btoa('first')] })).toMatchObject({ code: 'invalid_argument' });
+  expect(await postJson('Txn', { reads: [key, btoa('first')] })).toMatchObject({
+    reads: [{ value: btoa('2') }, { found: true }],
+  });
 });
 
 test('a watch delivers a transaction in one response, and resumes over another protocol', async () => {

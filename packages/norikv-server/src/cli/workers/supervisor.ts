@@ -48,7 +48,7 @@ export interface NodeAddresses {
  * - No worker outlives the supervisor, and the node does not outlive a main worker that stays down.
  */
 export class Supervisor {
-  /** Resolves when the main worker has failed for good. The caller must then stop the node. */
+  /** Resolves when the main worker has failed permanently. The caller must then stop the node. */
   readonly failed: Promise<CommandFailure>;
   /** Resolves when every worker that can serve has started. */
   readonly started: Promise<void>;

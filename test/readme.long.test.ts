@@ -43,7 +43,7 @@ const RUNTIMES = [
     [newestNode],
     lacking(NORI_NEWEST_NODE !== '' && runs(newestNode, '--version'), 'set NORI_NEWEST_NODE to the folder of Node 26'),
   ],
-  ['Bun', ['bun'], lacking(runs('bun', '--version'), 'install Bun')],
+  ['Bun', ['bun'], lacking(runs('bun', '--version'), 'install Bun 1.5 or later')],
   ['Deno', ['deno', 'run', '--allow-all', '--no-lock'], lacking(runs('deno', '--version'), 'install Deno')],
 ] as const;
 

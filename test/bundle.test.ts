@@ -9,7 +9,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { entriesOfBundle } from '../scripts/bundle.mjs';
 // @ts-expect-error a script without declarations
 import { writeCommonJs } from '../scripts/commonjs.mjs';
-import { type Manifest, readText, root, workspacePackages } from './workspace.js';
+// @ts-expect-error a script without declarations
+import { outdatedFiles } from '../scripts/version.mjs';
+import { filesBelow, type Manifest, readText, root, workspacePackages } from './workspace.js';
 
 interface RootManifest extends Manifest {
   readonly version: string;
@@ -59,6 +61,10 @@ test('all packages have one version, and say in their changelogs what it brings'
     expect(readText(`packages/${folder}/CHANGELOG.md`), folder).toContain(`\n## ${manifest.version}\n`);
   }
   expect(readText('CHANGELOG.md')).toContain(`\n## ${manifest.version}\n`);
+});
+
+test('the SDKs, the deployment files, the examples and the manual name that version', () => {
+  expect(outdatedFiles(filesBelow('.')).map(({ file }: { file: string }) => file)).toEqual([]);
 });
 
 test('CommonJS copies load lazy chunks without import(), as jest needs, and keep it for other modules', async () => {

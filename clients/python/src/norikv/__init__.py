@@ -26,7 +26,7 @@ from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteR
 from ._types import Consistency, Deletion, Entry, KeyEntry, Version
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 
 __all__ = [
     "AsyncClient",

@@ -1,13 +1,12 @@
 #!/bin/sh
-# Builds, then runs a benchmark: `npm run bench -- [TABLE] [--quick] …`, `… ycsb …`, `… security …`, `… backup …`,
-# `… repair …`, `… sdks …`, `… transactions …`, `… coordination …`, `… writes …`, `… workers …`, `… duel …`,
-# `… alternate …` or `… raft-duel …`. See bench/README.md.
+# Builds, then runs a benchmark: `npm run bench -- --help` lists them. See bench/README.md.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh --no-declarations
 
 case "${1-}" in
-  ycsb | security | backup | repair | sdks | transactions | coordination | writes | workers | duel | alternate | raft-duel)
+  publish | ycsb | security | backup | repair | sdks | transactions | coordination | writes | workers | duel | \
+    alternate | raft-duel)
     command=$1
     shift
     exec node "bench/src/$command.mjs" "$@"

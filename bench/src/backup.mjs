@@ -1,6 +1,5 @@
 // The cost of a backup, and the speed and memory of restore, export and import.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { findBestCallers, runScenario } from './backup/scenario.mjs';
 import { measureBaseline } from './baseline.mjs';
@@ -80,7 +79,7 @@ const main = async () => {
   if (values.help) return void process.stdout.write(USAGE);
   const plan = planOf(values);
   for (const name of ['NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN_FILE']) delete process.env[name];
-  const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
+  const baseline = await measureBaseline();
   const tenth = Math.round(plan.records / 10);
   const bestCallers = await findBestCallers(tenth);
   const small = await runScenario({ records: tenth, bestCallers, latencyRounds: 0 }, say);

@@ -1,28 +1,24 @@
 // Runs one benchmark table and prints it as Markdown, with a description of the machine. Progress goes to stderr and
 // the raw results to bench/results/<table>.json.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { measureBaseline } from './baseline.mjs';
 import { describeMachine } from './machine.mjs';
-import { median } from './median.mjs';
-import { stopEverything } from './node-process.mjs';
-import { renderSideBySide, renderTable } from './report.mjs';
+import { renderSideBySide } from './report.mjs';
 import { measureSideBySide } from './side-by-side.mjs';
 import { STORES } from './storage/settings.mjs';
 import { cluster } from './tables/cluster.mjs';
 import { embedded } from './tables/embedded.mjs';
-import { foundation } from './tables/foundation.mjs';
 import { grpc } from './tables/grpc.mjs';
 import { raftCore } from './tables/raft-core.mjs';
 import { raftMulti } from './tables/raft-multi.mjs';
 import { storage } from './tables/storage.mjs';
 
-/** A table is either a list of rows for NoriKV alone, or an object whose `measurements` compare several stores. */
-const TABLES = { foundation, storage, embedded, 'raft-core': raftCore, 'raft-multi': raftMulti, cluster, grpc };
+const TABLES = { storage, embedded, 'raft-core': raftCore, 'raft-multi': raftMulti, cluster, grpc };
 const DEFAULTS = { repetitions: 3, durationS: 30, warmupS: 5 };
 const QUICK = { repetitions: 1, durationS: 3, warmupS: 1 };
-const USAGE = `npm run bench -- [TABLE] [options]
+const USAGE = `npm run bench -- TABLE [options]
+npm run bench -- publish --help       everything that bench/README.md shows
 npm run bench -- ycsb --help          YCSB on data that is larger than the cache
 npm run bench -- security --help      the cost of TLS and authorization
 npm run bench -- backup --help        backup, restore, export and import
@@ -31,18 +27,19 @@ npm run bench -- sdks --help          the Java and Go SDKs, and all SDKs with a 
 npm run bench -- transactions --help  transactions, counters and watch
 npm run bench -- coordination --help  expiry events and locks
 npm run bench -- writes --help        puts at 1 to 512 callers, and the placement of leaders
+npm run bench -- workers --help       several workers on each node, against one
 npm run bench -- duel --help          compare two builds of the server
 npm run bench -- alternate --help     compare two configurations of a running cluster
 
-Tables: ${Object.keys(TABLES).join(', ')} (default: foundation)
+Tables: ${Object.keys(TABLES).join(', ')}
 
   --quick            smoke test: little data, short measurements, one repetition
   --only ROW,...     run only these rows
   --stores NAME,...  measure only these stores besides nori; cluster has etcd, etcd3 and valkey
   --reuse-servers    cluster, grpc: consecutive throughput and latency rows share their preloaded servers
-  --cpu-prof ROW     profile one run of ROW and list the hottest functions per thread (not for foundation)
+  --cpu-prof ROW     profile one run of ROW and list the hottest functions per thread
   --repetitions N    runs per row; the table shows the median (default 3; cluster, grpc: 1)
-  --duration-s N     measurement time for foundation and raft-multi (default 30), cluster (60) and grpc (20)
+  --duration-s N     measurement time for raft-multi (default 30), cluster (60) and grpc (20)
   --warmup-s N       warm-up time for the same tables (default 5; cluster: 10)
 `;
 
@@ -78,22 +75,6 @@ const positive = (name, text, fallback) => {
   return value > 0 ? value : wrongUsage(`--${name} must be a number above 0`);
 };
 
-/** Runs all repetitions of one row and keeps each result. */
-const measureRow = async (definition, plan) => {
-  const row = { ...definition, what: (plan.quick && definition.quickWhat) || definition.what };
-  const runs = [];
-  for (let repetition = 1; repetition <= plan.repetitions; repetition++) {
-    say(`\n${row.what}: ${repetition} of ${plan.repetitions}`);
-    const run = await row.measure(plan, say);
-    say(
-      `${row.what}: ${row.format(run.figure)}, node ${run.nodeCpuPercent.toFixed(0)} % CPU, ` +
-        `generator ${run.generatorCpuPercent.toFixed(0)} %`,
-    );
-    runs.push(run);
-  }
-  return { ...row, runs, figure: median(runs.map((run) => run.figure)) };
-};
-
 /** Returns the entries of `list` that `--only` names, or all of them without that flag. */
 const select = (list, text) => {
   const ids = list.map((entry) => entry.id);
@@ -107,18 +88,11 @@ const select = (list, text) => {
 /** The stores that `--stores` names, and always `nori`. The `redis` store runs Valkey, and accepts both names. */
 const selectStores = (table, text) => {
   if (text === undefined) return undefined;
-  const known = table.measurements === undefined ? ['nori'] : (table.stores ?? STORES);
+  const known = table.stores ?? STORES;
   const stores = text.split(',').map((name) => (name === 'valkey' ? 'redis' : name));
   const unknown = stores.find((store) => !known.includes(store));
   if (unknown !== undefined) wrongUsage(`--stores: unknown store "${unknown}". Stores: ${known.join(', ')}`);
   return ['nori', ...stores];
-};
-
-const measureRows = async (rows, plan) => {
-  const baseline = await measureBaseline();
-  const measured = [];
-  for (const row of rows) measured.push(await measureRow(row, plan));
-  return { baseline, rows: measured };
 };
 
 const measureBesides = async (table, measurements, plan) => {
@@ -126,7 +100,7 @@ const measureBesides = async (table, measurements, plan) => {
   const wanted = stores.filter((store) => measurements.some((measurement) => measurement.stores.includes(store)));
   const { available: found, missing, names, versions = table.versions() } = await table.findStores(wanted);
   const available = found.filter((store) => stores.includes(store));
-  const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
+  const baseline = await measureBaseline();
   for (const [store, reason] of Object.entries(missing)) say(`bench: ${store} cannot be used: ${reason}`);
   const results = [];
   for (const measurement of measurements) {
@@ -140,7 +114,7 @@ const measureBesides = async (table, measurements, plan) => {
 const main = async () => {
   const { values, positionals } = readCommandLine();
   if (values.help) return void process.stdout.write(USAGE);
-  const name = positionals[0] ?? 'foundation';
+  const name = positionals[0] ?? wrongUsage('name a table');
   const table = Object.hasOwn(TABLES, name) ? TABLES[name] : wrongUsage(`unknown table "${name}"`);
   const defaults = values.quick ? QUICK : { ...DEFAULTS, ...table.defaults };
   const plan = {
@@ -151,24 +125,20 @@ const main = async () => {
     durationS: positive('duration-s', values['duration-s'], defaults.durationS),
     warmupS: positive('warmup-s', values['warmup-s'], defaults.warmupS),
   };
-  const isSideBySide = table.measurements !== undefined;
   if (values['cpu-prof'] !== undefined) {
-    if (!isSideBySide) wrongUsage('--cpu-prof is not supported for the foundation table');
     const [measurement] = select(table.measurements, values['cpu-prof']);
     return void process.stdout.write(await table.profile(measurement, plan));
   }
-  const selected = select(table.measurements ?? table, values.only);
-  const measured = isSideBySide ? await measureBesides(table, selected, plan) : await measureRows(selected, plan);
+  const measured = await measureBesides(table, select(table.measurements, values.only), plan);
   const report = { name, machine: describeMachine(), plan, ...measured };
   const results = new URL('../results/', import.meta.url);
   mkdirSync(results, { recursive: true });
   writeFileSync(new URL(`${name}.json`, results), `${JSON.stringify(report, null, 2)}\n`);
-  process.stdout.write(isSideBySide ? renderSideBySide(report) : renderTable(report));
-  if (measured.results?.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
+  process.stdout.write(renderSideBySide(report));
+  if (measured.results.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
 };
 
 const stop = () => {
-  stopEverything();
   for (const table of Object.values(TABLES)) table.stop?.();
 };
 

@@ -9,23 +9,8 @@ export const verdictOf = ({ figure, floor, goal, smallerIsBetter }) => {
   return reaches(floor) ? 'floor' : '**below the floor**';
 };
 
-const average = (values) => values.reduce((sum, value) => sum + value, 0) / values.length;
-
-const cells = (row) => [
-  row.what,
-  row.format(row.floor),
-  row.format(row.goal),
-  row.format(row.figure),
-  verdictOf(row),
-  row.runs.map((run) => row.format(run.figure)).join(', '),
-  `${average(row.runs.map((run) => run.nodeCpuPercent)).toFixed(0)} % / ` +
-    `${average(row.runs.map((run) => run.generatorCpuPercent)).toFixed(0)} %`,
-];
-
-const HEADER = ['workload', 'floor', 'goal', 'median', 'reached', 'each run', 'CPU node / generator'];
-
 /** A run is flagged as invalid if CPU usage before it exceeded this percentage. */
-const BUSY_PERCENT_MAX = 15;
+export const BUSY_PERCENT_MAX = 15;
 
 const line = (columns) => `| ${columns.join(' | ')} |`;
 export const grid = (header, rows) =>
@@ -38,19 +23,6 @@ export const busyLine = ({ busyPercent }) =>
   busyPercent > BUSY_PERCENT_MAX
     ? `\n**Invalid: CPU usage was ${busyPercent.toFixed(0)} % before the run. Use an idle machine.**\n`
     : '';
-
-export const renderTable = ({ name, machine, baseline, plan, rows }) => {
-  const conditions =
-    `${machineLine(machine)}; ${plan.durationS} s after ${plan.warmupS} s of warm-up, ` +
-    `median of ${plan.repetitions}.`;
-  const floorOfMachine =
-    `Baseline: ${baseline.roundTripMs.toFixed(3)} ms for a TCP round trip between two processes ` +
-    `and ${baseline.syncMs.toFixed(3)} ms for a 1 KiB append with fdatasync (medians before the run).`;
-  return (
-    `${grid(HEADER, rows.map(cells))}\n\n\`npm run bench -- ${name}\`: ${conditions}\n` +
-    `${floorOfMachine}\n${busyLine(baseline)}`
-  );
-};
 
 const sideBySideHeader = (stores) => ['workload', ...stores, 'floor', 'goal', 'ratio', 'reached', 'each run of nori'];
 

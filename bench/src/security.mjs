@@ -1,6 +1,5 @@
 // The cost of TLS and authorization: each row measures a cluster with the feature on against one with it off.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { measureBaseline } from './baseline.mjs';
 import { mean, pairedRatio, runComparison, standardError } from './compare.mjs';
@@ -135,7 +134,7 @@ const main = async () => {
   const plan = planOf(values);
   // These would configure the nodes and clients that must run without security.
   for (const name of ['NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN_FILE']) delete process.env[name];
-  const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
+  const baseline = await measureBaseline();
   const report = { name: 'security', machine: describeMachine(), plan, baseline, rows: [] };
   const results = new URL('../results/', import.meta.url);
   mkdirSync(results, { recursive: true });

@@ -1,6 +1,5 @@
 // A benchmark command that runs named workloads, and prints their results beside floors and goals.
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { measureBaseline } from './baseline.mjs';
@@ -58,7 +57,7 @@ const main = async ({ name: command, usage, plans, workloads }) => {
   for (const name of ['NORIKV_CERTS_DIR', 'NORIKV_TOKEN', 'NORIKV_TOKEN_FILE']) delete process.env[name];
   const previous = previousBuild(values.previous, names.filter(needsPrevious));
   const plan = { ...(values.quick ? plans.quick : plans.full), previous };
-  const baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
+  const baseline = await measureBaseline();
   const report = { name: command, machine: describeMachine(), plan, baseline, results: {} };
   for (const name of names) {
     report.results[name] = await workloads[name].run(plan);

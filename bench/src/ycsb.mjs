@@ -1,7 +1,6 @@
 // Runs the `ycsb` table. Each result goes to stderr and to the result files as soon as it is measured; the table goes
 // to stdout at the end.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -201,7 +200,7 @@ await runComparison('ycsb', async () => {
   const needed = plan.stores.filter((store) => scenarios.some(({ stores }) => stores.includes(store)));
   const stores = await prepareStores(needed, report);
   if (plan.profiledRow !== undefined) rmSync(plan.profiles, { recursive: true, force: true });
-  report.baseline = await measureBaseline({ dir: tmpdir(), withNetwork: false });
+  report.baseline = await measureBaseline();
   for (const scenario of scenarios) {
     for (const store of scenario.stores) if (stores.includes(store)) await runScenario(scenario, store, report);
   }

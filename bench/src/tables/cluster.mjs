@@ -108,6 +108,15 @@ const measurements = [
     goal: 60_000,
   }),
   many({
+    id: 'get-linearizable-64',
+    what: 'three nodes, GET `linearizable`, 64 callers',
+    operation: 'get-linearizable',
+    callers: 64,
+    stores: ['nori', 'etcd', 'etcd3'],
+    floor: { times: 1, of: 'etcd' },
+    goal: { times: 3, of: 'etcd' },
+  }),
+  many({
     id: 'get-stale-512',
     what: 'three nodes, GET `stale_ok`, 512 callers',
     operation: 'get-stale',

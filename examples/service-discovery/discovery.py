@@ -1,5 +1,6 @@
 """Service discovery: ``discovery.py NAME URL`` registers an instance, and ``discovery.py`` follows all of them."""
 
+import contextlib
 import os
 import sys
 import time
@@ -40,4 +41,6 @@ with norikv.Client(os.environ.get("NORIKV_ENDPOINTS", "127.0.0.1:7447")) as clie
     if len(sys.argv) == 3:
         register(client, *sys.argv[1:])
     else:
-        follow(client)
+        while True:
+            with contextlib.suppress(norikv.CompactedError):
+                follow(client)

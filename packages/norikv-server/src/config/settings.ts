@@ -121,7 +121,8 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'integer', min: 1, max: MEMBERS_MAX, allowsAuto: true },
     default: 1,
     placeholder: 'N',
-    description: 'Number of processes that share the work of this node; auto follows the cores and memory-budget',
+    description:
+      'Number of processes that share the work of this node; auto follows the cores and memory-budget. Several need a budget of 128 MiB plus 320 MiB each',
   },
   {
     key: 'worker-ports',

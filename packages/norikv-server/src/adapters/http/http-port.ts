@@ -349,7 +349,12 @@ export class HttpPort implements Transport {
       response.setHeader('upgrade', 'websocket');
       response.setHeader('connection', 'upgrade');
       sendHttpError(response, 426, 'UPGRADE_REQUIRED', 'This path requires a WebSocket connection');
-    } else sendHttpError(response, 404, 'NO_SUCH_PATH', `Unknown path ${path}; keys are at /kv/{key}`);
+      return;
+    }
+    const hint = path.startsWith('/norikv.v1.')
+      ? 'this is the HTTP port, but SDKs and the norikv command need the client port (rpc-addr)'
+      : 'keys are at /kv/{key}';
+    sendHttpError(response, 404, 'NO_SUCH_PATH', `Unknown path ${path}; ${hint}`);
   }
 
   async #send(path: NodePath, response: ServerResponse, search: string, caller: Caller | undefined): Promise<void> {

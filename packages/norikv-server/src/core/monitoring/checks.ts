@@ -2,6 +2,7 @@
 //
 // Messages and advice refer to the local node as "this node", which `withNodeId` replaces in cluster-wide lists.
 
+import { hostOf, isMainWorker, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
 import { describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
@@ -37,6 +38,8 @@ const FAILURES_SHARE = 0.2;
 const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
 const NONE: readonly Condition[] = [];
 const count = (number: number, one: string, many = `${one}s`): string => `${number} ${number === 1 ? one : many}`;
+const nameOf = (memberId: string): string =>
+  isMainWorker(memberId) ? `Node ${memberId}` : `Worker ${workerNumberOf(memberId)} of node ${hostOf(memberId)}`;
 const size = (bytes: number): string =>
   bytes >= 2 ** 30 ? `${(bytes / 2 ** 30).toFixed(1)} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
 
@@ -70,8 +73,8 @@ const peersUnreachable: Check = (now, before) => {
       code: 'PEER_UNREACHABLE',
       subject: nodeId,
       isCritical: false,
-      message: `Node ${nodeId} is up, but this node has no peer connection to it and cannot replicate to it.`,
-      advice: `Check peer-addr and peer-advertise of node ${nodeId}, the firewall, and both logs. ${KEEP_OTHERS_UP}`,
+      message: `${nameOf(nodeId)} is up, but this node has no peer connection to it and cannot replicate to it.`,
+      advice: `Check peer-addr and peer-advertise of node ${hostOf(nodeId)}, the firewall, and both logs. ${KEEP_OTHERS_UP}`,
     }));
 };
 
@@ -121,12 +124,12 @@ const replicasBehind: Check = (now, before) =>
         subject: nodeId,
         isCritical: isAbandoned || isStalled,
         message:
-          `Node ${nodeId} is ${size(bytes)} behind in the groups that this node leads, ${trend}.` +
+          `${nameOf(nodeId)} is ${size(bytes)} behind in the groups that this node leads, ${trend}.` +
           (isPaced ? ' Writes are throttled so that it can catch up.' : ''),
         advice:
           isAbandoned || isStalled
-            ? `Node ${nodeId} cannot keep up. Check its disk, network and CPU, or replace it.`
-            : `Do not stop another node until node ${nodeId} has caught up.`,
+            ? `Node ${hostOf(nodeId)} cannot keep up. Check its disk, network and CPU, or replace it.`
+            : `Do not stop another node until node ${hostOf(nodeId)} has caught up.`,
       };
     });
 
@@ -138,7 +141,7 @@ const votersMissing: Check = (now) =>
       subject: `${nodeId} as a voter`,
       isCritical: false,
       message:
-        `Node ${nodeId} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. ` +
+        `${nameOf(nodeId)} is not yet a voter in ${count(missingVoters, 'Raft group')} that this node leads. ` +
         'A group with fewer than three voters cannot tolerate a failure.',
       advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));

@@ -88,6 +88,7 @@ export class ConditionEvaluator {
     const flapping = new Set(
       reported.flatMap(({ condition }) => (condition.code === 'NODE_FLAPS' ? [condition.subject] : [])),
     );
+    const latestMs = this.#input.at(-1)?.monotonicMs;
     // NODE_FLAPS is only a warning, so it must not hide that the node is dead.
     return reported
       .filter(
@@ -97,7 +98,7 @@ export class ConditionEvaluator {
         code,
         isCritical: isCritical || lastMs - sinceMs >= (criticalAfterMs ?? Number.POSITIVE_INFINITY),
         message,
-        advice,
+        advice: lastMs === latestMs ? advice : `This node no longer detects it. If it returns: ${advice}`,
         sinceMs: Math.round(sinceMs + this.#wallOffsetMs),
       }))
       .sort((a, b) => Number(b.isCritical) - Number(a.isCritical) || a.sinceMs - b.sinceMs);

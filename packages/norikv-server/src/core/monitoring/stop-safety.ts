@@ -3,6 +3,9 @@ import { hostOf, onHostOf } from '../../domain/cluster/hosts.js';
 import type { ClusterMember, Problem } from '../../ports/monitoring.js';
 import { withNodeId } from './merge.js';
 
+/** Each leading worker reports each lagging one. */
+const REPORTS_MAX = 2;
+
 interface Placement {
   readonly nodes: readonly Pick<ClusterMember, 'nodeId' | 'metaVoter'>[];
   /** `replicas` has node IDs. */
@@ -40,12 +43,15 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
   // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
   if (!view.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
   obstacles.push(...metaObstacles(view, nodeId, isReady));
+  const reports = new Set<string>();
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
-      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') obstacles.push(withNodeId(message, hostOf(id)));
+      if (code === 'REPLICA_BEHIND' || code === 'PEER_UNREACHABLE') reports.add(withNodeId(message, hostOf(id)));
     }
   }
-  return [...new Set(obstacles)];
+  obstacles.push(...[...reports].slice(0, REPORTS_MAX));
+  if (reports.size > REPORTS_MAX) obstacles.push(`norikv status lists ${reports.size - REPORTS_MAX} more.`);
+  return obstacles;
 };
 
 const metaObstacles = ({ nodes }: Placement, nodeId: string, isReady: (id: string) => boolean): string[] => {

@@ -95,6 +95,14 @@ test('reports a dead node from the time it went down, and ignores a brief outage
   expect(codesOf(60, (s) => (s === 10 ? clusterOf(['alive', 'dead', 'alive']) : THREE))).toEqual([]);
 });
 
+test('a problem that has ended says so while it stays listed', () => {
+  const adviceAfter = (seconds: number) =>
+    diagnose(seconds, (second) => (second < 10 ? clusterOf(['alive', 'alive', 'dead']) : {}))[0]?.advice;
+  expect(adviceAfter(10)).toMatch(/^Check the process/);
+  expect(adviceAfter(11)).toMatch(/^This node no longer detects it\. If it returns: Check the process/);
+  expect(adviceAfter(30)).toBeUndefined();
+});
+
 test('reports a flapping node as NODE_FLAPS', () => {
   const flapping = (s: number) => ({ nodes: (s % 20 < 10 ? THREE : clusterOf(['alive', 'suspect', 'alive'])).nodes });
   expect(diagnose(80, flapping)).toMatchObject([{ code: 'NODE_FLAPS', message: expect.stringMatching(/n2 .*times/) }]);

@@ -23,7 +23,10 @@ export * from './gen/norikv/v1/types_pb.js';
 export * from './gen/norikv/v1/users_pb.js';
 export { Placement as PlacementService } from './gen/peer/v1/placement_pb.js';
 export { Relay } from './gen/peer/v1/relay_pb.js';
-export { type Decision as TransactionDecision, Transactions as TransactionsService } from './gen/peer/v1/transactions_pb.js';
+export {
+  type Decision as TransactionDecision,
+  Transactions as TransactionsService,
+} from './gen/peer/v1/transactions_pb.js';
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
 export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT } from './limits.js';
 export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';

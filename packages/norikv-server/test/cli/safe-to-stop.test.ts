@@ -41,6 +41,16 @@ test('a lagging replica blocks every node but the one that is not ready', () => 
   expect(safeNodes({ n2: leader, n1: { ready: false, problems: [] } })).toEqual(['n1']);
 });
 
+test('only the first reports of lagging replicas are quoted', () => {
+  const problems = [...'ABCDE'].map((name) => ({ code: 'REPLICA_BEHIND', message: `${name} is behind.` }));
+  const statuses = new Map(IDS.map((id) => [id, { ready: true, problems }]));
+  expect(obstaclesToStop(VIEW, statuses, 'n1')).toEqual([
+    'A is behind.',
+    'B is behind.',
+    'norikv status lists 3 more.',
+  ]);
+});
+
 test('no node is safe to stop while two ready nodes cannot reach each other', () => {
   const problems = [create(ProblemSchema, { code: 'PEER_UNREACHABLE', message: 'No connection.' })];
   expect(safeNodes({ n2: { ready: true, problems } })).toEqual([]);

@@ -103,6 +103,7 @@ describe('probes and pages', () => {
 
   test('an unknown path is 404, a wrong method 405, and an unknown parameter 400', async () => {
     expect(await call('/nothing')).toMatchObject({ status: 404 });
+    expect((await call('/norikv.v1.Admin/Status', { method: 'POST' })).text).toContain('need the client port');
     const wrong = await call('/health', { method: 'POST' });
     expect(wrong.status).toBe(405);
     expect(wrong.headers.get('allow')).toBe('GET, HEAD');

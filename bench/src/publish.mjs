@@ -42,5 +42,7 @@ await runComparison('publish', async () => {
   const missing = runs.filter((run) => !existsSync(reportOf(run)));
   if (missing.length > 0) throw new Error(`results are missing; run npm run bench -- publish ${missing.join(' ')}`);
   const reports = Object.fromEntries(runs.map((run) => [run, JSON.parse(readFileSync(reportOf(run), 'utf8'))]));
-  writeFileSync(inBench('published.json'), `${JSON.stringify(collect(reports), null, 2)}\n`);
+  // One line for each list of samples.
+  const text = JSON.stringify(collect(reports), null, 2).replace(/\[[^\]]*\]/g, (list) => list.replace(/\s/g, ''));
+  writeFileSync(inBench('published.json'), `${text}\n`);
 });

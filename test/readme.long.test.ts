@@ -1,4 +1,4 @@
-// Runs the README's examples against a real node and a real directory, and checks its figures against bench/README.md.
+// Runs the README's examples against a real node and a real directory.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -84,37 +84,3 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
     });
   });
 }
-
-/** The rows of bench/README.md that the README's performance table shows, in the README's order. */
-const HEADLINE_ROWS = [
-  'put-512',
-  'get-linearizable-512',
-  'one-put-64',
-  'one-get-64',
-  'load',
-  'get',
-  'scan',
-  'scan-small',
-];
-const RATE = /[\d.]+[kM]?\/s/g;
-
-const readLines = async (file: string): Promise<string[]> => (await readFile(join(root, file), 'utf8')).split('\n');
-const readHeadlines = async (): Promise<string[]> =>
-  (await readLines('README.md')).filter((line) => line.startsWith('|') && line.match(RATE) !== null);
-
-test('the headline figures are those of the benchmark tables', async () => {
-  const benchmarks = await readLines('bench/README.md');
-  const rows = HEADLINE_ROWS.map((id) => benchmarks.find((line) => line.startsWith(`| \`${id}\` |`)));
-  // NoriKV's rate comes first, then that of the first peer.
-  const ratesOf = (line: string | undefined) => line?.match(RATE)?.slice(0, 2);
-  expect((await readHeadlines()).map(ratesOf)).toEqual(rows.map(ratesOf));
-});
-
-test('the headline figures name the peer versions that were measured', async () => {
-  const benchmarks = (await readLines('bench/README.md')).join(' ');
-  for (const line of await readHeadlines()) {
-    const version = /(etcd|Redis|Valkey) \d+\.\d+\.\d+/.exec(line)?.[0];
-    expect(version, line).toBeDefined();
-    expect(benchmarks).toContain(version);
-  }
-});

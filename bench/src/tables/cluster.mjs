@@ -1,4 +1,4 @@
-// The `cluster` table: one and three nodes, compared with etcd and Valkey. bench/README.md describes the rows.
+// The `cluster` table: one and three nodes, compared with etcd and Valkey.
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { etcdVersion, goClient } from '../cluster/go-programs.mjs';

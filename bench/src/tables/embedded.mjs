@@ -1,5 +1,5 @@
 // The `embedded` table: checkpoints, snapshots, open time, range deletes and the overhead of the abstract-level
-// adapter. bench/README.md describes the rows.
+// adapter.
 import { mkdirSync } from 'node:fs';
 import { factor, microseconds, milliseconds, perSecond, seconds } from '../figures.mjs';
 import { median } from '../median.mjs';

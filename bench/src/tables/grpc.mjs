@@ -1,4 +1,4 @@
-// The `grpc` table: plain unary gRPC to any node, without a NoriKV SDK. bench/README.md describes the rows.
+// The `grpc` table: plain unary gRPC to any node, without a NoriKV SDK.
 import { passingOn } from '../cluster/passing-on.mjs';
 import { load } from '../cluster/workloads.mjs';
 import { fineMilliseconds, microseconds, perSecond } from '../figures.mjs';

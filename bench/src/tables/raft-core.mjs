@@ -1,4 +1,4 @@
-// The `raft-core` table: the Raft core without disk or network, and its simulator. bench/README.md describes the rows.
+// The `raft-core` table: the Raft core without disk or network, and its simulator.
 import { fileURLToPath } from 'node:url';
 import { factor, kibibytes, microseconds, perSecond } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';

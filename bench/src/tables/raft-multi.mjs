@@ -1,5 +1,4 @@
-// The `raft-multi` table: many Raft groups on three nodes, over TCP, with logs on disk. bench/README.md describes the
-// rows.
+// The `raft-multi` table: many Raft groups on three nodes, over TCP, with logs on disk.
 import { fileURLToPath } from 'node:url';
 import { factor, fineMilliseconds, kibibytes, milliseconds, percent, perSecond, seconds } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';

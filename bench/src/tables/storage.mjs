@@ -1,5 +1,4 @@
-// The `storage` table: nori-lsm and nori-wal, compared with classic-level and lmdb. bench/README.md describes the rows
-// and the method.
+// The `storage` table: nori-lsm and nori-wal, compared with classic-level and lmdb.
 import { cpSync, lstatSync } from 'node:fs';
 import { mibPerSecond, milliseconds, perSecond, seconds, times } from '../figures.mjs';
 import { runChild, stopChildren } from '../storage/children.mjs';

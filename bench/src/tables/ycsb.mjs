@@ -1,4 +1,4 @@
-// The `ycsb` table: its lines, their targets, and its Markdown form. bench/README.md describes the rows.
+// The `ycsb` table: its lines, their targets, and its Markdown form.
 import { factor, mebibytes, microseconds, perSecond, seconds } from '../figures.mjs';
 import { busyLine, grid, machineLine, verdictOf } from '../report.mjs';
 import { pairedCount } from '../ycsb/paired-load.mjs';

@@ -1,0 +1,118 @@
+// Renders the saved result as the generated blocks of bench/README.md and of the root README, and as charts.
+import { mean, pairedRatio } from '../compare.mjs';
+import { grid } from '../report.mjs';
+import { ratioChart } from './chart.mjs';
+import { ROWS, rate, TABLES } from './rows.mjs';
+
+/**
+ * @typedef {import('./collect.mjs').Published} Published
+ * @typedef {import('./rows.mjs').Row & { figures: Record<string, number>, peer: string, ratio: number, error?: number }} Result
+ */
+
+const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
+const NAMES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB', one: 'One worker' };
+const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm' };
+const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
+const LINE_MAX = 120;
+
+/** @type {(samples: number[]) => number} */
+const geometricMean = (samples) => Math.exp(mean(samples.map(Math.log)));
+
+/** @type {(row: import('./rows.mjs').Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
+export const resultOf = (row, { samples: { [row.id]: samples } }) => {
+  const { nori, ...peers } = samples;
+  const [best] = Object.entries(peers)
+    .map(([peer, theirs]) => ({
+      peer,
+      ...(row.smallerIsBetter ? pairedRatio(nori, theirs) : pairedRatio(theirs, nori)),
+    }))
+    .toSorted((a, b) => a.ratio - b.ratio);
+  const figures = Object.fromEntries(Object.entries(samples).map(([store, all]) => [store, geometricMean(all)]));
+  return { ...row, figures, ...best, error: nori.length > 1 ? best.error : undefined };
+};
+
+/** @type {(ratio: number, scale?: number) => string} */
+const digits = (ratio, scale = ratio) => ratio.toFixed(scale < 10 ? 2 : 0);
+/** @type {(result: Result, store: string) => string} */
+const cell = ({ figures, format }, store) => (store in figures ? format(figures[store]) : '');
+/** @type {(text: string) => string} */
+const wrapped = (text) => text.replace(new RegExp(`(.{1,${LINE_MAX}})(?: |$)`, 'g'), '$1\n').trimEnd();
+
+/** @type {(published: Published, ...tables: string[]) => Result[]} */
+const resultsOf = (published, ...tables) =>
+  tables.flatMap((name) => TABLES[name].rows).map((row) => resultOf(row, published));
+
+/** @type {(published: Published, name: string) => string} */
+const tableOf = (published, name) => {
+  const { peers } = TABLES[name];
+  const rows = resultsOf(published, name).map((result) => {
+    const { what, ratio, error } = result;
+    const advantage = `${digits(ratio)}${error === undefined ? '' : ` ± ${digits(error, ratio)}`}`;
+    return [
+      what,
+      ...['nori', ...peers].map((store) => cell(result, store)),
+      ratio < 1 ? `**${advantage}**` : advantage,
+    ];
+  });
+  return grid(['Workload', OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer]), 'Advantage'], rows);
+};
+
+/** @type {(published: Published) => string} */
+const setupOf = ({ machine, syncMs, versions }) =>
+  wrapped(
+    `All results are of NoriKV ${versions['norikv-server']} at commit ${machine.commit}, on ${machine.date}. The ` +
+      `machine had ${machine.cores} cores (${machine.processor}), ${machine.memoryGiB} GiB, ${machine.kernel} and ` +
+      `Node.js ${machine.node.slice(1)}. A synced 1 KiB append took ${syncMs} ms. The peers were ` +
+      `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}.`,
+  );
+
+/** @type {(published: Published) => string} */
+const projectionOf = (published) => {
+  const rows = resultsOf(published, 'workers')
+    .filter(({ id }) => id.endsWith('-loop'))
+    .map(({ id, figures }) => [id.replace('-loop', 's'), rate(1e6 / figures.nori), rate(1e6 / figures.one)]);
+  return grid(['Projected for the cluster', OWN_NAMES.workers, NAMES.one], rows);
+};
+
+/** @type {(published: Published) => Record<string, string>} */
+export const benchmarkBlocks = (published) => ({
+  setup: setupOf(published),
+  ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
+  projection: projectionOf(published),
+});
+
+/** @type {(published: Published) => Record<string, string>} */
+export const readmeBlocks = (published) => {
+  const results = ROWS.map((row) => resultOf(row, published));
+  const versions = { etcd: published.versions.etcd, redis: published.versions.valkey };
+  const headline = HEADLINE.map((id) => results.find((result) => result.id === id)).map((result) => [
+    result.what,
+    cell(result, 'nori'),
+    `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
+  ]);
+  const losses = results
+    .filter(({ peer, ratio }) => ratio < 1 && peer !== 'one')
+    .map((result) => [
+      `${TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : ''}${result.what}`,
+      cell(result, 'nori'),
+      `${NAMES[result.peer]}: ${cell(result, result.peer)}`,
+    ]);
+  return {
+    headline: grid(['Workload', 'NoriKV', 'Peer'], headline),
+    losses: grid(['Where a peer wins', 'NoriKV', 'Peer'], losses),
+  };
+};
+
+/** @type {(published: Published) => Record<string, string>} By file name. */
+export const charts = (published) => {
+  /** @type {(...tables: string[]) => Parameters<typeof ratioChart>[1]} */
+  const barsOf = (...tables) =>
+    resultsOf(published, ...tables).map(({ what, ratio }) => ({ label: what, ratio, ratioText: digits(ratio) }));
+  return {
+    'cluster.svg': ratioChart(
+      "NoriKV's advantage over etcd, on three nodes",
+      barsOf('cluster', 'transactions', 'ycsb'),
+    ),
+    'storage.svg': ratioChart("nori-lsm's advantage over the better of LevelDB and LMDB", barsOf('storage')),
+  };
+};

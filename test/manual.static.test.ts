@@ -1,0 +1,35 @@
+// Generates the benchmark tables and charts from bench/published.json, and checks the layout of all tables.
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { benchmarkBlocks, charts, readmeBlocks } from '../bench/src/publish/pages.mjs';
+import { expectBlocks } from './generated-blocks.js';
+import { filesBelow, readText, root } from './workspace.js';
+
+const published = JSON.parse(readText('bench/published.json'));
+
+test('the benchmark page and the README show the saved result', async () => {
+  await expectBlocks('bench/README.md', benchmarkBlocks(published));
+  await expectBlocks('README.md', readmeBlocks(published));
+  for (const [name, svg] of Object.entries(charts(published))) {
+    await expect(svg).toMatchFileSnapshot(join(root, 'bench/charts', name));
+  }
+});
+
+test('every table has a header, and no row with other columns', () => {
+  const columnsOf = (row) => row.replaceAll('\\|', '').split('|').length;
+  const isBroken = (rows) =>
+    !/^[|\s:-]+$/.test(rows[1] ?? '') || rows.some((row) => columnsOf(row) !== columnsOf(rows[0]));
+  const broken = filesBelow('.')
+    .filter((path) => path.endsWith('.md'))
+    .flatMap((path) =>
+      [
+        ...readText(path)
+          .replace(/^ *```.*?^ *```/gms, '')
+          .matchAll(/(?:^ *\|.*\n)+/gm),
+      ]
+        .map(([block]) => block.trimEnd().split('\n'))
+        .filter(isBroken)
+        .map(([first]) => `${path}: ${first}`),
+    );
+  expect(broken).toEqual([]);
+});

@@ -6,7 +6,8 @@ import { ROWS, rate, TABLES } from './rows.mjs';
 
 /**
  * @typedef {import('./collect.mjs').Published} Published
- * @typedef {import('./rows.mjs').Row & { figures: Record<string, number>, peer: string, ratio: number, error?: number }} Result
+ * @typedef {import('./rows.mjs').Row} Row
+ * @typedef {Row & { figures: Record<string, number>, peer: string, ratio: number, error?: number }} Result
  */
 
 const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
@@ -18,7 +19,7 @@ const LINE_MAX = 120;
 /** @type {(samples: number[]) => number} */
 const geometricMean = (samples) => Math.exp(mean(samples.map(Math.log)));
 
-/** @type {(row: import('./rows.mjs').Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
+/** @type {(row: Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
 export const resultOf = (row, { samples: { [row.id]: samples } }) => {
   const { nori, ...peers } = samples;
   const [best] = Object.entries(peers)

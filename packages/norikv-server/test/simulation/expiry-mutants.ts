@@ -45,6 +45,8 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'txnExpiries',
     'A replica trusts a sweep, although the key was renewed while that was in flight.',
     patch('core/store/entry-expiries', 'of sweep.keys) visit(key);', 'of sweep.keys) visit(key, true);'),
+    patch('core/store/entry-expiries', '#lookUpUnlocked = (key: Uint8Array)', '#lookUpUnlocked = (key, isSwept)'),
+    patch('core/store/entry-expiries', 'isLocked(key)) this.#lookUp(key)', 'isLocked(key)) this.#lookUp(key, isSwept)'),
     patch('core/store/entry-expiries', '#lookUp = (key: Uint8Array)', '#lookUp = (key, isSwept)'),
     patch('core/store/entry-expiries', 'expiresAtMs > this.#timeMs', '(!isSwept && expiresAtMs > this.#timeMs)'),
   ),

@@ -30,12 +30,14 @@ interface Start {
   /** Default: the id. */
   readonly dataDir?: string;
   readonly expect?: number;
+  readonly groups?: number;
 }
 
-const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count }: Start): Promise<NodeProcess> => {
+const start = async ({ id, gossip, join: seeds, dataDir = id, expect: count, groups }: Start): Promise<NodeProcess> => {
   const node = await launchNode(join(dir.path, dataDir), [
     ...['--node-id', id, '--gossip-addr', gossip, '--peer-addr', '127.0.0.1:0', '--join', seeds.join(',')],
     ...(count === undefined ? [] : ['--expect', String(count)]),
+    ...(groups === undefined ? [] : ['--replication-groups', String(groups)]),
   ]);
   nodes.push(node);
   return node;
@@ -189,7 +191,7 @@ describe('a running cluster', { timeout: 90_000 }, () => {
 });
 
 describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => {
-  const meet = async (fields: Partial<NodeDescriptor>): Promise<string> => {
+  const meet = async (fields: Partial<NodeDescriptor>, groups?: number): Promise<string> => {
     const [theirs, ours] = await Promise.all([freeGossipAddress(), freeGossipAddress()]);
     const full: NodeDescriptor = {
       ...{
@@ -205,7 +207,7 @@ describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => 
     };
     const swim = await Swim.start({ id: 'z9', bind: theirs, cluster: 'norikv', metadata: encodeDescriptor(full) });
     try {
-      return await refusal({ id: 'n1', gossip: ours, join: [theirs, ours], expect: 2 });
+      return await refusal({ id: 'n1', gossip: ours, join: [theirs, ours], expect: 2, groups });
     } finally {
       await swim.close();
     }
@@ -220,6 +222,10 @@ describe('a bootstrapping node refuses a peer with', { timeout: 30_000 }, () => 
   });
 
   test('another number of Raft groups', async () => {
-    expect(await meet({ groups: 7 })).toMatch(/^norikv: BOOTSTRAP_REFUSED: .*z9.* 7 .*--replication-groups/);
+    expect(await meet({ groups: 7 }, 24)).toMatch(/^norikv: BOOTSTRAP_REFUSED: .*z9.* 7 .*--replication-groups/);
+  });
+
+  test('more Raft groups than its default may rise to', async () => {
+    expect(await meet({ groups: 100 })).toMatch(/^norikv: BOOTSTRAP_REFUSED: .*z9.* 100 .*--replication-groups/);
   });
 });

@@ -68,8 +68,10 @@ const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
   'testing.ts': { layers: ['testing'], packages: [], external: false },
   // What the backup commands do outside a node: the repository, taking backups, restoring, import and export.
   backup: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: 'any', external: true },
+  // Runs the workers of a node, with its clock, processes and sockets injected.
+  supervisor: { layers: ['domain', 'ports', 'core', 'config', 'adapters'], packages: ['nori-io'], external: false },
   cli: {
-    layers: ['domain', 'ports', 'core', 'config', 'adapters', 'backup', 'node.ts', 'index.ts'],
+    layers: ['domain', 'ports', 'core', 'config', 'adapters', 'backup', 'supervisor', 'node.ts', 'index.ts'],
     packages: 'any',
     external: true,
   },

@@ -10,6 +10,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { machineCores } from '../adapters/process/machine-cores.js';
+import { memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
+import { threadPoolSize } from '../adapters/process/thread-pool.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf } from '../config/memory-budget.js';
 import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
@@ -19,10 +21,8 @@ import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/worke
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { memoryEnvironment, memoryOptions } from './memory-options.js';
 import { quoted, surviveBrokenPipe, writeError, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
-import { threadPoolSize } from './thread-pool.js';
 
 const NODES_MAX = 9;
 /** The distance between the port ranges of consecutive nodes. */

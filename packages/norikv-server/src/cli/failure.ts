@@ -1,33 +1,10 @@
 // Exit codes and the one-line error on stderr. Service managers rely on the codes: `deploy/norikv.service` restarts a
 // node after 1, but not after 2 or 4.
 import { ConfigError } from '../config/config-error.js';
+import { CommandFailure, EXIT, type ExitCode, exitOfCode } from '../domain/command-failure.js';
 import { StartupError, type StartupErrorCode } from '../domain/startup-error.js';
 
-/**
- * Exit codes of the norikv command. `needsHelp`: an operator must act before the node is restarted. `denied`: a node
- * refused the command for its token, or for want of TLS. `diverged` and `incomplete` are verdicts of `check`.
- * `rejected`: a condition of a transaction or the range of a counter does not hold. `compacted`: a watch cannot resume.
- * The rest belong to `lock`, which shares the last two with shells.
- */
-export const EXIT = {
-  done: 0,
-  failed: 1,
-  usage: 2,
-  notFound: 3,
-  needsHelp: 4,
-  denied: 5,
-  diverged: 6,
-  incomplete: 7,
-  rejected: 8,
-  compacted: 9,
-  lockHeld: 10,
-  lockLost: 11,
-  commandNotExecutable: 126,
-  commandNotFound: 127,
-} as const;
-
-/** One of {@link EXIT}. */
-export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+export { CommandFailure, EXIT, type ExitCode };
 
 /**
  * The exit code of each startup error. `failed`: the cause may be transient, or is fixed on another machine.
@@ -52,29 +29,6 @@ export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   ADDRESS_IN_USE: EXIT.failed,
   ADDRESS_UNUSABLE: EXIT.failed,
 };
-
-const ERROR_EXIT: ReadonlyMap<string, ExitCode> = new Map<string, ExitCode>([
-  ['UNAUTHENTICATED', EXIT.denied],
-  ['PERMISSION_DENIED', EXIT.denied],
-  ['TXN_REJECTED', EXIT.rejected],
-  ['OUT_OF_RANGE', EXIT.rejected],
-  ['COMPACTED', EXIT.compacted],
-]);
-
-const exitOfCode = (code: string): ExitCode => ERROR_EXIT.get(code) ?? EXIT.failed;
-
-/** Ends a command with an exit code and the line `norikv: CODE: message`. */
-export class CommandFailure extends Error {
-  override readonly name = 'CommandFailure';
-
-  constructor(
-    readonly code: string,
-    message: string,
-    readonly exitCode: ExitCode = exitOfCode(code),
-  ) {
-    super(message);
-  }
-}
 
 /** Ends a command silently, with the exit code of another program or of a signal. */
 export class ExitStatus extends Error {

@@ -3,9 +3,10 @@
 // scripts/start.sh, the systemd unit and the container image do.
 //
 // bin/norikv.js loads this module with `require`, so it must have no top-level await.
+
+import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
+import { startThreadPool, threadPoolSize } from '../adapters/process/thread-pool.js';
 import { isHangupIgnored } from './hangup.js';
-import { hasMemoryOptions, memoryEnvironment, memoryOptions } from './memory-options.js';
-import { startThreadPool, threadPoolSize } from './thread-pool.js';
 
 /** Available from Node.js 22.15. */
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;

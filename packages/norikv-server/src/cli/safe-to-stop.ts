@@ -1,6 +1,7 @@
 // norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView } from 'norikv-protocol';
+import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
 import { type MemberStatus, type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
 import { hostsOf, memberIdOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
@@ -8,7 +9,6 @@ import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
-import { REPORT_INTERVAL_MS, SILENT_MS } from './workers/messages.js';
 
 /** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {

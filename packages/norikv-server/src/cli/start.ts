@@ -10,7 +10,9 @@
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
+import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
+import { WORKER_OPTION } from '../adapters/workers/messages.js';
 import { formatAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';
@@ -18,13 +20,11 @@ import { escapeControls } from '../domain/display-text.js';
 import type { StartupError } from '../domain/startup-error.js';
 import type { NodeDependencies, RunningNode } from '../node.js';
 import type { Logger } from '../ports/logger.js';
+import type { SupervisorOptions } from '../supervisor/supervisor.js';
 import { describeFailure, ExitStatus } from './failure.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { surviveBrokenPipe } from './output.js';
 import { StopSignal } from './stop-signal.js';
-import { threadPoolProblem } from './thread-pool.js';
-import { WORKER_OPTION } from './workers/messages.js';
-import type { SupervisorOptions } from './workers/supervisor.js';
 
 export const startCommand = (): Command =>
   addSettingOptions(new Command('start'))
@@ -117,7 +117,7 @@ const runNode = async (
 
 /** The supervisor reports a worker's failure, so the worker prints nothing. */
 const runWorker = async (): Promise<void> => {
-  const link = new (await import('./workers/supervisor-link.js')).SupervisorLink();
+  const link = new (await import('../adapters/workers/supervisor-link.js')).SupervisorLink();
   try {
     const { config } = await link.started;
     await withLog(config, workerNumberOf(config.nodeId), async (dependencies) => {
@@ -126,8 +126,9 @@ const runWorker = async (): Promise<void> => {
       await runNode(config, start, dependencies.logger, link.stopped, () => link.markStarted());
     });
   } catch (error) {
-    await link.reportFailure(error);
-    throw new ExitStatus(describeFailure(error).exitCode);
+    const { line, exitCode } = describeFailure(error);
+    await link.reportFailure(line);
+    throw new ExitStatus(exitCode);
   }
 };
 
@@ -136,7 +137,11 @@ const runSupervisor = async (
   stopped: Promise<NodeJS.Signals>,
   onServing: (addresses: Addresses) => void,
 ): Promise<void> => {
-  const supervisor = new (await import('./workers/supervisor.js')).Supervisor(options);
+  const { systemSupervisorHost } = await import('../adapters/workers/system-supervisor-host.js');
+  const supervisor = new (await import('../supervisor/supervisor.js')).Supervisor(
+    options,
+    systemSupervisorHost(options.logger),
+  );
   const { rpc, http } = await supervisor.open();
   const ended = Promise.race([stopped, supervisor.failed]);
   if ((await Promise.race([ended, supervisor.started])) === undefined) {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { threadLimit, threadPoolProblem, threadPoolSize } from '../../src/cli/thread-pool.js';
+import { threadLimit, threadPoolProblem, threadPoolSize } from '../../src/adapters/process/thread-pool.js';
 import { ENTRY, NodeProcess } from '../node-process.js';
 import { withDirectory } from './norikv.js';
 

@@ -1,9 +1,9 @@
 // The messages on the IPC channel between the supervisor and a worker. Both always run the same release.
 import type { MetricSnapshot } from 'nori-observe';
-import type { PortName } from '../../adapters/net/tls-reporter.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import type { ListenAddress } from '../../ports/transport.js';
 import type { WorkerInfo, WorkerReport } from '../../ports/workers.js';
+import type { PortName } from '../net/tls-reporter.js';
 
 /** The hidden option of `norikv start` that makes the process a worker. Its value only labels the process. */
 export const WORKER_OPTION = '--supervised-worker';

@@ -1,8 +1,6 @@
-import { rename, rm } from 'node:fs/promises';
-import { nodeFileSystem } from 'nori-io';
-import { readIdentity } from '../../adapters/storage/data-dir.js';
-import type { WorkerAdmission, WorkerInfo, WorkerState } from '../../ports/workers.js';
-import { EXIT } from '../failure.js';
+import type { SupervisorHost } from '../adapters/workers/supervisor-host.js';
+import { EXIT } from '../domain/command-failure.js';
+import type { WorkerAdmission, WorkerInfo, WorkerState } from '../ports/workers.js';
 import type { WorkerExit, WorkerProcess } from './worker-process.js';
 
 const RESTART_DELAY_MS = { first: 250, max: 30_000 };
@@ -20,36 +18,37 @@ export class WorkerSlot {
   isClearing = false;
   lastExit: WorkerExit | undefined;
   restarts = 0;
+  readonly #host: SupervisorHost;
   #isFailed = false;
   #dueMs = 0;
   #delayMs = RESTART_DELAY_MS.first;
 
-  constructor(number: number, dataDir: string) {
+  constructor(host: SupervisorHost, number: number, dataDir: string) {
+    this.#host = host;
     this.number = number;
     this.dataDir = dataDir;
   }
 
   /** Reads what the directory holds. A damaged one counts as joined, so that the worker reports the damage. */
   async inspect(): Promise<void> {
-    this.hasJoined = await readIdentity(nodeFileSystem, this.dataDir).then(
-      (identity) => identity !== undefined && identity.phase !== 'joining',
-      () => true,
-    );
+    this.hasJoined = await this.#host.hasJoined(this.dataDir).catch(() => true);
   }
 
   get isDue(): boolean {
-    return this.process === undefined && !this.isClearing && !this.#isFailed && performance.now() >= this.#dueMs;
+    return (
+      this.process === undefined && !this.isClearing && !this.#isFailed && this.#host.clock.monotonic() >= this.#dueMs
+    );
   }
 
   /** @returns the delay until the next start, or undefined if the worker stays down */
   recordExit(exit: WorkerExit): number | undefined {
-    if (performance.now() - this.process!.startedMs >= STABLE_MS) this.#delayMs = RESTART_DELAY_MS.first;
+    if (this.#host.clock.monotonic() - this.process!.startedMs >= STABLE_MS) this.#delayMs = RESTART_DELAY_MS.first;
     this.process = undefined;
     this.lastExit = exit;
     this.#isFailed = exit.status === EXIT.needsHelp || exit.status === EXIT.usage;
     if (this.#isFailed) return undefined;
     const delayMs = this.#delayMs;
-    this.#dueMs = performance.now() + delayMs;
+    this.#dueMs = this.#host.clock.monotonic() + delayMs;
     this.#delayMs = Math.min(2 * delayMs, RESTART_DELAY_MS.max);
     return delayMs;
   }
@@ -60,9 +59,7 @@ export class WorkerSlot {
     try {
       // A crash must not leave a part of the directory under its name.
       await this.deleteRemains();
-      await rename(this.dataDir, this.#remains).catch((error: NodeJS.ErrnoException) => {
-        if (error.code !== 'ENOENT') throw error;
-      });
+      await this.#host.renameDir(this.dataDir, this.#remains);
       await this.deleteRemains();
       this.hasJoined = this.#isFailed = false;
       this.lastExit = undefined;
@@ -77,7 +74,7 @@ export class WorkerSlot {
 
   /** Completes a deletion that was interrupted. */
   deleteRemains(): Promise<void> {
-    return rm(this.#remains, { recursive: true, force: true });
+    return this.#host.deleteDir(this.#remains);
   }
 
   get #remains(): string {

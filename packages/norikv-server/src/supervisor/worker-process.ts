@@ -1,19 +1,16 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import type { Socket } from 'node:net';
-import { version } from '../../../package.json';
-import type { PortName } from '../../adapters/net/tls-reporter.js';
-import type { WorkerReport } from '../../ports/workers.js';
-import { EXIT } from '../failure.js';
-import { memoryEnvironment, memoryOptions } from '../memory-options.js';
+import type { TimerHandle } from 'nori-io';
+import { version } from '../../package.json';
+import type { PortName } from '../adapters/net/tls-reporter.js';
 import {
   SILENT_MS,
   type Task,
   type TaskResult,
   type ToSupervisor,
   type ToWorker,
-  WORKER_OPTION,
   type WorkerStart,
-} from './messages.js';
+} from '../adapters/workers/messages.js';
+import type { AcceptedConnection, SupervisorHost, WorkerChannel } from '../adapters/workers/supervisor-host.js';
+import type { WorkerReport } from '../ports/workers.js';
 
 /** Why a worker's process has ended. */
 export interface WorkerExit {
@@ -32,54 +29,42 @@ export interface WorkerProcessEvents {
 /** The supervisor's side of one run of a worker. */
 export class WorkerProcess {
   readonly exited: Promise<WorkerExit>;
-  readonly startedMs: number = performance.now();
+  readonly startedMs: number;
   /** Undefined until the worker listens. */
   report: WorkerReport | undefined;
   isStarted = false;
   isDrained = false;
-  readonly #child: ChildProcess;
+  readonly #host: SupervisorHost;
+  readonly #child: WorkerChannel;
   readonly #start: WorkerStart;
   readonly #events: WorkerProcessEvents;
   readonly #running = new Map<number, (result: TaskResult) => void>();
   /** The connections that the worker has not confirmed, oldest first. */
-  readonly #handing: Socket[] = [];
-  #heardMs = this.startedMs;
+  readonly #handing: AcceptedConnection[] = [];
+  #heardMs: number;
   #isListening = false;
   #failure: Omit<WorkerExit, 'status'> | undefined;
   #nextId = 0;
 
-  constructor(start: WorkerStart, threadPoolSize: string, events: WorkerProcessEvents) {
+  constructor(host: SupervisorHost, start: WorkerStart, sharers: number, events: WorkerProcessEvents) {
+    this.#host = host;
     this.#start = start;
     this.#events = events;
-    // A debugger's port belongs to the supervisor.
-    const options = memoryOptions(process.execArgv.filter((option) => !option.startsWith('--inspect')));
-    const args = [...options, process.argv[1]!, 'start', WORKER_OPTION, start.config.nodeId];
-    this.#child = spawn(process.execPath, args, {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      serialization: 'advanced',
-      env: { ...memoryEnvironment(process.env), UV_THREADPOOL_SIZE: threadPoolSize },
-    });
-    this.#child.on('message', (message: ToSupervisor) => this.#receive(message));
-    this.exited = new Promise<WorkerExit>((resolve) => {
-      this.#child.on('error', ({ message }) => {
-        if (this.#child.pid === undefined) resolve({ status: EXIT.failed, code: 'WORKER_FAILED', message });
-      });
-      this.#child.once('close', (status, signal) => {
-        const message = signal === null ? `It ended with exit code ${status}` : `It was killed by ${signal}`;
-        resolve({ status: status ?? EXIT.failed, ...(this.#failure ?? { code: 'WORKER_FAILED', message }) });
-      });
-    }).finally(() => {
+    this.startedMs = this.#heardMs = host.clock.monotonic();
+    this.#child = host.spawn(start.config.nodeId, sharers, (message) => this.#receive(message));
+    this.exited = this.#child.exited.then((exit) => {
       for (const socket of this.#handing) socket.destroy();
       for (const resolve of this.#running.values()) resolve({ error: 'It has exited.' });
+      return { code: 'WORKER_FAILED', ...exit, ...this.#failure };
     });
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#child.pid;
   }
 
   get isSilent(): boolean {
-    return performance.now() - this.#heardMs >= SILENT_MS;
+    return this.#host.clock.monotonic() - this.#heardMs >= SILENT_MS;
   }
 
   /** The number of connections that the worker has not taken yet. */
@@ -89,13 +74,13 @@ export class WorkerProcess {
 
   /** Drops the message if the worker does not listen yet, or is gone. */
   send(message: ToWorker): void {
-    if (this.#isListening) this.#child.send(message, () => {});
+    if (this.#isListening) this.#child.send(message);
   }
 
   /** Keeps the socket until the worker has it. Node.js would leave it open forever if the worker died before that. */
-  hand(port: PortName, socket: Socket): void {
+  hand(port: PortName, socket: AcceptedConnection): void {
     this.#handing.push(socket);
-    this.#child.send({ type: 'connection', port } satisfies ToWorker, socket, { keepOpen: true }, () => {});
+    this.#child.send({ type: 'connection', port }, socket);
   }
 
   /** @param timeoutMs undefined: wait for as long as the worker reports */
@@ -104,12 +89,17 @@ export class WorkerProcess {
     const silent = { error: 'It does not respond.' };
     if (this.report === undefined || this.isSilent) return Promise.resolve(silent);
     this.send({ type: 'run', id, task });
-    let timer: NodeJS.Timeout;
+    let timer: TimerHandle;
     return new Promise<TaskResult>((resolve) => {
       this.#running.set(id, resolve);
-      timer = setInterval(() => (timeoutMs !== undefined || this.isSilent) && resolve(silent), timeoutMs ?? SILENT_MS);
+      const wait = (): void => {
+        timer = this.#host.clock.setTimer(timeoutMs ?? SILENT_MS, () =>
+          timeoutMs !== undefined || this.isSilent ? resolve(silent) : wait(),
+        );
+      };
+      wait();
     }).finally(() => {
-      clearInterval(timer);
+      timer.cancel();
       this.#running.delete(id);
     });
   }
@@ -121,11 +111,11 @@ export class WorkerProcess {
   }
 
   kill(): void {
-    this.#child.kill('SIGKILL');
+    this.#child.kill();
   }
 
   #receive(message: ToSupervisor): void {
-    this.#heardMs = performance.now();
+    this.#heardMs = this.#host.clock.monotonic();
     switch (message.type) {
       case 'hello':
         this.#isListening = true;

@@ -4,7 +4,7 @@
 // libuv reads UV_THREADPOOL_SIZE once, when the pool is first used, and starts all threads then. nori-lsm reads the
 // same variable to bound its reads, so the variable must never claim more threads than the pool has.
 import { access, readdirSync } from 'node:fs';
-import { readOrEmpty } from '../adapters/process/machine-cores.js';
+import { readOrEmpty } from './machine-cores.js';
 
 /** 64 reads in flight, and spare threads for the log. An idle thread costs about 10 KiB. */
 const THREADS = 72;

@@ -1,42 +1,30 @@
 // The supervisor's sockets: it listens on the node's client and HTTP ports, and checks those of the workers.
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
-import { createServer, type Server } from 'node:net';
-import { listenOn } from '../../adapters/net/listener.js';
-import type { PortName } from '../../adapters/net/tls-reporter.js';
+import { createServer, type Server, type Socket } from 'node:net';
 import type { Address } from '../../config/address.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import { workerAddresses } from '../../config/workers.js';
+import { CommandFailure } from '../../domain/command-failure.js';
 import type { Logger } from '../../ports/logger.js';
 import type { ListenAddress } from '../../ports/transport.js';
-import { CommandFailure } from '../failure.js';
-import type { WorkerProcess } from './worker-process.js';
+import { listenOn } from '../net/listener.js';
+import type { PortName } from '../net/tls-reporter.js';
 
-/** Like the backlog of a listening socket. */
-const BACKLOG_MAX = 1024;
-
-/** Accepts connections without reading them, and hands them to the workers in turn. */
+/** Accepts connections without reading them. */
 export class SharedPorts {
   readonly #servers: Server[] = [];
-  readonly #candidates: () => readonly WorkerProcess[];
   readonly #logger: Logger;
 
-  /** @param candidates the workers that should get new connections */
-  constructor(candidates: () => readonly WorkerProcess[], logger: Logger) {
-    this.#candidates = candidates;
+  constructor(logger: Logger) {
     this.#logger = logger;
   }
 
   /** @throws ListenError */
-  async listen(port: PortName, address: Address): Promise<ListenAddress> {
-    let turn = 0;
+  async listen(port: PortName, address: Address, accept: (socket: Socket) => void): Promise<ListenAddress> {
     const server = createServer({ pauseOnConnect: true }, (socket) => {
       socket.on('error', () => socket.destroy());
-      const candidates = this.#candidates();
-      const backlog = Math.min(...candidates.map((worker) => worker.backlog));
-      const free = candidates.filter((worker) => worker.backlog === backlog);
-      if (backlog < BACKLOG_MAX) free[turn++ % free.length]!.hand(port, socket);
-      else socket.destroy();
+      accept(socket);
     });
     this.#servers.push(server);
     const bound = await listenOn(server, address, `--${port}-addr`);

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import type { MetricSnapshot } from 'nori-observe';
 import { version } from '../../../package.json';
-import type { LocalWorker, WorkerLink } from '../../adapters/process/worker-link.js';
+import { CommandFailure, EXIT } from '../../domain/command-failure.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ListenAddress } from '../../ports/transport.js';
 import type { WorkerInfo } from '../../ports/workers.js';
-import { CommandFailure, describeFailure, usageFailure } from '../failure.js';
+import type { LocalWorker, WorkerLink } from '../process/worker-link.js';
 import {
   REPORT_INTERVAL_MS,
   SILENT_MS,
@@ -46,7 +46,9 @@ export class SupervisorLink implements WorkerLink {
   #isNodeStopping = false;
 
   constructor() {
-    if (process.send === undefined) throw usageFailure(`${WORKER_OPTION} is internal; use --workers`);
+    if (process.send === undefined) {
+      throw new CommandFailure('USAGE', `${WORKER_OPTION} is internal; use --workers`, EXIT.usage);
+    }
     if (!process.connected) die();
     process.once('disconnect', die);
     for (const signal of IGNORED_SIGNALS) process.on(signal, () => {});
@@ -79,9 +81,9 @@ export class SupervisorLink implements WorkerLink {
     this.#report();
   }
 
-  /** Tells the supervisor why the worker exits. */
-  reportFailure(error: unknown): Promise<void> {
-    const [, code = '', message = ''] = /^norikv: (\S+): (.*)$/s.exec(describeFailure(error).line) ?? [];
+  /** Tells the supervisor why the worker exits. @param line what the command would print */
+  reportFailure(line: string): Promise<void> {
+    const [, code = '', message = ''] = /^norikv: (\S+): (.*)$/s.exec(line) ?? [];
     return send({ type: 'failure', code, message });
   }
 

@@ -1,18 +1,21 @@
-import { workerDir } from '../../adapters/storage/worker-dirs.js';
-import type { LoadedConfig } from '../../config/load.js';
-import { machineMemory } from '../../config/machine-memory.js';
-import { workerConfig } from '../../config/workers.js';
-import { isWorkerReady } from '../../core/monitoring/host-status.js';
-import type { Logger } from '../../ports/logger.js';
-import type { ListenAddress } from '../../ports/transport.js';
-import type { WorkerAdmission, WorkerInfo } from '../../ports/workers.js';
-import { CommandFailure, EXIT, type ExitCode } from '../failure.js';
-import { threadPoolSize } from '../thread-pool.js';
-import { REPORT_INTERVAL_MS, type Task, type TaskResult } from './messages.js';
-import { checkWorkerPorts, SharedPorts } from './shared-ports.js';
+import type { TimerHandle } from 'nori-io';
+import type { PortName } from '../adapters/net/tls-reporter.js';
+import { workerDir } from '../adapters/storage/worker-dirs.js';
+import { REPORT_INTERVAL_MS, type Task, type TaskResult } from '../adapters/workers/messages.js';
+import type { AcceptedConnection, SupervisorHost } from '../adapters/workers/supervisor-host.js';
+import type { LoadedConfig } from '../config/load.js';
+import { machineMemory } from '../config/machine-memory.js';
+import { workerConfig } from '../config/workers.js';
+import { isWorkerReady } from '../core/monitoring/host-status.js';
+import { CommandFailure, EXIT, type ExitCode } from '../domain/command-failure.js';
+import type { Logger } from '../ports/logger.js';
+import type { ListenAddress } from '../ports/transport.js';
+import type { WorkerAdmission, WorkerInfo } from '../ports/workers.js';
 import { type WorkerExit, WorkerProcess } from './worker-process.js';
 import { WorkerSlot } from './worker-slot.js';
 
+/** Like the backlog of a listening socket. */
+const BACKLOG_MAX = 1024;
 /** A scrape omits a worker that takes longer. */
 const METRICS_TIMEOUT_MS = 3_000;
 /** How long after the main worker's start the node waits to learn whether the cluster admits new workers. */
@@ -36,7 +39,7 @@ export interface NodeAddresses {
 /**
  * Runs the workers of one node, each in its own process. It holds no data and takes no part in the cluster.
  *
- * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker (`SharedPorts`).
+ * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker.
  * 2. It starts the main worker, which locks the data directory and bootstraps or joins the cluster.
  * 3. It starts the workers that are members, and new ones once the main worker reports that the cluster admits them.
  * 4. It tells each worker the state of all, so that any of them can respond for the node.
@@ -53,13 +56,13 @@ export class Supervisor {
   /** Resolves when every worker that can serve has started. */
   readonly started: Promise<void>;
   readonly #options: SupervisorOptions;
-  readonly #ports: SharedPorts;
+  readonly #host: SupervisorHost;
   /** By ascending number. */
   #slots: WorkerSlot[];
   /** The number of workers among which the node's resources are divided. */
   readonly #sharers: number;
   #httpAddress!: ListenAddress;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: TimerHandle | undefined;
   #mainStartedMs: number | undefined;
   /** The last that the main worker has reported. It stays while that worker restarts. */
   #admission: WorkerAdmission | undefined;
@@ -68,13 +71,13 @@ export class Supervisor {
   #onChange: () => void = () => {};
   #fail!: (failure: CommandFailure) => void;
 
-  constructor(options: SupervisorOptions) {
-    const { loaded, dataDir, stored, logger } = options;
+  constructor(options: SupervisorOptions, host: SupervisorHost) {
+    const { loaded, dataDir, stored } = options;
+    this.#host = host;
     this.#options = options;
     const numbers = new Set([...new Array(loaded.config.workers).keys(), ...stored]);
-    this.#slots = Array.from(numbers, (number) => new WorkerSlot(number, workerDir(dataDir, number)));
+    this.#slots = Array.from(numbers, (number) => new WorkerSlot(host, number, workerDir(dataDir, number)));
     this.#sharers = numbers.size;
-    this.#ports = new SharedPorts(() => this.#candidates(), logger);
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });
@@ -84,10 +87,10 @@ export class Supervisor {
   /** Opens the ports and starts the main worker. @throws ListenError, CommandFailure */
   async open(): Promise<NodeAddresses> {
     const { config } = this.#options.loaded;
-    const rpc = await this.#ports.listen('rpc', config.rpcAddr);
-    const http = await this.#ports.listen('http', config.httpAddr);
+    const rpc = await this.#host.ports.listen('rpc', config.rpcAddr, this.#acceptor('rpc'));
+    const http = await this.#host.ports.listen('http', config.httpAddr, this.#acceptor('http'));
     this.#httpAddress = http;
-    await checkWorkerPorts(
+    await this.#host.checkWorkerPorts(
       config,
       this.#slots.map(({ number }) => number),
     );
@@ -97,15 +100,14 @@ export class Supervisor {
       const message = `The data directory has ${surplus} more workers than --workers ${config.workers}. They will leave`;
       this.#options.logger.warn({}, message);
     }
-    this.#timer = setInterval(() => this.#reconcile(true), REPORT_INTERVAL_MS);
-    this.#reconcile();
+    this.#tick();
     return { rpc, http };
   }
 
   /** Stops all workers at once, so that none takes over a leadership from another. @throws CommandFailure */
   async stop(signal: NodeJS.Signals): Promise<void> {
     this.#isStopping = true;
-    this.#ports.close();
+    this.#host.ports.close();
     const processes = this.#processes;
     const { drainTimeoutMs } = this.#options.loaded.config;
     const release = (): void => {
@@ -115,14 +117,14 @@ export class Supervisor {
       for (const process of processes) process.kill();
     };
     const timers = [
-      setTimeout(release, drainTimeoutMs + STOP_GRACE_MS.drain),
-      setTimeout(killAll, drainTimeoutMs + STOP_GRACE_MS.exit),
+      this.#host.clock.setTimer(drainTimeoutMs + STOP_GRACE_MS.drain, release),
+      this.#host.clock.setTimer(drainTimeoutMs + STOP_GRACE_MS.exit, killAll),
     ];
     const served = processes.filter(({ isStarted }) => isStarted);
     for (const process of processes) process.stop(signal);
     void this.#until(() => this.#processes.every(({ isDrained, isStarted }) => isDrained || !isStarted)).then(release);
     const exits = await Promise.all(processes.map(({ exited }) => exited));
-    for (const timer of [...timers, this.#timer]) clearTimeout(timer);
+    for (const timer of [...timers, this.#timer]) timer?.cancel();
     const failed = exits.find(({ status }, at) => status !== EXIT.done && served.includes(processes[at]!));
     if (failed !== undefined) throw failureOf(failed);
   }
@@ -153,9 +155,22 @@ export class Supervisor {
     return best.map(({ number }) => this.#slots.find((slot) => slot.number === number)!.process!);
   }
 
+  /** Hands the connections of a port to the workers in turn. */
+  #acceptor(port: PortName): (socket: AcceptedConnection) => void {
+    let turn = 0;
+    return (socket) => {
+      const candidates = this.#candidates();
+      const backlog = Math.min(...candidates.map((worker) => worker.backlog));
+      const free = candidates.filter((worker) => worker.backlog === backlog);
+      if (backlog < BACKLOG_MAX) free[turn++ % free.length]!.hand(port, socket);
+      else socket.destroy();
+    };
+  }
+
   #hasStarted(): boolean {
     if (this.#mainStartedMs === undefined) return false;
-    const isUndecided = this.#admission === undefined && performance.now() - this.#mainStartedMs > ADMISSION_TIMEOUT_MS;
+    const isUndecided =
+      this.#admission === undefined && this.#host.clock.monotonic() - this.#mainStartedMs > ADMISSION_TIMEOUT_MS;
     return this.#describe().every(
       ({ state, isNeeded }) => !isNeeded || (state === 'pending' ? isUndecided : state !== 'starting'),
     );
@@ -169,10 +184,15 @@ export class Supervisor {
     });
   }
 
+  #tick(): void {
+    this.#timer = this.#host.clock.setTimer(REPORT_INTERVAL_MS, () => this.#tick());
+    this.#reconcile(true);
+  }
+
   /** Starts and clears the workers that are due, and tells all workers of a change. */
   #reconcile(isPeriodic = false): void {
     const { report, isStarted } = this.#main.process ?? {};
-    if (isStarted) this.#mainStartedMs ??= performance.now();
+    if (isStarted) this.#mainStartedMs ??= this.#host.clock.monotonic();
     this.#admission = report?.admission ?? this.#admission;
     if (!this.#isStopping && this.#main.isDue) this.#launch(this.#main, '');
     // Only a main worker that belongs to a cluster is known to hold the directory's lock.
@@ -212,7 +232,7 @@ export class Supervisor {
     };
     if (slot.lastExit !== undefined) slot.restarts++;
     else if (number > 0) void slot.deleteRemains().catch(() => {});
-    const worker: WorkerProcess = new WorkerProcess(start, threadPoolSize(process.env, this.#sharers), {
+    const worker: WorkerProcess = new WorkerProcess(this.#host, start, this.#sharers, {
       onChange: () => {
         slot.hasJoined ||= worker.isStarted;
         this.#reconcile();
@@ -238,7 +258,7 @@ export class Supervisor {
       if (isFatal(exit)) this.#fail(failureOf(exit));
       // It may have joined since its last report.
       await slot.inspect();
-      if (delayMs !== undefined) setTimeout(() => this.#reconcile(), delayMs + 1).unref();
+      if (delayMs !== undefined) this.#host.clock.setTimer(delayMs + 1, () => this.#reconcile(), { unref: true });
       this.#reconcile();
     }
   }

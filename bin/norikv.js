@@ -1,15 +1,18 @@
 #!/usr/bin/env node
 // The norikv command. It lives outside dist/, so that it exists before a build and works in a checkout. It is CommonJS
 // because `import` would start libuv's thread pool before the launcher can size it.
-const { existsSync } = require('node:fs');
+const { existsSync, statSync } = require('node:fs');
 const { join } = require('node:path');
 
-// In a checkout, `npm run build` refreshes only the server's build, so that one comes first.
+// In a checkout, `npm run build` refreshes the server's build and `npm start` the bundle. The latest one runs.
 const places = ['../packages/norikv-server/dist/launch.js', '../dist/norikv.js'];
-const entry = places.find((place) => existsSync(join(__dirname, place)));
+const builtAtMs = (place) => statSync(join(__dirname, place)).mtimeMs;
+const [entry] = places
+  .filter((place) => existsSync(join(__dirname, place)))
+  .sort((a, b) => builtAtMs(b) - builtAtMs(a));
 if (entry === undefined) {
   process.stderr.write(
-    'norikv is not built. In a clone, run `npm run build`.\n' +
+    'norikv is not built. In a clone, run `npm start` or `npm run build`.\n' +
       'If it was installed with `--ignore-scripts`, install the archive norikv-VERSION.tgz instead.\n',
   );
   process.exit(1);

@@ -15,3 +15,5 @@ if ! turbo run build --output-logs=errors-only --ui=stream >"$log" 2>&1; then
   say 'the build failed, see above.'
   exit 1
 fi
+# bin/norikv.js runs the latest build, which may have come from the cache.
+touch packages/norikv-server/dist/launch.js

@@ -2,22 +2,41 @@
 // `prepublish` when NoriKV is installed from git. Only the root's dependencies exist then, so it uses neither pnpm nor
 // turbo.
 //
-//   node scripts/bundle.mjs [--force]     does nothing if dist/ is newer than its sources, unless forced
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+//   node scripts/bundle.mjs                    builds what dist/ lacks for the present sources
+//   node scripts/bundle.mjs --runtime-only     … except CommonJS copies and declarations, which a node does not need
+//   node scripts/bundle.mjs --force            builds everything again
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { build } from 'esbuild';
-import { buildDashboard } from '../packages/norikv-server/dashboard/build.mjs';
-import { writeCommonJs } from './commonjs.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 const packages = join(root, 'packages');
 const dist = join(root, 'dist');
 const readJson = (file) => JSON.parse(readFileSync(file, 'utf8'));
+/** @type {() => string[]} */
+const packageFolders = () => readdirSync(packages).filter((name) => existsSync(join(packages, name, 'package.json')));
+
+const PROTOCOL_FILES = ['proto', 'vectors.json'];
+// The test cluster's worker scripts keep their names.
+const THREADS = {
+  'test-node': 'norikv-server/src/testing/node-thread.ts',
+  'test-certificates': 'norikv-server/src/testing/certificates-thread.ts',
+};
 
 /** The entry points of `norikv` as `{ subpath, file, source }`; `file` is the name in dist/ without its extension. */
 export function entriesOfBundle() {
-  return readdirSync(packages).flatMap((folder) => {
+  return packageFolders().flatMap((folder) => {
     const manifest = readJson(join(packages, folder, 'package.json'));
     if (manifest.private === true) return [];
     const short = folder.replace(/^nori(kv)?-/, '');
@@ -38,35 +57,37 @@ export function entriesOfBundle() {
   });
 }
 
-/** The latest modification time below these paths. */
-function newest(...paths) {
-  return Math.max(
-    ...paths.map((path) => {
-      if (!existsSync(path)) return 0;
-      const stat = statSync(path);
-      if (!stat.isDirectory()) return stat.mtimeMs;
-      return newest(...readdirSync(path).map((name) => join(path, name)), '');
-    }),
-  );
+/** @returns {string} a hash of the names and contents of all files that dist/ is built from */
+function hashOfSources() {
+  const hash = createHash('sha256');
+  /** @type {(path: string) => void} */
+  const add = (path) => {
+    const stat = statSync(join(root, path), { throwIfNoEntry: false });
+    if (stat?.isFile()) hash.update(`${path}\0${stat.size}\0`).update(readFileSync(join(root, path)));
+    else if (stat?.isDirectory()) for (const name of readdirSync(join(root, path)).sort()) add(`${path}/${name}`);
+  };
+  for (const path of ['scripts', 'package.json', 'pnpm-lock.yaml', 'tsconfig.json', 'tsconfig.base.json']) add(path);
+  for (const folder of packageFolders()) {
+    for (const part of ['src', 'dashboard', 'package.json', ...PROTOCOL_FILES]) add(`packages/${folder}/${part}`);
+  }
+  return hash.digest('hex');
 }
 
-async function bundleCode(entries) {
+/** Builds what a node needs. The tools are imported late, so that an unchanged clone starts without loading them. */
+async function bundleRuntime(entries) {
+  const { build } = await import('esbuild');
+  const { buildDashboard } = await import('../packages/norikv-server/dashboard/build.mjs');
   const programs = {
     cli: 'norikv-server/src/cli/main.ts',
     norikv: 'norikv-server/src/cli/launch.ts',
     'lock-watchdog': 'norikv-server/src/cli/lock/watchdog-main.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
-  // The test cluster's worker scripts keep their names too.
-  const threads = {
-    'test-node': 'norikv-server/src/testing/node-thread.ts',
-    'test-certificates': 'norikv-server/src/testing/certificates-thread.ts',
-  };
   const manifest = readJson(join(root, 'package.json'));
   await build({
     entryPoints: Object.fromEntries([
       ...entries.map(({ file, source }) => [file, source]),
-      ...Object.entries({ ...programs, ...threads }).map(([file, source]) => [file, join(packages, source)]),
+      ...Object.entries({ ...programs, ...THREADS }).map(([file, source]) => [file, join(packages, source)]),
     ]),
     outdir: dist,
     format: 'esm',
@@ -80,11 +101,9 @@ async function bundleCode(entries) {
     tsconfig: join(root, 'tsconfig.json'),
     external: Object.keys(manifest.dependencies),
   });
-  await writeCommonJs(
-    dist,
-    entries.map(({ file }) => file),
-    { sourcemap: false, threads: Object.keys(threads) },
-  );
+  await buildDashboard(dist);
+  for (const name of PROTOCOL_FILES)
+    cpSync(join(packages, 'norikv-protocol', name), join(dist, name), { recursive: true });
 }
 
 /**
@@ -151,20 +170,29 @@ async function declare(entries) {
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const sources = readdirSync(packages).flatMap((name) =>
-    ['src', 'dashboard', 'package.json'].map((part) => join(packages, name, part)),
-  );
-  const made = join(dist, 'types/package.json');
-  const isNew =
-    existsSync(made) && statSync(made).mtimeMs > newest(...sources, join(root, 'scripts'), join(root, 'package.json'));
-  if (!isNew || process.argv.includes('--force')) {
+  const entries = entriesOfBundle();
+  const sources = hashOfSources();
+  // Written after each stage, so that an interrupted stage is repeated.
+  const marker = join(dist, '.built');
+  const built = existsSync(marker) && !process.argv.includes('--force') ? readFileSync(marker, 'utf8') : '';
+  if (!built.startsWith(sources)) {
+    rmSync(marker, { force: true });
     rmSync(dist, { recursive: true, force: true });
-    const entries = entriesOfBundle();
-    await bundleCode(entries);
-    await buildDashboard(dist);
-    for (const name of ['proto', 'vectors.json'])
-      cpSync(join(packages, 'norikv-protocol', name), join(dist, name), { recursive: true });
-    // Written last: its presence marks a complete build.
-    await declare(entries);
+    // esbuild has already printed its errors, with their places in the source.
+    await bundleRuntime(entries).catch((error) => (error.errors ? process.exit(1) : Promise.reject(error)));
+    writeFileSync(marker, `${sources} runtime`);
   }
+  // This stage only adds files, so a node can keep running from dist/.
+  if (built !== `${sources} complete` && !process.argv.includes('--runtime-only')) {
+    const { writeCommonJs } = await import('./commonjs.mjs');
+    await writeCommonJs(
+      dist,
+      entries.map(({ file }) => file),
+      { sourcemap: false, threads: Object.keys(THREADS) },
+    );
+    await declare(entries);
+    writeFileSync(marker, `${sources} complete`);
+  }
+  // bin/norikv.js runs the latest build.
+  utimesSync(join(dist, 'norikv.js'), new Date(), new Date());
 }

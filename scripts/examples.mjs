@@ -3,7 +3,7 @@
 //
 // node scripts/examples.mjs NAME [DIR]
 // This installs examples/NAME into DIR (default: a temporary folder) and runs `npm start` there.
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -146,6 +146,11 @@ if (import.meta.filename === process.argv[1]) {
   if (!names.includes(name)) {
     console.error(`Which example? ${names.join(', ')}`);
     process.exit(1);
+  }
+  // The examples use the standalone packages, which `npm start` does not build.
+  if (!existsSync(join(root, 'packages/norikv-server/dist'))) {
+    const { status } = spawnSync('sh', [join(root, 'scripts/build.sh'), '--no-declarations'], { stdio: 'inherit' });
+    if (status !== 0) process.exit(1);
   }
   const scratch = mkdtempSync(join(tmpdir(), 'nori-example-'));
   process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Installs and builds if needed, then execs the node, so that it receives signals and sets the exit code. Takes the
+# Installs and bundles if needed, then execs the node, so that it receives signals and sets the exit code. Takes the
 # arguments of `norikv start`. The data directory defaults to ./data.
 set -eu
 cd "$(dirname "$0")/.."
-sh scripts/build.sh --no-declarations
+sh scripts/bundle.sh --runtime-only
 
 data_dir_given=${NORIKV_DATA_DIR:-}${NORIKV_CONFIG:-}
 for argument in "$@"; do
@@ -13,4 +13,4 @@ if [ -z "$data_dir_given" ]; then set -- --data-dir ./data "$@"; fi
 
 # Memory settings: see packages/norikv-server/src/cli/memory-options.ts.
 export GLIBC_TUNABLES="${GLIBC_TUNABLES-glibc.malloc.hugetlb=1}"
-exec node --min-semi-space-size=8 --max-semi-space-size=32 packages/norikv-server/bin/norikv.js start "$@"
+exec node --min-semi-space-size=8 --max-semi-space-size=32 bin/norikv.js start "$@"

@@ -1,14 +1,15 @@
 // Installs NoriKV from its git URL and from its archive into empty folders. Needs the npm registry.
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { IS_CI, skipping } from './prerequisites.js';
+import { copyWorkingTree } from './working-tree.js';
 import { root } from './workspace.js';
 
 const run = promisify(execFile);
@@ -52,11 +53,7 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 /** Creates a git repository from this working tree, uncommitted changes included. */
 const makeRepository = (): string => {
   const dir = join(scratch, 'repository');
-  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: root });
-  for (const file of new Set(files.toString().split('\0').filter(Boolean))) {
-    mkdirSync(dirname(join(dir, file)), { recursive: true });
-    cpSync(join(root, file), join(dir, file), { force: true });
-  }
+  copyWorkingTree(dir);
   const git = (...args: string[]) => execFileSync('git', args, { cwd: dir });
   git('init', '--quiet');
   git('add', '--all');

@@ -8,6 +8,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { languageSteps } from './check-languages.mjs';
+import { protocolStep } from './check-protocol.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 /** Bounds memory on machines with many cores. */
@@ -73,8 +74,6 @@ async function generatedCode() {
   return compared.code === 0 ? compared : { ...compared, output: compared.output + hint };
 }
 
-const baseline = join(protocol, 'proto-baseline.binpb');
-
 /** A step is a function, or the reason why it cannot run here. The longest come first. */
 const sourceSteps = [
   ['types', () => run('tsc', ['-p', '.', '--pretty', 'false'])],
@@ -85,12 +84,7 @@ const sourceSteps = [
   ['types of the dashboard', () => run('tsc', ['-p', 'packages/norikv-server/dashboard', '--pretty', 'false'])],
   ['generated code', generatedCode],
   ['protocol lint', () => run('buf', ['lint'], protocol)],
-  [
-    'protocol compatibility',
-    existsSync(baseline)
-      ? () => run('buf', ['breaking', '--against', baseline], protocol)
-      : 'packages/norikv-protocol/proto-baseline.binpb is missing',
-  ],
+  protocolStep({ root, run }),
 ];
 const steps = [
   ...sourceSteps,

@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import type { NoriClient } from 'norikv-client';
 
+export { hasReleased, RELEASES } from '../../../../scripts/releases.mjs';
+
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 
 export interface Release {
@@ -13,23 +15,6 @@ export interface Release {
   /** The highest feature level that it supports. */
   readonly level: number;
 }
-
-/** The released commits, whose programs and data must keep working, oldest first. */
-export const RELEASES: readonly Release[] = [
-  { commit: '0a0fee2', level: 1 },
-  { commit: 'd8ed619', level: 3 },
-  { commit: 'b23aef0', level: 6 },
-];
-
-/** False in a shallow clone or a source archive. */
-export const hasReleased = (commit: string): boolean => {
-  try {
-    execFileSync('git', ['-C', ROOT, 'cat-file', '-e', `${commit}^{commit}`], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-};
 
 /** Builds the command into `dir`, with the currently installed third-party packages. @returns the file to run */
 export const buildReleased = async (commit: string, dir: string): Promise<string> => {

@@ -9,6 +9,7 @@ const HOUR_MS = 3_600_000;
 /** Enough keys to have leaders on every node. */
 const EXPIRING = Array.from({ length: 12 }, (_, i) => `expiring/${i}`);
 const COUNTERS = Array.from({ length: 6 }, (_, i) => `counter/${i}`);
+const ACCOUNTS = Array.from({ length: 12 }, (_, i) => `account/${i}`);
 const INCREMENTS = 20;
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
@@ -107,6 +108,45 @@ export class UpgradeFeatures {
       for (const value of expected) await this.#released.put(`plain ${key}`, String(value));
     });
     await Promise.all([...increments, ...puts]);
+  }
+
+  /**
+   * Both clients transfer between groups under one lock, so that either build coordinates, takes part and queues
+   * waiters. Then each sees the expiry events of the other's keys. The release must have feature level 10.
+   */
+  async transferAndExpire(): Promise<void> {
+    const clients = [this.#client, this.#released as NoriClient];
+    const balances = async (client) =>
+      (await client.txn({ reads: ACCOUNTS })).reads.map((entry) => Number(text(entry?.value)));
+    const before = await balances(this.#client);
+    const transfers = clients.map(async (client) => {
+      await using lock = await client.lock('bank', { ttlMs: 60_000 });
+      for (const to of ACCOUNTS.slice(1)) {
+        const writes = [
+          { type: 'increment', key: ACCOUNTS[0], by: -1 },
+          { type: 'increment', key: to, by: 1 },
+        ];
+        expect((await client.txn({ checks: [lock.check], writes })).ok).toBe(true);
+      }
+    });
+    await Promise.all(transfers);
+    const after = before.map((balance, at) => balance + clients.length * (at === 0 ? 1 - ACCOUNTS.length : 1));
+    for (const client of clients) expect(await balances(client)).toEqual(after);
+
+    const expiries = clients.map(async (client, at) => {
+      const prefix = `brief ${at}/`;
+      const keys = ACCOUNTS.map((key) => prefix + key);
+      const watch = client.watch({ prefix, expiries: true });
+      await watch.next();
+      await Promise.all(keys.map((key) => clients[1 - at].put(key, '', { ttlMs: 1 })));
+      const expired = [];
+      for await (const { changes } of watch) {
+        expired.push(...changes.filter(({ kind }) => kind === 'expire').map(({ key }) => text(key)));
+        if (expired.length >= keys.length) break;
+      }
+      expect(expired.sort()).toEqual(keys.sort());
+    });
+    await Promise.all(expiries);
   }
 
   /** A watch of all keys delivers what a scan finds, and then exactly the writes of a round of {@link count}. */

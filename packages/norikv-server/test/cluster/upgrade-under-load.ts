@@ -8,7 +8,12 @@ import { join } from 'node:path';
 import { Rng, seedFromEnv, sleep } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { lacking } from '../../../../test/prerequisites.js';
-import { AUTOMATIC_LEVEL_MAX, TRANSACTIONS_LEVEL, USERS_LEVEL } from '../../src/domain/cluster/features.js';
+import {
+  AUTOMATIC_LEVEL_MAX,
+  CROSS_SHARD_LEVEL,
+  TRANSACTIONS_LEVEL,
+  USERS_LEVEL,
+} from '../../src/domain/cluster/features.js';
 import { startNodeOn } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import type { UserAdmin } from '../../src/ports/users.js';
@@ -103,6 +108,7 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
   for (const number of one.numbers) await expect.poll(() => one.metric(number, HOLD), { timeout: 60_000 }).toBe(level);
   if (level >= TRANSACTIONS_LEVEL) await features.count(0);
   else await features.expectUnimplemented();
+  if (level >= CROSS_SHARD_LEVEL) await features.transferAndExpire();
   await features.expectExpiring();
   await untilLevel(one, level);
 
@@ -117,6 +123,7 @@ const holdAndRollBack = async ({ one, released, features }: ReleasedCluster, lev
   expect(values).toEqual(written.map((key) => key.repeat(500)));
   await features.expectExpiring(level);
   if (level >= TRANSACTIONS_LEVEL) await features.count(1);
+  if (level >= CROSS_SHARD_LEVEL) await features.transferAndExpire();
 };
 
 const upgradeUnderLoad = async (commit: string, level: number): Promise<void> => {
@@ -129,7 +136,8 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
       await features.count(round++);
       await features.expectExpiring();
       await features.expectKeyRanges();
-      await untilLevel(one, TRANSACTIONS_LEVEL);
+      if (level >= CROSS_SHARD_LEVEL) await features.transferAndExpire();
+      await untilLevel(one, level);
       return;
     }
     await features.expectUnimplemented();
@@ -149,7 +157,7 @@ const upgradeUnderLoad = async (commit: string, level: number): Promise<void> =>
       await Promise.race([untilReady(one, number), one.broken, running]);
       if (number < one.numbers.length) await Promise.race([expectMixed(number), one.broken, running]);
     }
-    await Promise.race([untilLevel(one, hasTransactions ? TRANSACTIONS_LEVEL : AUTOMATIC_LEVEL_MAX), one.broken]);
+    await Promise.race([untilLevel(one, Math.max(level, AUTOMATIC_LEVEL_MAX)), one.broken]);
     await sleep(1000);
     isUpgraded = true;
     await Promise.race([running, one.broken]);

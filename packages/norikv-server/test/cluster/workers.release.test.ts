@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { lacking } from '../../../../test/prerequisites.js';
 import { norikv } from '../cli/norikv.js';
 import { temporaryDir } from '../end-to-end/launch.js';
 import { NodeProcess } from '../node-process.js';
@@ -102,7 +103,9 @@ const expectWritten = async (ids, written) => {
   expect(expected.filter((key) => !keys.has(key))).toEqual([]);
 };
 
-describe.skipIf(!hasReleased(RELEASE))('a cluster with workers', { timeout: 400_000, sequential: true }, () => {
+const lacksHistory = lacking(hasReleased(RELEASE), 'fetch the full git history');
+
+describe.skipIf(lacksHistory)('a cluster with workers', { timeout: 400_000, sequential: true }, () => {
   beforeAll(async () => {
     dir = await temporaryDir();
     await norikv(['cert', 'init', '--certs-dir', inDir('certs')]);

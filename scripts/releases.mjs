@@ -1,0 +1,21 @@
+// The released commits, whose protocol, programs and data must keep working. The protocol check, the rolling-upgrade
+// tests and the golden tests all read this list.
+import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
+
+/**
+ * Oldest first. `level` is the highest feature level that the release supports.
+ * @type {readonly { commit: string, version: string, level: number }[]}
+ */
+export const RELEASES = [
+  { commit: '0a0fee2', version: '0.1.0', level: 1 },
+  { commit: 'd8ed619', version: '0.1.0', level: 3 },
+  { commit: 'b23aef0', version: '0.1.0', level: 6 },
+  { commit: '5b7106a6', version: '0.2.0', level: 10 },
+];
+
+/** @type {(commit: string, root?: string) => boolean} False in a shallow clone or a source archive, and without git. */
+export const hasReleased = (commit, root = ROOT) =>
+  spawnSync('git', ['-C', root, 'cat-file', '-e', `${commit}^{commit}`], { stdio: 'ignore' }).status === 0;

@@ -1,0 +1,49 @@
+# Provides the machine that .ci/run expects: Debian with micromamba, as root. That script does everything else.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '23 2 * * *'
+  workflow_dispatch:
+    inputs:
+      release:
+        description: Run the release tiers
+        type: boolean
+        default: false
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      # This image has git, without which the checkout would have no history.
+      image: buildpack-deps:bookworm
+      # Tests mount small file systems, create namespaces, listen on ::1, and wait until orphans have been reaped.
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The protocol check and the upgrade tests read the released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the clone, which belongs to the runner's user
+        run: git config --system --add safe.directory '*'
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      - if: github.event_name != 'schedule' && !inputs.release
+        run: .ci/run
+      - if: github.event_name == 'schedule' || inputs.release
+        run: .ci/run release

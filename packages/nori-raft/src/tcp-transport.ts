@@ -27,9 +27,6 @@ export type {
 
 const LANES: readonly Lane[] = ['control', 'bulk'];
 
-/** Limit of connections that have not completed the handshake. Further ones are closed at once. */
-const UNKNOWN_CONNECTIONS_MAX = 256;
-
 interface Peer {
   readonly address: string;
   readonly links: Readonly<Record<Lane, OutgoingLink>>;
@@ -246,7 +243,7 @@ export class TcpTransport implements PeerTransport {
       raw.destroy();
       return;
     }
-    if (this.#accepted - this.#incoming.size >= UNKNOWN_CONNECTIONS_MAX) {
+    if (this.#accepted - this.#incoming.size >= this.#context.options.handshakesMax) {
       const why = { reason: 'busy', detail: 'too many connections have not completed the handshake' } as const;
       this.#context.emit({
         type: 'refused',

@@ -80,6 +80,8 @@ export interface TcpTransportOptions {
   readonly retryDelayMaxMs?: number;
   /** Keepalive interval. A connection is closed after four silent intervals. Default 2,000. */
   readonly lifeIntervalMs?: number;
+  /** Limit of accepted connections that have not completed the handshake. Further ones are closed. Default 256. */
+  readonly handshakesMax?: number;
   /** How long `close` flushes queued frames. Default 500. */
   readonly closeTimeoutMs?: number;
   /** Replaces `node:net` when `tls` is not set. For simulations. */
@@ -111,6 +113,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
     retryDelayMinMs: options.retryDelayMinMs ?? 100,
     retryDelayMaxMs: options.retryDelayMaxMs ?? 2_000,
     lifeIntervalMs: options.lifeIntervalMs ?? 2_000,
+    handshakesMax: options.handshakesMax ?? 256,
     closeTimeoutMs: options.closeTimeoutMs ?? 500,
     net: (tls === undefined ? options.net : undefined) ?? systemNet,
   };
@@ -122,6 +125,7 @@ export function resolveTcpOptions(options: TcpTransportOptions): ResolvedTcpOpti
   checkRange('frameBytesMax', frameBytesMax, 1, 0xffff_ffff);
   checkRange('controlQueueBytesMax', resolved.controlQueueBytesMax, frameBytesMax, Number.MAX_SAFE_INTEGER);
   checkRange('bulkQueueBytesMax', resolved.bulkQueueBytesMax, frameBytesMax, Number.MAX_SAFE_INTEGER);
+  checkRange('handshakesMax', resolved.handshakesMax, 1, Number.MAX_SAFE_INTEGER);
   checkRange('retryDelayMaxMs', resolved.retryDelayMaxMs, resolved.retryDelayMinMs, DELAY_MAX_MS);
   for (const name of ['connectTimeoutMs', 'retryDelayMinMs', 'lifeIntervalMs', 'closeTimeoutMs'] as const) {
     checkRange(name, resolved[name], 1, DELAY_MAX_MS);

@@ -35,6 +35,8 @@ export interface SwimOptions {
   readonly onKeyMismatch?: (mismatch: KeyMismatch) => void;
   /** File in which the node persists its incarnation. Without one, it relearns it from the other members. */
   readonly stateFile?: string;
+  /** Limit of accepted TCP connections. Further ones are closed at once. Default 256. */
+  readonly connectionsMax?: number | undefined;
   /** Protocol parameters. Use the same values on all nodes. */
   readonly protocol?: Partial<ProtocolOptions>;
   /** Default: none. */
@@ -81,7 +83,13 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     if (value === undefined || typeof value === 'boolean') continue;
     throw new SwimError('SWIM_INVALID_OPTION', `${name} must be true or false, not ${shown(value)}.`);
   }
-  const { stateFile } = options;
+  const { stateFile, connectionsMax } = options;
+  if (connectionsMax !== undefined && !(Number.isInteger(connectionsMax) && connectionsMax > 0)) {
+    throw new SwimError(
+      'SWIM_INVALID_OPTION',
+      `connectionsMax must be a positive integer, not ${shown(connectionsMax)}.`,
+    );
+  }
   if (stateFile !== undefined && (typeof stateFile !== 'string' || stateFile === '')) {
     throw new SwimError('SWIM_INVALID_OPTION', `stateFile must be the path of a file, not ${shown(stateFile)}.`);
   }

@@ -5,7 +5,6 @@ import { formatHostPort } from '../address.js';
 import { FrameCollector, writeFrame } from './frames.js';
 import { plainAddress } from './sockets.js';
 
-const CONNECTIONS_MAX = 256;
 /** Limit on incomplete frames, across all connections. */
 const HELD_BYTES_MAX = 64 * 2 ** 20;
 const CONNECTION_TIMEOUT_MS = 10_000;
@@ -23,6 +22,11 @@ export class StreamServer {
   readonly #sockets = new Map<number, Socket>();
   #next = 0;
   #heldBytes = 0;
+  readonly #connectionsMax: number;
+
+  constructor(connectionsMax = 256) {
+    this.#connectionsMax = connectionsMax;
+  }
 
   /** Call once. Connections accepted earlier wait until then. */
   start(receiver: StreamReceiver): void {
@@ -33,7 +37,7 @@ export class StreamServer {
   /** Handles a new connection. */
   accept(socket: Socket): void {
     socket.on('error', () => socket.destroy());
-    if (this.#sockets.size >= CONNECTIONS_MAX) {
+    if (this.#sockets.size >= this.#connectionsMax) {
       this.#refuse(socket, 'overload');
       return;
     }

@@ -69,7 +69,7 @@ export class Swim implements AsyncDisposable {
     const stateFile = options.stateFile === undefined ? undefined : new StateFile(options.stateFile);
     const kept = await stateFile?.read(options.id);
     const bind = await resolveBind(options.bind);
-    const server = new StreamServer();
+    const server = new StreamServer(given.connectionsMax);
     const sockets = await listen(bind, (socket) => server.accept(socket));
     try {
       const address = await resolveAdvertised(options.advertise, { host: bind.host, port: sockets.port });

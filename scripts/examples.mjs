@@ -1,5 +1,5 @@
 // Installs an example from package archives, as a user would, and runs it. Workspace packages are packed as for
-// publication, and third-party packages as they are installed. Needs no network and no compiler.
+// publication, and third-party packages as they are installed. Only the first build needs the network.
 //
 // node scripts/examples.mjs NAME [DIR]
 // This installs examples/NAME into DIR (default: a temporary folder) and runs `npm start` there.
@@ -148,10 +148,8 @@ if (import.meta.filename === process.argv[1]) {
     process.exit(1);
   }
   // The examples use the standalone packages, which `npm start` does not build.
-  if (!existsSync(join(root, 'packages/norikv-server/dist'))) {
-    const { status } = spawnSync('sh', [join(root, 'scripts/build.sh'), '--no-declarations'], { stdio: 'inherit' });
-    if (status !== 0) process.exit(1);
-  }
+  const { status } = spawnSync('sh', [join(root, 'scripts/build.sh'), '--no-declarations'], { stdio: 'inherit' });
+  if (status !== 0) process.exit(1);
   const scratch = mkdtempSync(join(tmpdir(), 'nori-example-'));
   process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
   const dir = resolve(process.argv[3] ?? join(scratch, name));

@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { clearTimeout, monotonic, setImmediate, setTimeout } from 'nori-observe/time';
-import { formatHostPort, parseHostPort } from '../address.js';
-import type { Refusal, StreamReply } from '../core/messages.js';
+import { formatHostPort, type HostPort, parseHostPort } from '../address.js';
+import type { Message, Refusal, StreamReply, StreamRequest } from '../core/messages.js';
 import { WIRE_VERSION } from '../core/messages.js';
 import type { CoreAction, CoreInput } from '../core/step.js';
 import type { SwimCore } from '../core/swim-core.js';
@@ -14,6 +14,7 @@ import { PacketCodec } from '../wire/packet-codec.js';
 import { type RequestOutcome, requestFrame } from './frames.js';
 import { JOIN_FAILURES, type KeyMismatch, mismatchOf } from './key-mismatch.js';
 import type { Keyring } from './keyring.js';
+import type { LocalRoutes } from './local-routes.js';
 import { LoopDelay } from './loop-delay.js';
 import { dropReason, type Metrics } from './metrics.js';
 import { plainAddress, type Sockets } from './sockets.js';
@@ -31,6 +32,8 @@ export interface DriverDependencies {
   readonly hasRealms?: boolean;
   readonly keyring: Keyring | undefined;
   readonly onKeyMismatch?: ((mismatch: KeyMismatch) => void) | undefined;
+  readonly onProbe?: ((from: NodeId) => void) | undefined;
+  readonly routes?: LocalRoutes | undefined;
   readonly sockets: Sockets;
   readonly server: StreamServer;
   readonly metrics: Metrics;
@@ -80,13 +83,14 @@ export class Driver implements StreamReceiver {
   }
 
   start(handlers: DriverHandlers): void {
-    const { sockets, server } = this.#dependencies;
+    const { sockets, server, routes } = this.#dependencies;
     this.#handlers = handlers;
     server.start(this);
     sockets.udp.on('message', (bytes, from) => {
+      const source = formatHostPort(plainAddress(from.address), from.port);
       // UDP allows source port 0, but replying to it throws.
       if (from.port === 0) this.metrics.dropped('malformed');
-      else this.#packet(bytes, formatHostPort(plainAddress(from.address), from.port));
+      else this.#packet(bytes, routes?.sender(source) ?? source);
     });
     // Socket errors are not fatal. An unsent packet counts as lost.
     sockets.udp.on('error', () => this.metrics.dropped('send-failed'));
@@ -135,6 +139,7 @@ export class Driver implements StreamReceiver {
     try {
       const message = this.#codec.decodeRequest(frame);
       this.#accepted(frame);
+      this.#reportProbe(message);
       this.step({ type: 'request', stream, from, message });
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
@@ -162,11 +167,18 @@ export class Driver implements StreamReceiver {
         ? this.#codec.decodeTaggedPacket(bytes)
         : { messages: this.#codec.decodePacket(bytes) };
       this.#accepted(bytes);
+      for (const message of packet.messages) this.#reportProbe(message);
       this.step({ type: 'packet', from, ...packet });
     } catch (error) {
       if (!(error instanceof SwimError)) throw error;
       this.#dropped(error, from);
     }
+  }
+
+  /** A ping for an earlier run was sent to the address of that run. */
+  #reportProbe(message: Message | StreamRequest): void {
+    if (message.type !== 'ping' || message.target !== this.core.id) return;
+    if (message.boot === this.core.record().alive.boot) this.#dependencies.onProbe?.(message.from);
   }
 
   #accepted(envelope: Uint8Array): void {
@@ -217,8 +229,12 @@ export class Driver implements StreamReceiver {
     }
   }
 
+  #destination(to: Address): HostPort {
+    return parseHostPort(this.#dependencies.routes?.destination(to) ?? to, 'An address');
+  }
+
   #send(to: Address, packet: Uint8Array): void {
-    const { host, port } = parseHostPort(to, 'An address');
+    const { host, port } = this.#destination(to);
     this.metrics.sent(packet.length);
     const target = this.#isV6 && isIPv4(host) ? `::ffff:${host}` : host;
     this.#dependencies.sockets.udp.send(packet, port, target, (error) => {
@@ -232,7 +248,7 @@ export class Driver implements StreamReceiver {
       this.#requestDone(exchange, to, outcome);
     };
     const frame = this.#codec.encode([message]);
-    this.#requests.set(exchange, requestFrame(parseHostPort(to, 'An address'), frame, timeoutMs, done));
+    this.#requests.set(exchange, requestFrame(this.#destination(to), frame, timeoutMs, done));
   }
 
   #requestDone(exchange: number, to: Address, outcome: RequestOutcome): void {

@@ -17,6 +17,13 @@ export interface SwimOptions {
   readonly bind?: string;
   /** The address that other members use, if it differs from `bind`. Port 0 means the bound port. */
   readonly advertise?: Address;
+  /**
+   * For members that bind and advertise the same hosts as this one: the bound port for each advertised port. This node
+   * contacts them directly instead of through the NAT.
+   */
+  readonly localPorts?: ReadonlyMap<number, number> | undefined;
+  /** Called when a member's probe arrives, which shows that it can reach the advertised address. Must not throw. */
+  readonly onProbe?: (from: NodeId) => void;
   /** Failure domain, such as a rack, in up to 64 bytes. Indirect probers are chosen from different zones. */
   readonly zone?: string;
   /** Up to 512 bytes that are gossiped to all members. */
@@ -83,12 +90,15 @@ export function resolveOptions(options: SwimOptions): ResolvedOptions {
     if (value === undefined || typeof value === 'boolean') continue;
     throw new SwimError('SWIM_INVALID_OPTION', `${name} must be true or false, not ${shown(value)}.`);
   }
-  const { stateFile, connectionsMax } = options;
+  const { stateFile, connectionsMax, localPorts } = options;
   if (connectionsMax !== undefined && !(Number.isInteger(connectionsMax) && connectionsMax > 0)) {
     throw new SwimError(
       'SWIM_INVALID_OPTION',
       `connectionsMax must be a positive integer, not ${shown(connectionsMax)}.`,
     );
+  }
+  if (localPorts !== undefined && !(types.isMap(localPorts) && [...localPorts].flat().every(isPort))) {
+    throw new SwimError('SWIM_INVALID_OPTION', 'localPorts must be a Map between ports from 1 to 65535.');
   }
   if (stateFile !== undefined && (typeof stateFile !== 'string' || stateFile === '')) {
     throw new SwimError('SWIM_INVALID_OPTION', `stateFile must be the path of a file, not ${shown(stateFile)}.`);
@@ -119,6 +129,10 @@ export function checkMetadata(metadata: Uint8Array, admission: AdmissionPolicy |
   if (metadata.length <= METADATA_BYTES_MAX) return;
   const what = `The metadata has ${metadata.length} bytes; the limit is ${METADATA_BYTES_MAX}`;
   throw new SwimError('SWIM_METADATA_TOO_LARGE', `${what}. Store a reference to larger data instead.`);
+}
+
+function isPort(value: unknown): boolean {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= 65_535;
 }
 
 /** Describes a value that may be a secret. */

@@ -6,7 +6,7 @@ import { formatHostPort, type HostPort, parseHostPort } from '../address.js';
 import { SwimError } from '../errors.js';
 
 /** Wildcard bind addresses. */
-const ANY_HOST: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
+export const ANY_HOST: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 /** @throws SwimError SWIM_INVALID_OPTION */
 export function checkSeed(seed: string): HostPort {
@@ -49,10 +49,22 @@ export async function resolveBind(text: string): Promise<HostPort> {
   }
 }
 
+/** Of a name with several addresses, prefers one of the socket's family. */
+async function lookupAdvertised(name: string, bindHost: string): Promise<string> {
+  try {
+    const found = (await lookup(name, { all: true })).map(({ address }) => address);
+    return found.find((address) => bindHost === '::' || isIPv6(address) === isIPv6(bindHost)) ?? found[0]!;
+  } catch (cause) {
+    const why = `${name} cannot be resolved (${(cause as Error).message})`;
+    throw new SwimError('SWIM_INVALID_OPTION', `advertise: ${why}.`, { cause });
+  }
+}
+
 /** The advertised address: `advertise`, else the bound address, else the first external interface address. */
 export async function resolveAdvertised(advertise: string | undefined, bound: HostPort): Promise<string> {
   if (advertise !== undefined) {
-    const { host, port } = await resolveBind(advertise);
+    const { host: name, port } = parseHostPort(advertise, 'advertise');
+    const host = isIP(name) === 0 ? await lookupAdvertised(name, bound.host) : name;
     if (ANY_HOST.has(host)) {
       throw new SwimError('SWIM_INVALID_OPTION', `advertise: ${host} is a wildcard; give a reachable address.`);
     }

@@ -11,6 +11,7 @@ import { conflictError, Driver } from './driver.js';
 import { EventStream } from './event-stream.js';
 import { Join, type JoinResult } from './joins.js';
 import { Keyring } from './keyring.js';
+import { LocalRoutes } from './local-routes.js';
 import { Metrics, type SwimStats } from './metrics.js';
 import { checkMetadata, resolveOptions, type SwimOptions } from './options.js';
 import { checkSeed, resolveAdvertised, resolveBind, resolveSeed } from './resolver.js';
@@ -83,7 +84,9 @@ export class Swim implements AsyncDisposable {
       const state = stateFile === undefined ? undefined : { file: stateFile, boot };
       const hasRealms = admission !== undefined;
       const encryption = { keyring, onKeyMismatch: given.onKeyMismatch };
-      const driver = new Driver({ core, protocol, cluster, hasRealms, ...encryption, sockets, server, metrics, state });
+      const routes = given.localPorts && new LocalRoutes(address, bind.host, given.localPorts);
+      const network = { sockets, server, routes, onProbe: given.onProbe };
+      const driver = new Driver({ core, protocol, cluster, hasRealms, ...encryption, ...network, metrics, state });
       return new Swim(driver, keyring, bind.host, admission);
     } catch (error) {
       sockets.udp.close();

@@ -89,6 +89,7 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     blockCacheBytes: given<number>('blockCacheBytes'),
   };
   config.workerPorts = given('workerPorts');
+  config.workerPortsAdvertise = given('workerPortsAdvertise');
   Object.assign(config, workerSettings(config as unknown as NodeConfig, given, machine, sources.cores));
   Object.assign(config, derivedSettings(given, givenSizes, machine));
   const resolved = settings.map((setting) => ({
@@ -260,14 +261,15 @@ const checkAddresses = (config: NodeConfig): void => {
 
 const repeated = (list: readonly string[]): string | undefined => list.find((item, at) => list.indexOf(item) < at);
 
-const checkJoin = ({ nodeId, join, expect, initialMembers = [], bootstrap, gossipAddr }: NodeConfig): void => {
+const checkJoin = (config: NodeConfig): void => {
+  const { nodeId, join, expect, initialMembers = [], bootstrap, gossipAddr, gossipAdvertise } = config;
   const problems: string[] = [];
   for (const [key, twice] of Object.entries({ join: repeated(join), 'initial-members': repeated(initialMembers) })) {
     if (twice !== undefined) problems.push(`${key}: ${twice} is listed twice`);
   }
   const [key, count] = initialMembers.length > 0 ? ['initial-members', initialMembers.length] : ['expect', expect];
   // A node that is not listed joins an existing cluster, so `expect` does not apply to it.
-  const isNamed = join.includes(formatAddress(gossipAddr)) && bootstrap !== 'never';
+  const isNamed = join.includes(gossipAdvertise || formatAddress(gossipAddr)) && bootstrap !== 'never';
   const hasName = join.some((address) => !isIpAddress(parseAddress(address)!.host));
   if (initialMembers.length > 0 && expect > 1 && expect !== count) {
     problems.push(`expect: ${expect} differs from the number of IDs in --initial-members, which is ${count}`);

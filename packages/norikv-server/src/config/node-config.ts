@@ -53,6 +53,12 @@ export interface NodeConfig {
   readonly rpcAdvertise: string;
   /** The `host:port` advertised to other nodes instead of `peerAddr`; empty for none. */
   readonly peerAdvertise: string;
+  /** The `host:port` advertised to other nodes instead of `gossipAddr`. Default: may follow `peerAdvertise`. */
+  readonly gossipAdvertise?: string;
+  /** The ports advertised instead of `workerPorts`. Default: the same numbers. */
+  readonly workerPortsAdvertise?: PortRange | undefined;
+  /** Set by the supervisor: for each advertised port of this node's workers, the port that the worker listens on. */
+  readonly localPorts?: Readonly<Record<'peer' | 'gossip', ReadonlyMap<number, number>>>;
   /** The `host:port` advertised instead of `httpAddr`; empty for none. */
   readonly httpAdvertise: string;
   /**

@@ -149,12 +149,29 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Address advertised to other nodes instead of peer-addr',
   },
   {
+    key: 'gossip-advertise',
+    field: 'gossipAdvertise',
+    kind: { type: 'advertised' },
+    default: '',
+    placeholder: 'HOST:PORT',
+    description:
+      'Address advertised to other nodes instead of gossip-addr; without it, a new node also tries the host of peer-advertise',
+  },
+  {
     key: 'http-advertise',
     field: 'httpAdvertise',
     kind: { type: 'advertised' },
     default: '',
     placeholder: 'HOST:PORT',
     description: 'Address advertised for the dashboard and metrics instead of http-addr',
+  },
+  {
+    key: 'worker-ports-advertise',
+    field: 'workerPortsAdvertise',
+    kind: { type: 'port-range' },
+    default: AUTO,
+    placeholder: 'LOW-HIGH',
+    description: 'Ports advertised instead of worker-ports, if NAT changes their numbers; auto is the same numbers',
   },
   {
     key: 'join',

@@ -33,17 +33,17 @@ export const initialHosts = ({ expect, initialMembers = [] }: SeedSettings): num
 export const defaultGroups = (hosts: number, workers: number): number => Math.max(GROUPS_MIN, hosts * workers);
 
 export const autoWorkers = (
-  config: SeedSettings & Pick<NodeConfig, 'workerPorts'>,
+  config: SeedSettings & Pick<NodeConfig, 'workerPorts' | 'workerPortsAdvertise'>,
   budgetBytes: number,
   cores: number,
 ): number => {
   const hosts = Math.max(AUTO_HOSTS_MIN, initialHosts(config), config.join.length);
-  const { low = 0, high = PORT_MAX } = config.workerPorts ?? {};
+  const ranges = [config.workerPorts ?? [], config.workerPortsAdvertise ?? []].flat();
   const limits = [
     workersForCores(cores),
     budgetBytes / AUTO_PLAN.bytes,
     MEMBERS_MAX / hosts,
-    (high - low + 1) / PORTS_PER_WORKER,
+    ...ranges.map(({ low, high }) => (high - low + 1) / PORTS_PER_WORKER),
   ];
   return Math.max(1, Math.floor(Math.min(...limits)));
 };
@@ -90,7 +90,7 @@ export const workerAddresses = (
 export const checkWorkers = (config: NodeConfig, machine: MachineMemory): void => {
   const { workers = 1, memoryBudgetBytes = 0 } = config;
   if (workers === 1) return;
-  const problems = [...portProblems(config, workers)];
+  const problems = [...portProblems(config, workers), ...advertisedPortProblems(config, workers)];
   const neededMib = memoryForWorkers(workers) / MIB;
   const bytes = Math.min(memoryBudgetBytes, machine.usableBytes);
   const fitting = Math.max(1, Math.floor((bytes - SUPERVISOR_BYTES) / WORKER_BYTES_MIN));
@@ -138,12 +138,30 @@ const portProblems = (config: NodeConfig, workers: number): string[] => {
     );
 };
 
+const advertisedPortProblems = (config: NodeConfig, workers: number): string[] => {
+  if (config.workerPortsAdvertise === undefined) return [];
+  const { low, high } = config.workerPortsAdvertise;
+  const count = workers * PORTS_PER_WORKER;
+  const { rpcAdvertise: rpc, peerAdvertise: peer, gossipAdvertise: gossip = '' } = config;
+  const problems = Object.entries({ rpc, peer, gossip }).flatMap(([name, advertised]) => {
+    const port = parseAddress(advertised)?.port;
+    if (port === undefined) return `the workers also need an advertised host; set --${name}-advertise`;
+    return port >= low && port < low + count ? `${name}-advertise has ${port} too; choose other ports` : [];
+  });
+  if (high - low + 1 < count) {
+    problems.push(`${workers} workers need ${count} ports, but ${low}-${high} has ${high - low + 1}; publish more`);
+  }
+  return problems.map((problem) => `worker-ports-advertise: ${problem}`);
+};
+
 /** What the supervisor knows beyond the node's configuration. */
 export interface WorkerPlacement {
   readonly number: number;
   readonly dataDir: string;
   /** The workers that share the node's resources, including surplus ones. */
   readonly sharers: number;
+  /** Their numbers. Default: those from 0. */
+  readonly numbers?: readonly number[];
   readonly mainGossipAddress: string;
   readonly givenSizes: GivenSizes;
   readonly machine: MachineMemory;
@@ -156,13 +174,15 @@ export const workerConfig = (config: NodeConfig, placement: WorkerPlacement): No
   const share = (total: number | undefined): number => Math.ceil((total ?? 0) / sharers);
   const memory = workerMemory(config.memoryBudgetBytes!, givenSizes, sharers);
   const { pinnedAllowanceBytes: _, ...rest } = config;
+  const isTranslated = Boolean(config.peerAdvertise || config.gossipAdvertise);
   const own: NodeConfig = {
     ...rest,
     ...addresses,
     ...memory,
     nodeId: memberIdOf(config.nodeId, number),
     dataDir,
-    rpcAdvertise: atPort(config.rpcAdvertise, addresses.rpcAddr),
+    rpcAdvertise: atPort(config.rpcAdvertise, advertisedPort(config, addresses.rpcAddr)),
+    ...(isTranslated && { localPorts: localPorts(config, placement) }),
     pageCacheBytes: pageCacheBytesOf(memory, { ...machine, usableBytes: share(machine.usableBytes) }),
     ballastBytes: share(config.ballastBytes),
     historyBytes: share(config.historyBytes),
@@ -172,9 +192,33 @@ export const workerConfig = (config: NodeConfig, placement: WorkerPlacement): No
   if (number === 0) return own;
   // Through its main worker, a further one can join no other cluster than its node's.
   const joining = { join: [mainGossipAddress], expect: 1, initialMembers: [], bootstrap: 'never' } as const;
-  return { ...own, ...joining, peerAdvertise: atPort(config.peerAdvertise, addresses.peerAddr) };
+  const peerAdvertise = atPort(config.peerAdvertise, advertisedPort(config, addresses.peerAddr));
+  const gossipAdvertise = isTranslated ? atPort(mainGossipAddress, advertisedPort(config, addresses.gossipAddr)) : '';
+  return { ...own, ...joining, peerAdvertise, gossipAdvertise };
 };
 
+/** The advertised number of one of the workers' ports. 0 if the port is not known yet. */
+const advertisedPort = (config: NodeConfig, { port }: Address): number =>
+  port === 0 || config.workerPortsAdvertise === undefined
+    ? port
+    : port - rangeOf(config)!.low + config.workerPortsAdvertise.low;
+
 /** The advertised host with a worker's port. Empty if there is no such host, or the port is not known yet. */
-const atPort = (advertised: string, { port }: Address): string =>
+const atPort = (advertised: string, port: number): string =>
   advertised === '' || port === 0 ? '' : formatAddress({ host: parseAddress(advertised)!.host, port });
+
+/** Lets the workers of a node contact each other directly, because a NAT may not forward from its inside. */
+const localPorts = (config: NodeConfig, placement: WorkerPlacement): NonNullable<NodeConfig['localPorts']> => {
+  const { sharers, numbers = [...new Array(sharers).keys()], mainGossipAddress } = placement;
+  const portsOf = (field: 'peerAddr' | 'gossipAddr', mainAdvertised: string): Map<number, number> => {
+    const ports = new Map<number, number>();
+    for (const number of numbers) {
+      const address = workerAddresses(config, number)[field];
+      if (number === placement.number || address.port === 0) continue;
+      const advertised = number === 0 ? parseAddress(mainAdvertised)?.port : advertisedPort(config, address);
+      ports.set(advertised ?? address.port, address.port);
+    }
+    return ports;
+  };
+  return { peer: portsOf('peerAddr', config.peerAdvertise), gossip: portsOf('gossipAddr', mainGossipAddress) };
+};

@@ -24,6 +24,8 @@ export interface MembershipPolicy {
 export interface Membership {
   /** This node's gossip address, as other nodes see it. */
   readonly address: string;
+  /** Whether a probe from another node has arrived at that address. The workers of this node do not count. */
+  readonly isReached: boolean;
   /** All other nodes, including those that are dead or have left but are still remembered. */
   peers(): readonly Peer[];
   /** Nodes of other clusters that were contacted directly, the latest one of each address. They are not members. */

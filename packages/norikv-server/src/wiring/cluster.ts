@@ -33,7 +33,6 @@ import type { UserService } from '../core/users/user-service.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
-import { encodeDescriptor } from '../domain/cluster/node-descriptor.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -45,7 +44,7 @@ import type { WorkerAdmission } from '../ports/workers.js';
 import type { ClusterOptions } from './cluster-options.js';
 import { leaderPlacement } from './leader-placement.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
-import { gossipSecurity, makeTransport, validAddresses } from './peer-links.js';
+import { makeTransport, openGossip, validAddresses } from './peer-links.js';
 import { pause, requestJoin } from './request-join.js';
 import type { StoreCluster } from './store.js';
 
@@ -170,7 +169,7 @@ export class ClusterRuntime {
 
   /** Determines the node's cluster. For a bootstrap it waits for the other initial members. @throws StartupError */
   static async open(options: ClusterOptions): Promise<ClusterRuntime> {
-    const { clock, config, dataDir, logger, meter } = options;
+    const { clock, config, dataDir, logger } = options;
     // A blank directory gets its store only once the node has a cluster.
     const isBlank = dataDir.identity === undefined || dataDir.identity.phase === 'accepted';
     const memberNumber = () => dataDir.identity?.memberNumber;
@@ -182,18 +181,8 @@ export class ClusterRuntime {
     const isAlone = !hasPeers && options.host.link === undefined;
     const descriptor = initialDescriptor(options);
     if (!isAlone) checkDescriptorSize(descriptor, config);
-    const membership = isAlone
-      ? undefined
-      : await options.host.membership({
-          nodeId: config.nodeId,
-          zone: config.zone,
-          bind: config.gossipAddr,
-          descriptor: encodeDescriptor(descriptor),
-          meter,
-          logger,
-          policy: guard,
-          ...gossipSecurity(options),
-        });
+    const gossip = isAlone ? undefined : await openGossip(options, descriptor, guard, others);
+    const { membership, isAtPeerHost = false } = gossip ?? {};
     if (membership !== undefined) guard.listensAt(membership.address);
     const directory = new ClusterDirectory({
       nodeId: config.nodeId,
@@ -237,7 +226,7 @@ export class ClusterRuntime {
       if (result.isJoining && meta?.position() === undefined) await requestJoin(options, directory, result.clusterId);
       meta ??= await openMeta(options, guard);
       const known = meta.state.nodes.get(config.nodeId)?.incarnation;
-      await dataDir.recordStart(nextStart(dataDir.identity!.start, known, options.newStartId));
+      await dataDir.recordStart(nextStart(dataDir.identity!.start, known, options.newStartId), isAtPeerHost);
       if (ignored.join() !== (dataDir.identity!.ignoredAddresses ?? []).join()) await dataDir.ignoreAddresses(ignored);
       const fence = await WriteFence.open(new AtomicFile(options.fs, (await dataDir.store()).fence), logger);
       return new ClusterRuntime(options, meta, directory, membership, result, guard, fence);
@@ -365,7 +354,7 @@ export class ClusterRuntime {
           handler: (_from, method, body) => this.#handlers.handle(method, body),
           onEvent: (event) => this.#onPeerEvent(event),
         });
-        this.#transport.setPeers(validAddresses(this.#directory));
+        this.#transport.setPeers(validAddresses(this.#directory, this.#options.config));
         return this.#quarantine?.wrap(this.#transport) ?? this.#transport;
       },
       placement: this.#placement,
@@ -408,7 +397,7 @@ export class ClusterRuntime {
         epochGauge.set(epoch);
         meter.event({ type: 'node.epoch_changed', atMs: clock.now(), epoch });
       }
-      this.#transport?.setPeers(validAddresses(this.#directory));
+      this.#transport?.setPeers(validAddresses(this.#directory, config));
       for (const { id, incarnation } of this.#meta.state.nodes.values()) {
         this.#transport?.setSuccessor(id, successorNumber(incarnation));
       }

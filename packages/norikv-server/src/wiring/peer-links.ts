@@ -1,18 +1,35 @@
-// Creates the node's peer transport, and applies the `tls` setting to it and to gossip.
+// Creates the node's peer transport and its gossip, and applies the `tls` setting to both.
 import type { PeerEvent } from 'nori-raft/tcp-transport';
+import { type StartedGossip, startGossip } from '../adapters/membership/gossip-address.js';
 import { logKeyMismatches } from '../adapters/membership/key-mismatch-log.js';
 import type { MembershipOptions } from '../adapters/membership/swim-membership.js';
 import type { PeerSecurity } from '../adapters/peer/peer-security.js';
 import { NodeTransport } from '../adapters/peer/peer-transport.js';
 import { logTlsProblems, measureTls } from '../adapters/peer/tls-monitor.js';
-import { formatAddress, parseAddress } from '../config/address.js';
+import { formatAddress, isWildcard, parseAddress } from '../config/address.js';
+import type { NodeConfig } from '../config/node-config.js';
 import { securityModesOf } from '../config/security-modes.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
+import { hostOf } from '../domain/cluster/hosts.js';
+import { encodeDescriptor, type NodeDescriptor } from '../domain/cluster/node-descriptor.js';
+import type { MembershipPolicy } from '../ports/membership.js';
 import type { PeerHandler } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
 
-export const validAddresses = (directory: ClusterDirectory): ReadonlyMap<string, string> =>
-  new Map([...directory.peerAddresses()].filter(([, address]) => parseAddress(address) !== undefined));
+/** The address to dial for each peer. The workers of one node bypass the NAT in front of it. */
+export const validAddresses = (directory: ClusterDirectory, config: NodeConfig): ReadonlyMap<string, string> => {
+  const { nodeId, peerAddr, localPorts } = config;
+  const host = isWildcard(peerAddr.host) ? '127.0.0.1' : peerAddr.host;
+  const addresses = new Map<string, string>();
+  for (const [id, text] of directory.peerAddresses()) {
+    const address = parseAddress(text);
+    if (address === undefined) continue;
+    const isBehindSameNat = hostOf(id) === hostOf(nodeId) && address.host !== peerAddr.host;
+    const port = isBehindSameNat ? localPorts?.peer.get(address.port) : undefined;
+    addresses.set(id, port === undefined ? text : formatAddress({ host, port }));
+  }
+  return addresses;
+};
 
 const securityOf = ({ config, credentials }: ClusterOptions): PeerSecurity | undefined => {
   const { tls: mode } = securityModesOf(config);
@@ -24,6 +41,34 @@ const securityOf = ({ config, credentials }: ClusterOptions): PeerSecurity | und
 export const gossipSecurity = (options: ClusterOptions): Pick<MembershipOptions, 'security' | 'onKeyMismatch'> => {
   const security = securityOf(options);
   return { security, onKeyMismatch: logKeyMismatches(options.clock, options.logger, security !== undefined) };
+};
+
+/** @param others the other members in the stored meta state @throws StartupError */
+export const openGossip = (
+  options: ClusterOptions,
+  descriptor: NodeDescriptor,
+  policy: MembershipPolicy,
+  others: readonly { readonly id: string }[],
+): Promise<StartedGossip> => {
+  const { clock, config, dataDir, host, logger, meter, signal } = options;
+  const { nodeId, zone, gossipAddr: bind, localPorts } = config;
+  const isSole = others.every(({ id }) => hostOf(id) === hostOf(nodeId));
+  const common = { nodeId, zone, bind, meter, logger, policy, ...gossipSecurity(options) };
+  return startGossip({
+    clock,
+    config,
+    logger,
+    signal,
+    standing: descriptor.phase !== 'formed' ? 'new' : isSole ? 'sole' : 'member',
+    wasAtPeerHost: dataDir.identity?.gossipsAtPeerHost === true,
+    start: (advertise) =>
+      host.membership({
+        ...common,
+        advertise,
+        localPorts: localPorts?.gossip,
+        descriptor: encodeDescriptor(descriptor),
+      }),
+  });
 };
 
 export interface TransportHooks {

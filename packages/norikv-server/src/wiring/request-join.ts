@@ -58,7 +58,7 @@ export const requestJoin = async (
     for (let joinedMs = clock.monotonic(); permit === undefined; await pause(clock, signal)) {
       const members = [...directory.seen.values()].filter(({ descriptor }) => descriptor?.clusterId === clusterId);
       checkOthersReachable(membership.address, members);
-      transport.setPeers(validAddresses(directory));
+      transport.setPeers(validAddresses(directory, config));
       if (conflict !== undefined) throw conflict;
       // An interrupted join shows its log next, which that member may have registered.
       if (oldMember !== undefined && dataDir.identity !== undefined) return;

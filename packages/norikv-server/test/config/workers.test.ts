@@ -129,3 +129,29 @@ test('a surplus worker outside the range takes free ports', async () => {
   const worker = await workerOf(2, { workers: 2, 'worker-ports': '9000-9005' }, 3);
   expect([worker.rpcAddr.port, worker.peerAddr.port, worker.gossipAddr.port]).toEqual([0, 0, 0]);
 });
+
+describe('behind NAT', () => {
+  const hostFlags = { 'rpc-advertise': 'db1:17447', 'peer-advertise': 'db1:17448', 'gossip-advertise': 'db1:7449' };
+  const flags = { workers: 3, ...hostFlags, 'worker-ports-advertise': '9000-9008' };
+
+  test("a worker advertises its outside ports, and knows the other workers' inside ports", async () => {
+    const worker = await workerOf(1, flags);
+    expect(worker).toMatchObject({ rpcAdvertise: 'db1:9003', peerAdvertise: 'db1:9004' });
+    expect(worker.gossipAdvertise).toBe('10.0.0.1:9005');
+    expect(Object.fromEntries(worker.localPorts.peer)).toEqual({ 17448: 7448, 9007: 7457 });
+    expect(Object.fromEntries(worker.localPorts.gossip)).toEqual({ 7449: 7449, 9008: 7458 });
+    expect(await workerOf(0, flags)).toMatchObject({ rpcAdvertise: 'db1:9000', gossipAdvertise: 'db1:7449' });
+  });
+
+  test('auto takes as many workers as the published ports allow', async () => {
+    expect((await load({ ...flags, workers: 'auto' })).config.workers).toBe(3);
+  });
+
+  test.each([
+    [{ workers: 4 }, 'need 12 ports, but 9000-9008 has 9'],
+    [{ 'gossip-advertise': '' }, 'set --gossip-advertise'],
+    [{ 'peer-advertise': 'db1:9001' }, 'peer-advertise has 9001 too'],
+  ])('refuses %o', async (change, message) => {
+    expect(await refusalOf({ ...flags, ...change })).toContain(message);
+  });
+});

@@ -143,6 +143,9 @@ export const startGossip = (
   tick();
   return {
     address,
+    get isReached() {
+      return known.size > 0;
+    },
     peers,
     announce: (changed) => {
       descriptor = changed;

@@ -1,17 +1,42 @@
-// Detects loopback addresses that a node would advertise to other machines. The default addresses are loopback, and so
-// is a machine's own name on Debian (127.0.1.1 in /etc/hosts).
-import { formatAddress, isLoopback, parseAddress } from '../../config/address.js';
+// Recognizes a node's own addresses, and those that other machines cannot reach. The default addresses are loopback, and
+// so is a machine's own name on Debian (127.0.1.1 in /etc/hosts).
+import { lookup } from 'node:dns/promises';
+import { networkInterfaces } from 'node:os';
+import { type Address, formatAddress, isLoopback, isWildcard, parseAddress } from '../../config/address.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import type { SeenNode } from '../../core/cluster/cluster-directory.js';
+import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Membership } from '../../ports/membership.js';
 
-/** Maps a seed that resolved to loopback on this node's gossip port to the address that other nodes use, `own`. */
-export const asAdvertised = (address: string, own: string): string => {
-  const [found, known] = [parseAddress(address), parseAddress(own)];
-  if (found === undefined || known === undefined || found.port !== known.port) return address;
-  return isLoopback(found.host) && !isLoopback(known.host) ? own : address;
+/** The IP addresses, with the port, at which a socket with this listen address receives. */
+export const listenAddresses = async ({ host, port }: Address): Promise<string[]> => {
+  const found = isWildcard(host)
+    ? Object.values(networkInterfaces()).flatMap((list) => list ?? [])
+    : [await lookup(host).catch(() => ({ address: host }))];
+  return found.map(({ address }) => formatAddress({ host: address, port }));
 };
+
+/**
+ * Maps a seed that resolved to this node's gossip port on this machine to the address that other nodes use, `own`.
+ * @param inside the node's listen addresses, if it advertises another one
+ */
+export const asAdvertised = (address: string, own: string, inside: readonly string[] = []): string => {
+  const found = parseAddress(address);
+  const isAlias = (listening: string): boolean => {
+    const known = parseAddress(listening);
+    return known !== undefined && found?.port === known.port && isLoopback(found.host) && !isLoopback(known.host);
+  };
+  return inside.includes(address) || (inside.length > 0 ? inside : [own]).some(isAlias) ? own : address;
+};
+
+/** For a member that reaches other nodes, while they do not reach it. */
+export const unreachedWarning = (memberId: string, advertised: string, bind: Address): string =>
+  `No other node has reached this one at its gossip address ${advertised}. Firewalls and NAT must pass TCP and UDP ` +
+  `from there to ${formatAddress(bind)}. ` +
+  (isMainWorker(memberId)
+    ? 'If other nodes must use another address, set --gossip-advertise'
+    : 'If --worker-ports are published under other numbers, set --worker-ports-advertise');
 
 /**
  * Checks that this node advertises no loopback address if any of its seeds is on another machine.
@@ -30,11 +55,14 @@ export const checkReachable = async (
   });
   if (elsewhere === undefined) return;
   const listening = [
-    { flag: '--gossip-addr', address: config.gossipAddr, advertised: '' },
+    { flag: '--gossip-addr', address: config.gossipAddr, advertised: config.gossipAdvertise ?? '' },
     { flag: '--peer-addr', address: config.peerAddr, advertised: config.peerAdvertise },
     { flag: '--rpc-addr', address: config.rpcAddr, advertised: config.rpcAdvertise },
   ];
   const wrong: string[] = [];
+  if (config.gossipAdvertise && isLoopback(ownHost ?? '')) {
+    wrong.push(`--gossip-advertise ${config.gossipAdvertise} (${ownHost})`);
+  }
   for (const { flag, address, advertised } of listening) {
     if (advertised !== '') continue;
     const text = formatAddress(address);

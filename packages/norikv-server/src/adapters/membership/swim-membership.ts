@@ -1,6 +1,7 @@
 // The Membership port over nori-swim. It coalesces events into change notifications and resolves the names of seeds.
 import { lookup } from 'node:dns/promises';
 import type { Meter } from 'nori-observe';
+import { clearTimeout, setTimeout } from 'nori-observe/time';
 import {
   type AdmissionPolicy,
   type Announcement,
@@ -11,12 +12,13 @@ import {
   type SwimOptions,
 } from 'nori-swim';
 import { type Address, formatAddress, parseAddress } from '../../config/address.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { clusterOf, decodeDescriptor } from '../../domain/cluster/node-descriptor.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Membership, MembershipPolicy, Peer } from '../../ports/membership.js';
 import type { PeerSecurity } from '../peer/peer-security.js';
-import { asAdvertised } from './own-addresses.js';
+import { asAdvertised, listenAddresses, unreachedWarning } from './own-addresses.js';
 
 /**
  * All clusters share this name, as older releases require. The cluster id in a descriptor is the node's realm. A shared
@@ -25,12 +27,18 @@ import { asAdvertised } from './own-addresses.js';
 const GOSSIP_NAME = 'norikv';
 /** Bounds the foreign clusters that are logged and the foreign addresses that are remembered. */
 const FOREIGN_MAX = 256;
+/** A node that others can reach is probed about twice a second. */
+const UNREACHED_CHECK_MS = 6_000;
 
 export interface MembershipOptions {
   readonly nodeId: string;
   /** Gossip probes a silent node through nodes of other zones. */
   readonly zone?: string | undefined;
   readonly bind: Address;
+  /** As host:port. Default: the bound address. */
+  readonly advertise?: string | undefined;
+  /** The gossip ports of this node's workers: the bound one for each advertised one. */
+  readonly localPorts?: ReadonlyMap<number, number> | undefined;
   readonly descriptor: Uint8Array;
   readonly meter: Meter;
   readonly logger?: Logger;
@@ -106,6 +114,10 @@ export class SwimMembership implements Membership {
   readonly #foreigners: Foreigners;
   readonly #listeners = new Set<() => void>();
   readonly #ended: Promise<void>;
+  /** The addresses at which a node listens that advertises another one. */
+  #inside: readonly string[] = [];
+  #isReached = false;
+  #unreachedTimer: ReturnType<typeof setTimeout> | undefined;
   #stopFollowingKeys: (() => void) | undefined;
 
   private constructor(swim: Swim, foreigners: Foreigners) {
@@ -125,14 +137,23 @@ export class SwimMembership implements Membership {
     await security?.credentials.requirePeers();
     const foreigners = new Foreigners(logger);
     const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
+    const { advertise, localPorts } = given;
+    const inside = advertise === undefined ? [] : await listenAddresses(bind);
+    let membership: SwimMembership | undefined;
+    const onProbe = (from: string): void => {
+      if (membership !== undefined) membership.#isReached ||= hostOf(from) !== hostOf(nodeId);
+    };
     try {
-      const hooks = { admission: admission(policy, foreigners), onKeyMismatch };
-      const swim = await Swim.start({ ...options, zone: given.zone ?? '', ...encryption(security), ...hooks });
-      const membership = new SwimMembership(swim, foreigners);
+      const hooks = { admission: admission(policy, foreigners), onKeyMismatch, onProbe };
+      const location = { zone: given.zone ?? '', localPorts, ...(advertise === undefined ? {} : { advertise }) };
+      const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks });
+      membership = new SwimMembership(swim, foreigners);
+      membership.#inside = inside;
+      membership.#warnUntilReached(given);
       membership.#stopFollowingKeys = security && followKeys(swim, security, logger);
       return membership;
     } catch (error) {
-      throw asStartupError(error, formatAddress(bind));
+      throw asStartupError(error, formatAddress(bind), advertise);
     }
   }
 
@@ -148,6 +169,19 @@ export class SwimMembership implements Membership {
       if (isNotified) setImmediate(notify);
       isNotified = false;
     }
+  }
+
+  /** Warns while this node has contact with others, but none of their probes arrives. */
+  #warnUntilReached(options: MembershipOptions, hadContact = false): void {
+    if (this.#isReached) return;
+    const { nodeId, bind, logger } = options;
+    const hasContact = this.peers().some((peer) => peer.state === 'alive' && hostOf(peer.nodeId) !== hostOf(nodeId));
+    if (hadContact && hasContact) logger?.warn({ gossip: this.address }, unreachedWarning(nodeId, this.address, bind));
+    this.#unreachedTimer = setTimeout(() => this.#warnUntilReached(options, hasContact), UNREACHED_CHECK_MS).unref();
+  }
+
+  get isReached(): boolean {
+    return this.#isReached;
   }
 
   get address(): string {
@@ -189,7 +223,7 @@ export class SwimMembership implements Membership {
         if (address === undefined) return;
         const hosts = await lookup(address.host, { all: true }).catch(() => []);
         for (const { address: host } of hosts) {
-          found.add(asAdvertised(formatAddress({ host, port: address.port }), this.address));
+          found.add(asAdvertised(formatAddress({ host, port: address.port }), this.address, this.#inside));
         }
       }),
     );
@@ -207,6 +241,7 @@ export class SwimMembership implements Membership {
   }
 
   async close(): Promise<void> {
+    clearTimeout(this.#unreachedTimer);
     this.#stopFollowingKeys?.();
     await this.#swim.close();
     await this.#ended;
@@ -230,8 +265,9 @@ export const namesTooLong = (cause?: unknown): StartupError =>
     { cause },
   );
 
-const asStartupError = (error: unknown, bind: string): unknown => {
+const asStartupError = (error: unknown, bind: string, advertise: string | undefined): unknown => {
   if (!(error instanceof SwimError)) return error;
+  const flags = `--gossip-addr ${bind}${advertise === undefined ? '' : ` with --gossip-advertise ${advertise}`}`;
   switch (error.code) {
     case 'SWIM_ADDRESS_IN_USE':
       return new StartupError('ADDRESS_IN_USE', `${bind} is in use. Choose another --gossip-addr.`, {
@@ -240,7 +276,7 @@ const asStartupError = (error: unknown, bind: string): unknown => {
     case 'SWIM_METADATA_TOO_LARGE':
       return namesTooLong(error);
     default:
-      return new StartupError('ADDRESS_UNUSABLE', `--gossip-addr ${bind} cannot be used: ${error.message}`, {
+      return new StartupError('ADDRESS_UNUSABLE', `${flags} cannot be used: ${error.message}`, {
         cause: error,
       });
   }

@@ -40,6 +40,8 @@ export interface DataIdentity extends Identity {
   readonly start?: NodeStart;
   /** Stored gossip addresses of other members that this node does not contact (core/cluster/relocation.ts). */
   readonly ignoredAddresses?: readonly string[];
+  /** The latest start derived its gossip address from `peer-advertise` (adapters/membership/gossip-address.ts). */
+  readonly gossipsAtPeerHost?: boolean;
 }
 
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
@@ -51,7 +53,7 @@ export interface DataDir extends IdentityStore {
   /** Makes a new identity durable. */
   saveIdentity(change: IdentityChange): Promise<DataIdentity>;
   /** Makes this start durable. On a full disk the node keeps the previous start instead. */
-  recordStart(start: NodeStart): Promise<void>;
+  recordStart(start: NodeStart, gossipsAtPeerHost?: boolean): Promise<void>;
   /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
   readonly lock: DirectoryLock;
@@ -119,7 +121,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
     try {
       let identity = await inspect(options);
       await syncParents(fs, dir);
-      const update = async (change: Pick<DataIdentity, 'start' | 'ignoredAddresses'>): Promise<void> => {
+      const update = async (change: Partial<IdentityFields>): Promise<void> => {
         try {
           identity = await write(options, { ...identity!, ...change });
         } catch (error) {
@@ -148,7 +150,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
           }
           identity = undefined;
         },
-        recordStart: (start) => update({ start }),
+        recordStart: (start, gossipsAtPeerHost = false) => update({ start, gossipsAtPeerHost }),
         ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
         lock,
         lost: new Promise((resolve) => lock.watch?.lost.then((error) => resolve(lostError(dir, error)))),
@@ -267,7 +269,7 @@ const parse = (dir: string, text: string): DataIdentity => {
   return value as DataIdentity;
 };
 
-type IdentityFields = Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses'>;
+type IdentityFields = Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost'>;
 
 const write = async ({ fs, dir, nodeId }: DataDirOptions, fields: IdentityFields): Promise<DataIdentity> => {
   const identity = identityOf(nodeId, fields);
@@ -289,6 +291,7 @@ export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity
     ...(memberNumber === undefined ? {} : { memberNumber }),
     ...(start === undefined ? {} : { start }),
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
+    ...(fields.gossipsAtPeerHost === true && { gossipsAtPeerHost: true }),
   };
 };
 

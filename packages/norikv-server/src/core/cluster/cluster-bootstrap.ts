@@ -7,7 +7,7 @@ import {
   nextStep,
 } from '../../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
-import { MEMBERS_MAX } from '../../domain/cluster/hosts.js';
+import { isMainWorker, MEMBERS_MAX } from '../../domain/cluster/hosts.js';
 import { clusterOf, noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { type ResolvedSeed, silentSeeds } from '../../domain/cluster/seeds.js';
 import { StartupError } from '../../domain/startup-error.js';
@@ -226,7 +226,7 @@ export class ClusterBootstrap {
     const step = nextStep(directory.nodeId, state, this.#view(resolved, named), settings, newClusterId);
     switch (step.type) {
       case 'wait':
-        this.#logWait(step.why);
+        this.#logWait(step.why + this.#addressHints(addresses, named.length));
         return undefined;
       case 'refuse':
         throw new StartupError('BOOTSTRAP_REFUSED', `${step.why}.`);
@@ -350,11 +350,30 @@ export class ClusterBootstrap {
     );
   }
 
+  /** Names the advertised addresses that differ from `--join`, as they do behind NAT without `--gossip-advertise`. */
+  #addressHints(addresses: ReadonlySet<string>, respondingCount: number): string {
+    const { membership, seen } = this.#deps.directory;
+    const own = membership!.address;
+    if (addresses.size > 0 && respondingCount + Number(addresses.has(own)) >= addresses.size) return '';
+    const unlisted = [...seen.values()]
+      .filter(({ nodeId, address, presence }) => isMainWorker(nodeId) && presence !== 'left' && !addresses.has(address))
+      .map(({ nodeId, address }) => `${nodeId} at ${address}`);
+    if (!addresses.has(own)) unlisted.unshift(`this node at ${own}`);
+    if (unlisted.length === 0) return '';
+    return (
+      `. These advertised gossip addresses are not in --join: ${unlisted.join(', ')}. ` +
+      'If --join lists a node at another address, as behind NAT, set its --gossip-advertise to that one'
+    );
+  }
+
   #logWait(why: string): void {
     const { clock, logger } = this.#deps;
     if (clock.monotonic() - this.#lastLoggedMs < LOG_INTERVAL_MS) return;
     this.#lastLoggedMs = clock.monotonic();
-    logger.info({ join: this.#deps.join }, `Waiting to bootstrap the cluster: ${why}`);
+    logger.info(
+      { join: this.#deps.join, gossip: this.#deps.directory.membership!.address },
+      `Waiting to bootstrap the cluster: ${why}`,
+    );
   }
 
   async #sleep(ms = POLL_INTERVAL_MS): Promise<void> {

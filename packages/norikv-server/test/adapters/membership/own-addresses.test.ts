@@ -83,3 +83,16 @@ test("maps this machine's name to the node's gossip address, even if it resolves
   expect(asAdvertised('10.0.0.2:7449', '10.0.0.1:7449')).toBe('10.0.0.2:7449');
   expect(asAdvertised('127.0.0.1:7449', '127.0.1.1:7449')).toBe('127.0.0.1:7449');
 });
+
+test('behind NAT, maps only the listen addresses to the advertised one', () => {
+  const own = '203.0.113.1:17449';
+  expect(asAdvertised('172.17.0.2:7449', own, ['172.17.0.2:7449'])).toBe(own);
+  expect(asAdvertised('127.0.1.1:7449', own, ['172.17.0.2:7449'])).toBe(own);
+  expect(asAdvertised('127.0.0.1:17449', own, ['172.17.0.2:7449'])).toBe('127.0.0.1:17449');
+  expect(asAdvertised('127.0.0.1:7449', own, ['127.0.0.2:7449'])).toBe('127.0.0.1:7449');
+});
+
+test('refuses a gossip-advertise that resolves to loopback when a seed is on another machine', async () => {
+  const refused = check({ ...named('0.0.0.0'), 'gossip-advertise': 'db1.internal:7449' }, '127.0.1.1:7449');
+  await expect(refused).rejects.toThrow('--gossip-advertise db1.internal:7449 (127.0.1.1)');
+});

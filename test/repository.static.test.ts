@@ -41,6 +41,10 @@ describe('the files of the repository', () => {
     expect(linesMatching(/['"`]\/tmp\b/, sources)).toEqual([]);
   });
 
+  test('assert types only in test/public-types.ts, because tests are not type-checked', () => {
+    expect(linesMatching(/\b(expectTypeOf|assertType)\b/, files)).toEqual([]);
+  });
+
   test('name no package registry', () => {
     expect(linesMatching(/registry\.(npmjs|yarnpkg)\.|npm\.pkg\.github\.com|artifactory|_authToken/i, files)).toEqual(
       [],

@@ -1,8 +1,8 @@
 // Keys-only scans, counts and prefix deletes. The scripted node ignores their request fields, as an older node does.
 import { fromBinary } from '@bufbuild/protobuf';
 import { OPERATION_KIND, ScanRequestSchema } from 'norikv-protocol';
-import { expect, expectTypeOf, test } from 'vitest';
-import type { NoriClient, NoriClientOptions, ScanEntry, ScanKey } from '../src/index.js';
+import { expect, test } from 'vitest';
+import type { NoriClientOptions, ScanKey } from '../src/index.js';
 import { errorDetail, type FakeNode } from './support/fake-node.js';
 import { connect, failure, startNode, text, until } from './support/harness.js';
 
@@ -26,13 +26,6 @@ test('a keys-only scan asks for large pages, and drops the values of an older no
   expect(found).toStrictEqual([0, 1].map((i) => ({ key: new TextEncoder().encode(keyOf(i)) })));
   expect(scansOf(node)).toMatchObject([{ keysOnly: true, forDelete: false, limit: 10_000 }]);
   expect(() => db.scan({ keysOnly: 'yes' as never })).toThrow('keysOnly must be true or false');
-
-  type Scan<Entry> = AsyncGenerator<Entry, void, undefined>;
-  expectTypeOf(db.scan({ keysOnly: true })).toEqualTypeOf<Scan<ScanKey>>();
-  expectTypeOf(db.scan({ keysOnly: found.length > 0 })).toEqualTypeOf<Scan<ScanKey>>();
-  expectTypeOf(db.scan({ keysOnly: false })).toEqualTypeOf<Scan<ScanEntry>>();
-  expectTypeOf(db.scan(JSON.parse('{}'))).toEqualTypeOf<Scan<ScanEntry>>();
-  expectTypeOf<ReturnType<NoriClient['scan']>>().toEqualTypeOf<Scan<ScanEntry>>();
 });
 
 test('concurrent calls of next get the entries in order, and none after return', async () => {

@@ -8,7 +8,7 @@ import { FaultProxy } from 'nori-testkit';
 import { type Change, compareVersions, NoriClient, type WatchBatch } from 'norikv-client';
 import { NoriClient as WebClient } from 'norikv-client/web';
 import { loadKeyHasher } from 'norikv-protocol';
-import { afterAll, beforeAll, describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { startTestCluster, type TestCluster } from '../../src/testing.js';
 
 const HOUR_MS = 3_600_000;
@@ -74,8 +74,6 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
 
     const result = await book(booking);
     if (!result.ok) return expect.unreachable();
-    expectTypeOf(result.writes[1].value).toEqualTypeOf<number>();
-    expectTypeOf(result.writes[2].value).toEqualTypeOf<bigint>();
     const written = { version: (await db.get(booking))!.version };
     const entry = await db.get(price);
     expect(entry!.expiresAtMs).toBeGreaterThan(Date.now());
@@ -234,14 +232,12 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     await expect(writer.batch([write])).rejects.toThrow('Use txn');
   });
 
-  test('only a watch that asks has expiry events, in its batches and in its type', async () => {
+  test('only a watch that asks has expiry events', async () => {
     const db = await connect(kind);
     const key = at('brief');
     const [asking, plain] = [db.watch({ key, expiries: true }), db.watch({ key })];
     await asking.next();
-    expectTypeOf((await plain.next()).value!.changes)
-      .items.toHaveProperty('kind')
-      .toEqualTypeOf<'put' | 'delete' | 'touch'>();
+    await plain.next();
     const { version } = await db.put(key, 'x', { ttlMs: 1 });
     const seen = [];
     while (seen.length < 2) seen.push(...(await asking.next()).value!.changes);

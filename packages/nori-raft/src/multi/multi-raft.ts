@@ -88,6 +88,7 @@ export class MultiRaft {
   readonly #evacuation: ReplicaEvacuation;
   readonly #candidacy = { declinesTransfers: false, avoidsElections: false };
   #isHandingOver = false;
+  #declinesForPenalty = false;
   #timer: { cancel(): void } | undefined;
   #nextTickMs = 0;
   #ticks = 0;
@@ -370,7 +371,30 @@ export class MultiRaft {
    */
   setLeaderEligible(eligible: boolean): void {
     this.#candidacy.avoidsElections = !eligible;
-    this.#candidacy.declinesTransfers = !eligible || this.#isHandingOver;
+    this.#updateCandidacy();
+  }
+
+  /**
+   * Ranks nodes that can lead, but not well. A node that is not in the map has the penalty 0. Give all nodes the same
+   * map, as far as possible.
+   *
+   * A node with a penalty transfers each leadership to a replica with a lower one, and keeps it if there is none. It
+   * gets none back as the preferred leader. Penalties do not affect elections, so they never leave a group without a
+   * leader.
+   * @param options `declinesTransfers`: also decline transfers to this node, because some peers do not know its penalty
+   */
+  setLeaderPenalties(
+    penalties: ReadonlyMap<NodeId, number>,
+    options: { readonly declinesTransfers?: boolean } = {},
+  ): void {
+    this.#transfers.penalties = new Map(penalties);
+    this.#declinesForPenalty = options.declinesTransfers ?? false;
+    this.#updateCandidacy();
+  }
+
+  #updateCandidacy(): void {
+    this.#candidacy.declinesTransfers =
+      this.#candidacy.avoidsElections || this.#isHandingOver || this.#declinesForPenalty;
   }
 
   /**
@@ -477,7 +501,9 @@ export class MultiRaft {
   #moveLeaders(nowMs: number): void {
     this.#transfers.tick();
     this.#evacuation.tick();
+    const penalty = this.#transfers.penaltyOf(this.options.nodeId);
     if (this.#candidacy.avoidsElections) this.#transfers.evacuate(this.#groups.values());
+    else if (penalty > 0) this.#transfers.evacuate(this.#groups.values(), penalty);
     else this.#balance.tick(nowMs, !this.#host.disk.isFull);
   }
 

@@ -21,8 +21,16 @@ export interface LoadCounters {
   readonly commitMs: number;
 }
 
+/** Totals of the Raft log's syncs since the node started. */
+export interface SyncCounters {
+  readonly count: number;
+  readonly durationMs: number;
+  readonly bytes: number;
+}
+
 /** The state of this node that its reports are made from. */
 export interface LoadSource {
   counters(): LoadCounters;
+  syncs(): SyncCounters;
   condition(): Pick<LoadReport, 'isImpaired' | 'exceedsCache'>;
 }

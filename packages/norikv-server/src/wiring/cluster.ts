@@ -27,6 +27,7 @@ import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
+import type { LeaderFitness } from '../core/placement/leader-fitness.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
 import type { UserService } from '../core/users/user-service.js';
@@ -37,6 +38,7 @@ import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
 import type { ClusterSnapshot, Departure } from '../ports/kv.js';
+import type { FitnessStatus } from '../ports/leader-fitness.js';
 import type { LoadSource } from '../ports/load-reports.js';
 import type { Membership } from '../ports/membership.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
@@ -89,6 +91,7 @@ export class ClusterRuntime {
   #levels: LevelReporter | undefined;
   #gossip: GossipRejoin | undefined;
   #placementReconciler: PlacementReconciler | undefined;
+  #fitness: LeaderFitness | undefined;
   #workerReconciler: WorkerReconciler | undefined;
   #fail!: (error: Error) => void;
 
@@ -244,6 +247,11 @@ export class ClusterRuntime {
   /** Empty if the node runs alone. */
   get gossipAddress(): string {
     return this.#membership?.address ?? '';
+  }
+
+  /** Undefined until the node has started, and if it runs alone. */
+  get fitness(): FitnessStatus | undefined {
+    return this.#fitness?.status;
   }
 
   get workerAdmission(): WorkerAdmission | undefined {
@@ -445,7 +453,9 @@ export class ClusterRuntime {
     });
     this.#metaReconciler.wake();
     if (this.#membership === undefined) return;
-    const leaders = leaderPlacement(this.#options, load, this.#transport!);
+    const leaders = leaderPlacement(this.#options, load, this.#transport!, { ...common, log: this.#log! });
+    this.#fitness = leaders.fitness;
+    this.#fitness.start();
     this.serve(PEER_METHOD.placement, leaders.handler);
     const reconciler = new PlacementReconciler({
       ...common,
@@ -520,6 +530,7 @@ export class ClusterRuntime {
 
   /** Announces that this node is leaving, so that the others stop routing clients to it at once. */
   async leave(): Promise<void> {
+    this.#fitness?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();
@@ -528,6 +539,7 @@ export class ClusterRuntime {
   }
 
   async close(): Promise<void> {
+    this.#fitness?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();
     this.#workerReconciler?.close();

@@ -1,12 +1,14 @@
-// Connects a node's load reports to the leader policy of the meta group's leader (docs/formats/peer-call.md).
+// Connects a node's load reports and its probes to the other nodes (docs/formats/peer-call.md).
 import type { MetricRegistry } from 'nori-observe';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
-import { readLoadCounters } from '../adapters/telemetry/monitoring-input.js';
+import { readLoadCounters, readSyncCounters } from '../adapters/telemetry/monitoring-input.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
+import { LeaderFitness, type LeaderFitnessDependencies } from '../core/placement/leader-fitness.js';
 import { LeaderPolicy } from '../core/placement/leader-policy.js';
 import { LoadReporter, REPORT_INTERVAL_MS } from '../core/placement/load-reporter.js';
 import type { LeaderPlacer } from '../core/placement/placement-reconciler.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
+import type { PeerLinks, Probes } from '../ports/leader-fitness.js';
 import type { LoadReport, LoadSource } from '../ports/load-reports.js';
 import type { CallHandler, PeerCalls } from '../ports/peer-calls.js';
 import type { ClusterOptions } from './cluster-options.js';
@@ -20,6 +22,7 @@ export const loadSource = (
   { store, log }: OpenedStore,
 ): LoadSource => ({
   counters: () => ({ busyMs: host.eventLoopBusyMs?.() ?? 0, ...store.proposed, ...readLoadCounters(registry) }),
+  syncs: () => readSyncCounters(registry),
   condition: () => ({
     isImpaired:
       log.avoidsLeading || store.refusal !== undefined || monitor.problems.some(({ code }) => code === 'DISK_SLOW'),
@@ -31,7 +34,8 @@ export const loadSource = (
 export const leaderPlacement = (
   { config, clock, meter, logger }: ClusterOptions,
   source: LoadSource,
-  calls: PeerCalls,
+  calls: PeerCalls & PeerLinks,
+  cluster: Pick<LeaderFitnessDependencies, 'directory' | 'state' | 'log'>,
 ): LeaderPlacer & { readonly handler: CallHandler } => {
   const { nodeId, leaderPlacement: placement = 'spread' } = config;
   const policy = new LeaderPolicy({ placement, clock, logger });
@@ -45,9 +49,24 @@ export const leaderPlacement = (
     policy.accept(report);
     return {};
   };
+  const probes: Probes = {
+    probe: (to, request, timeoutMs) => call(to, 'probe', request, timeoutMs),
+    probeIndirectly: async (via, targets, timeoutMs) =>
+      (await call(via, 'probeIndirectly', { nodeId, targets }, timeoutMs)).reached,
+  };
+  const fitness = new LeaderFitness({ ...cluster, clock, meter, logger, probes, links: calls, source });
   return {
+    fitness,
     policy,
     reporter: placement === 'spread' ? undefined : new LoadReporter({ nodeId, clock, meter, source, send }),
-    handler: protobufHandler(PEER_CALLS.placement, { reportLoad }, 'This node does not know that placement call.'),
+    handler: protobufHandler(
+      PEER_CALLS.placement,
+      {
+        reportLoad,
+        probe: async (request) => fitness.handleProbe(request),
+        probeIndirectly: async (request) => ({ reached: await fitness.probeFor(request.nodeId, request.targets) }),
+      },
+      'This node does not know that placement call.',
+    ),
   };
 };

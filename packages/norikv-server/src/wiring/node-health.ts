@@ -131,6 +131,7 @@ export class NodeHealth {
       replication: replicationHealth(view, this.watcher.groupsOf(view)),
       lags: opened?.log.peerLag() ?? [],
       clock: time.status,
+      fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
       isDiskFull: opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
       isFenced: cluster?.fence.isActive ?? false,

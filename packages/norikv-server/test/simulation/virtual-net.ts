@@ -32,6 +32,10 @@ class VirtualSocket extends Duplex {
   readonly remoteAddress: string;
   readonly remotePort = 1;
   connecting = false;
+  /** This end has opened the connection. */
+  isDialer = false;
+  /** A firewall drops what this end sends. */
+  isMuted = false;
   bytesRead = 0;
   bytesWritten = 0;
   other: VirtualSocket | undefined;
@@ -77,7 +81,7 @@ class VirtualSocket extends Duplex {
   /** Calls `arrive` at the other end, after everything that was sent earlier. */
   send(arrive: (other: VirtualSocket) => void, bytes = 0): void {
     const { other } = this;
-    if (other === undefined) return;
+    if (other === undefined || this.isMuted) return;
     this.#inFlight.push(arrive);
     const deliver = () => {
       // After healing, a later segment is due before those that were held back. It takes them along, in order.
@@ -212,6 +216,7 @@ export class VirtualNet {
   /** By address. */
   readonly servers = new Map<string, VirtualServer>();
   readonly sockets = new Set<VirtualSocket>();
+  readonly #blocked = new Map<string, 'refused' | 'dropped'>();
   #connections = 0;
   #turns = 0;
 
@@ -250,9 +255,12 @@ export class VirtualNet {
     const machine = to.slice(0, to.indexOf(':')).replace('_', '~');
     const socket = new VirtualSocket(this, process, machine, lane);
     socket.connecting = true;
+    socket.isDialer = true;
+    const block = this.#blocked.get(`${process.name}>${machine}`);
+    if (block === 'dropped') return socket;
     this.wires.send(process.name, machine, lane, () => {
       const server = this.servers.get(to);
-      if (server === undefined) {
+      if (server === undefined || block === 'refused') {
         const refused = refusal('ECONNREFUSED', `Nothing listens at ${to}`);
         this.wires.send(machine, process.name, lane, () => process.run(() => socket.destroy(refused), lane));
         return;
@@ -269,6 +277,22 @@ export class VirtualNet {
       );
     });
     return socket;
+  }
+
+  /** A firewall stops the connections that one host opens to another, and the open ones. Gossip still passes. */
+  block(from: string, to: string, how: 'refused' | 'dropped'): void {
+    this.#blocked.set(`${from}>${to}`, how);
+    for (const socket of this.sockets) {
+      if (!socket.isDialer || socket.process.name !== from || socket.remoteAddress !== to) continue;
+      if (how === 'dropped') socket.isMuted = true;
+      else socket.reset();
+    }
+  }
+
+  /** Removes all firewalls. The connections that have lost bytes are reset. */
+  unblock(): void {
+    this.#blocked.clear();
+    for (const socket of this.sockets) if (socket.isMuted) socket.reset();
   }
 
   isUp(machine: string): boolean {

@@ -2,6 +2,7 @@
 
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
+import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
@@ -34,6 +35,9 @@ export interface StartOptions {
 export interface VirtualNode {
   readonly disk: MemoryFileSystem;
   readonly logs: string[];
+  /** The duration of a sync. */
+  syncMs: number;
+  registry?: MetricRegistry;
   service?: KvNode;
   forwarder?: KvOperations;
   backup?: BackupSource;
@@ -53,7 +57,7 @@ export class VirtualCluster {
   /** The latest process of each ID. */
   readonly nodes: Record<string, VirtualNode> = {};
   readonly #rng = new Rng(1);
-  readonly #net: VirtualNet;
+  readonly net: VirtualNet;
   readonly #endpoints: GossipEndpoints = new Map();
   readonly #processes: VirtualNode[] = [];
   readonly #initialMembers: readonly string[];
@@ -61,7 +65,7 @@ export class VirtualCluster {
 
   constructor(size: number, groups: number) {
     this.wires = new Wires(this.clock, this.#rng.fork());
-    this.#net = new VirtualNet(this.wires, 1);
+    this.net = new VirtualNet(this.wires, 1);
     this.#initialMembers = Array.from({ length: size }, (_, i) => `n${i + 1}`);
     this.#groups = groups;
   }
@@ -90,10 +94,11 @@ export class VirtualCluster {
     const node: VirtualNode = {
       disk,
       logs: [],
+      syncMs: 2,
       kill: () => {
         if (remains !== undefined) return remains;
         clock.end();
-        this.#net.end(process, false);
+        this.net.end(process, false);
         this.wires.end(host);
         remains = disk.crash(this.#rng);
         return remains;
@@ -101,7 +106,9 @@ export class VirtualCluster {
     };
     // Syncs take time, so that a crash can interrupt them.
     disk.onOperation = ({ kind }) =>
-      kind === 'datasync' || kind === 'sync-dir' ? new Promise((resolve) => clock.setTimer(2, resolve)) : undefined;
+      kind === 'datasync' || kind === 'sync-dir'
+        ? new Promise((resolve) => clock.setTimer(node.syncMs, resolve))
+        : undefined;
     const sockets: InspectingHost = {
       ...(featureLevel === undefined ? {} : { featureLevel }),
       inspect: (parts) => {
@@ -116,8 +123,9 @@ export class VirtualCluster {
         const options = { nodeId, address: formatAddress(bind), descriptor, policy };
         return startGossip(this.#endpoints, this.wires, process, clock, options);
       },
-      peers: (options) => new TcpTransport({ ...options, net: this.#net.of(process) }),
-      watchProcess: (_registry, _dir, onSample) => {
+      peers: (options) => new TcpTransport({ ...options, net: this.net.of(process) }),
+      watchProcess: (registry, _dir, onSample) => {
+        node.registry = registry;
         const sample = (): void => {
           onSample({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
           clock.setTimer(HEALTH_INTERVAL_MS, sample);

@@ -1,9 +1,11 @@
-// Watches while the link between two nodes is down, on real nodes in virtual time.
+// Watches while the link between two nodes is down, on real nodes in virtual time. The nodes do not probe their
+// links, like those of an older release, so the leaders stay at the ends of the link.
 import { afterEach, expect, test, vi } from 'vitest';
 import { META_GROUP } from '../../src/domain/cluster/groups.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { add } from '../domain/users/samples.js';
+import { refuseProbes } from '../simulation/broken-link.js';
 import { VirtualCluster } from './virtual-cluster.js';
 import { keyLedBy, put, syncedWatcher, type Watcher, write } from './watcher.js';
 
@@ -15,6 +17,7 @@ afterEach(() => cluster.close());
 const start = async (size = 3): Promise<{ ids: string[]; keys: string[] }> => {
   cluster = new VirtualCluster(size, size);
   await cluster.bootstrap();
+  for (const { parts } of Object.values(cluster.nodes)) refuseProbes(parts!);
   const leadsMeta = (id: string): number => Number(cluster.nodes[id]!.parts!.opened!.log.control(META_GROUP)?.leads);
   const ids = Object.keys(cluster.nodes).toSorted((a, b) => leadsMeta(b) - leadsMeta(a));
   const keys = ids.map((id) => keyLedBy(cluster, id));

@@ -38,25 +38,32 @@ export class LeaderTransfers {
   readonly #backoffs = new Map<NodeId, Backoff>();
   #debts: ReadonlyMap<NodeId, number> = new Map();
   #debtsAtMs = Number.NEGATIVE_INFINITY;
+  /** See `MultiRaft.setLeaderPenalties`. */
+  penalties: ReadonlyMap<NodeId, number> = new Map();
 
   constructor(clock: DriverClock, lags: PeerLags) {
     this.#clock = clock;
     this.#lags = lags;
   }
 
-  /** Ids of the voters that can take over promptly: those on nodes that keep up first, then by greatest match. */
+  /** Ids of the voters that can take over promptly: by lowest penalty, nodes that keep up, and greatest match. */
   candidates(group: GroupDriver): number[] {
     const close = group.quiescence.peek.progress.filter((follower) => isClose(group, follower));
     // Rotate by group, so that equally good candidates get equal shares.
     close.push(...close.splice(0, group.groupId % Math.max(1, close.length)));
     const lags = ({ id }: FollowerProgress): number => Number(this.#isLagging(group.nodeOf(id)));
-    return close.sort((a, b) => lags(a) - lags(b) || b.match - a.match).map(({ id }) => id);
+    const penalty = ({ id }: FollowerProgress): number => this.penaltyOf(group.nodeOf(id));
+    return close.sort((a, b) => penalty(a) - penalty(b) || lags(a) - lags(b) || b.match - a.match).map(({ id }) => id);
   }
 
-  /** Whether the node of a replica keeps up and is not being backed off from. */
+  penaltyOf(node: NodeId | undefined): number {
+    return node === undefined ? 0 : (this.penalties.get(node) ?? 0);
+  }
+
+  /** Whether the node of a replica has no penalty, keeps up and is not being backed off from. */
   acceptsTransfers(group: GroupDriver, replicaId: number): boolean {
     const node = group.nodeOf(replicaId);
-    return !this.#isBackedOff(node) && !this.#isLagging(node);
+    return this.penaltyOf(node) === 0 && !this.#isBackedOff(node) && !this.#isLagging(node);
   }
 
   start(group: GroupDriver, replicaId: number): void {
@@ -68,12 +75,12 @@ export class LeaderTransfers {
     if (backoff !== undefined) backoff.trial = group;
   }
 
-  /** Starts a transfer for each led group that has none in progress and has a candidate. */
-  evacuate(groups: Iterable<GroupDriver>): void {
+  /** Starts a transfer for each led group that has none in progress and has a candidate below `penalty`. */
+  evacuate(groups: Iterable<GroupDriver>, penalty = Number.POSITIVE_INFINITY): void {
     for (const group of groups) {
       if (group.role !== 'leader' || group.failure !== undefined || group.quiescence.peek.transferee !== 0) continue;
       const target = this.candidates(group).find((id) => !this.#isBackedOff(group.nodeOf(id)));
-      if (target !== undefined) this.start(group, target);
+      if (target !== undefined && this.penaltyOf(group.nodeOf(target)) < penalty) this.start(group, target);
     }
   }
 

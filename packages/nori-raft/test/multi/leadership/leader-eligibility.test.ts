@@ -95,3 +95,43 @@ test('an ineligible sole voter leads at once', async () => {
   await c.run(200);
   expect(ledBy(1)).toBe(1);
 });
+
+const penalize = (...penalties: number[]): void => {
+  const byNode = new Map(c.nodes.map(({ multi }, at) => [multi.options.nodeId, penalties[at] ?? 0]));
+  for (const { multi } of c.nodes) multi.setLeaderPenalties(byNode);
+};
+
+test.each([
+  [
+    [1, 0, 0],
+    [0, 3, 3],
+  ],
+  [
+    [2, 1, 2],
+    [0, 6, 0],
+  ],
+  [
+    [1, 1, 1],
+    [2, 2, 2],
+  ],
+])('nodes with the penalties %j settle at %j leaderships', async (penalties, led) => {
+  c = await MultiCluster.start({ groups: 6 });
+  await c.run(3000);
+  penalize(...penalties);
+  await c.run(200);
+  const campaigns = [1, 2, 3].map(campaignsOf);
+  await c.run(5000);
+  expect([[1, 2, 3].map(ledBy), [1, 2, 3].map(campaignsOf)]).toEqual([led, campaigns]);
+  penalize();
+  await c.until(() => ledBy(1) === 2, 5000);
+});
+
+test('a node with a penalty takes over from an ineligible one', async () => {
+  c = await MultiCluster.start({ groups: 6 });
+  await c.run(3000);
+  penalize(0, 2, 1);
+  await c.run(200);
+  c.node(1).multi.setLeaderEligible(false);
+  await c.run(2000);
+  expect([1, 2, 3].map(ledBy)).toEqual([0, 0, 6]);
+});

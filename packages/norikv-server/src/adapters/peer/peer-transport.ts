@@ -10,7 +10,8 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { isReadCall, peerCallOf } from '../../domain/peer-calls/call-table.js';
 import { StartupError } from '../../domain/startup-error.js';
-import type { PeerCalls, PeerHandler, PeerMethod } from '../../ports/peer-calls.js';
+import type { LinkState, PeerLinks } from '../../ports/leader-fitness.js';
+import { PEER_METHOD, type PeerCalls, type PeerHandler, type PeerMethod } from '../../ports/peer-calls.js';
 import { CallOutbox } from './call-outbox.js';
 import type { PeerSecurity } from './peer-security.js';
 
@@ -88,6 +89,11 @@ interface Peer {
   presentMs: number;
   /** The latest number given to {@link NodeTransport.setSuccessor}. */
   successorNumber: number;
+  /** When the latest control connection was opened, in either direction. */
+  linkedMs: number;
+  /** A Raft frame or a request was sent after the last frame from the peer. */
+  isAwaited: boolean;
+  framesReceived: number;
 }
 
 interface CallFrame {
@@ -115,7 +121,7 @@ interface CallFrame {
  * An applicant (domain/cluster/incarnation.ts) may have the id of a member, but is not that member. It can only ask to
  * join: it does not count as reachable, and gets neither Raft frames nor calls.
  */
-export class NodeTransport implements PeerTransport, PeerCalls {
+export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
   readonly nodeId: string;
   readonly #tcp: PeerConnections;
   readonly #clock: Clock;
@@ -124,6 +130,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   readonly #listen: string;
   readonly #peers = new Map<string, Peer>();
   readonly #connected = new Set<string>();
+  readonly #broken = new Set<string>();
   readonly #stopFollowingCertificates: (() => void) | undefined;
   readonly #createdMs: number;
   #addresses: ReadonlyMap<string, string> = new Map();
@@ -169,6 +176,9 @@ export class NodeTransport implements PeerTransport, PeerCalls {
         incarnation: '',
         presentMs: this.#createdMs,
         successorNumber: 0,
+        linkedMs: 0,
+        isAwaited: false,
+        framesReceived: 0,
       };
       this.#peers.set(id, peer);
     }
@@ -177,6 +187,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
 
   #onConnected(peer: Peer, { direction, lane, incarnation }: Extract<PeerEvent, { type: 'connected' }>): void {
     peer.incarnation = incarnation!;
+    if (lane === 'control') peer.linkedMs = this.#clock.monotonic();
     peer[direction][lane] = { incarnation: peer.incarnation, isApplicant: isApplicant(peer.incarnation) };
     if (direction === 'in' && peer.endedIn[lane]?.incarnation === peer.incarnation) {
       // The peer may have written responses to its previous connection after this node saw that connection end.
@@ -251,7 +262,10 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     try {
       await this.#tcp.start({
         onFrame: (from, lane, frame) => {
-          if (frame[0] === CALL_FRAME) this.#receive(this.#peer(from), lane, frame);
+          const peer = this.#peer(from);
+          peer.isAwaited = false;
+          peer.framesReceived++;
+          if (frame[0] === CALL_FRAME) this.#receive(peer, lane, frame);
           else if (!this.#excludes(from)) receiver.onFrame(from, lane, frame);
         },
         onUnreachable: (peer) => receiver.onUnreachable(peer),
@@ -265,6 +279,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
     const peer = this.#peers.get(to);
     const isAccepted = !peer?.out[lane]?.isApplicant && !this.#excludes(to) && this.#tcp.send(to, lane, frame);
     if (isAccepted) peer?.outboxes[lane].countRaftFrame(frame.length);
+    if (peer !== undefined) peer.isAwaited = true;
     return isAccepted;
   }
 
@@ -283,14 +298,32 @@ export class NodeTransport implements PeerTransport, PeerCalls {
   }
 
   reachable(): readonly string[] {
-    return [...this.#connected];
+    const connected = [...this.#connected];
+    return this.#broken.size === 0 ? connected : connected.filter((nodeId) => !this.#broken.has(nodeId));
+  }
+
+  linkTo(nodeId: string): LinkState | undefined {
+    const peer = this.#peers.get(nodeId);
+    if (peer?.in.control === undefined || !this.#connected.has(nodeId)) return undefined;
+    const { linkedMs, isAwaited, framesReceived } = peer;
+    return { connectedMs: this.#clock.monotonic() - linkedMs, isAwaited, framesReceived };
+  }
+
+  setBroken(nodeId: string, isBroken: boolean): void {
+    if (!isBroken) {
+      this.#broken.delete(nodeId);
+      return;
+    }
+    this.#broken.add(nodeId);
+    this.#failCalls(this.#peer(nodeId), `The link to node ${nodeId} is down.`, ({ method }) => !isProbe(method));
   }
 
   call(nodeId: string, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const peer = this.#peers.get(nodeId);
       const lane = laneOf(body);
-      if (!peer?.outboxes[lane].isOpen || peer.out[lane]?.isApplicant) {
+      const isRefused = this.#broken.has(nodeId) && !isProbe(method);
+      if (!peer?.outboxes[lane].isOpen || peer.out[lane]?.isApplicant || isRefused) {
         throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached.`);
       }
       if (peer.outboxes[lane].heldBytes > HELD_BYTES_MAX) throw congested(this.nodeId, nodeId);
@@ -301,6 +334,7 @@ export class NodeTransport implements PeerTransport, PeerCalls {
       );
       const call: PendingCall = { method, lane, resolve, reject, timer, isSent: false };
       peer.pending.set(id, call);
+      peer.isAwaited = true;
       peer.outboxes[lane].push({
         frame,
         isWanted: () => peer.pending.has(id),
@@ -366,6 +400,8 @@ const perLane = <T>(make: (lane: Lane) => T): Record<Lane, T> => ({ control: mak
 
 const memberConnections = (peer: Peer): Connection[] =>
   LANES.flatMap((lane) => [peer.in[lane] ?? [], peer.out[lane] ?? []].flat()).filter((each) => !each.isApplicant);
+
+const isProbe = (method: PeerMethod): boolean => method === PEER_METHOD.placement;
 
 const laneOf = (body: Uint8Array): Lane => (body.length > CONTROL_BYTES_MAX ? 'bulk' : 'control');
 

@@ -61,6 +61,8 @@ export interface PeerSample {
 }
 
 export class PeerPace {
+  /** Writes are not slowed for the peer. It is still abandoned if its debt keeps growing. */
+  isExempt = false;
   readonly #floorShare: number;
   #acknowledgedRate = 0;
   #writtenRate = 0;
@@ -88,7 +90,7 @@ export class PeerPace {
 
   /** The permitted write rate; Infinity when writes are not paced. */
   get rate(): number {
-    if (!this.#isPaced || this.#floorShare >= 1) return Number.POSITIVE_INFINITY;
+    if (!this.#isPaced || this.#floorShare >= 1 || this.isExempt) return Number.POSITIVE_INFINITY;
     return this.#isAtFloor ? this.#floorRate : Math.max(this.#floorRate, this.#earnedRate);
   }
 

@@ -5,6 +5,7 @@ import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
+import type { Standing } from '../../ports/leader-fitness.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
@@ -123,6 +124,7 @@ export class RaftLog implements ReplicatedLog {
   /** The store has writes that wait for the in-flight budget or for the pacer. */
   #hasHeldWrites = false;
   readonly #ineligibility = new Set<IneligibilityReason>();
+  #hasPenalty = false;
   #refusal: NodeError | undefined;
   #closing: Promise<void> | undefined;
   #fail!: (error: Error) => void;
@@ -537,9 +539,19 @@ export class RaftLog implements ReplicatedLog {
     if (this.#open) this.#multi.setLeaderEligible(this.#ineligibility.size === 0);
   }
 
-  /** Whether this node is ineligible, far behind, or has a damaged replica. */
+  /** Applies the standings of all impaired nodes, which may include this one. */
+  setStandings(standings: readonly Standing[], declinesTransfers: boolean): void {
+    if (!this.#open) return;
+    const { nodeId } = this.#deps;
+    this.#hasPenalty = standings.some((standing) => standing.nodeId === nodeId);
+    const penalties = new Map(standings.map((standing) => [standing.nodeId, standing.penalty]));
+    this.#multi.setLeaderPenalties(penalties, { declinesTransfers });
+    this.#pacer.exempt(standings.flatMap((standing) => (standing.waivesPacing ? [standing.nodeId] : [])));
+  }
+
+  /** Whether this node is ineligible, impaired, far behind, or has a damaged replica. */
   get avoidsLeading(): boolean {
-    return this.#ineligibility.size > 0 || this.#catchUp.isBehind || this.rebuild.hasDamage;
+    return this.#ineligibility.size > 0 || this.#hasPenalty || this.#catchUp.isBehind || this.rebuild.hasDamage;
   }
 
   stats(): LogStats {

@@ -50,6 +50,7 @@ export class WritePacer {
   readonly #pacedGauge: Gauge;
   readonly #abandonedGauge: Gauge;
   readonly #rateGauge: Gauge;
+  #exempt: readonly string[] = [];
   #sampledMs: number;
   #timer: TimerHandle | undefined;
 
@@ -86,6 +87,11 @@ export class WritePacer {
     this.#writtenBytes[group]! += bytes;
     if (this.#pacedGroups.size === 0) return;
     for (const account of this.#pacedGroups.get(group) ?? []) account.creditBytes -= bytes;
+  }
+
+  /** From the next sample on, writes are not slowed for these peers. */
+  exempt(nodeIds: readonly string[]): void {
+    this.#exempt = nodeIds;
   }
 
   /** The pacing state of a peer as of the last sample. */
@@ -125,6 +131,7 @@ export class WritePacer {
     const before = this.stateOf(nodeId);
     let writtenBytes = 0;
     for (const group of groups) writtenBytes += this.#writtenBytes[group]!;
+    account.pace.isExempt = this.#exempt.includes(nodeId);
     account.pace.update({
       nowMs,
       elapsedMs,

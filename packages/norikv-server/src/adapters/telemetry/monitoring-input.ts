@@ -2,7 +2,7 @@
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
 import { type CpuTimes, type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
-import type { LoadCounters } from '../../ports/load-reports.js';
+import type { LoadCounters, SyncCounters } from '../../ports/load-reports.js';
 import type { ReportedLevel } from '../../ports/monitoring.js';
 
 /** @param writes cumulative writes per shard @param lateMs the current event loop lag */
@@ -52,6 +52,11 @@ export const readLoadCounters = (registry: MetricRegistry): Pick<LoadCounters, '
   const reads =
     (sumOf(registry, 'raft_reads_total') + totalOf(registry, 'kv_request_duration_seconds', isRead).count) / 2;
   return { reads, commits: commits.count, commitMs: commits.sum * 1000 };
+};
+
+export const readSyncCounters = (registry: MetricRegistry): SyncCounters => {
+  const { count, sum } = totalOf(registry, 'wal_fsync_duration_seconds');
+  return { count, durationMs: sum * 1000, bytes: sumOf(registry, 'wal_bytes_total') };
 };
 
 type Labelled = { readonly labels: readonly (readonly [string, string])[] };

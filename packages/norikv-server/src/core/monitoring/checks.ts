@@ -10,6 +10,7 @@ import type { Condition } from './condition.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
+import { leadershipConditions } from './leadership-checks.js';
 import { securityConditions } from './security-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
@@ -316,6 +317,7 @@ const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
+  leadershipConditions,
 ];
 
 /** Runs every check. */

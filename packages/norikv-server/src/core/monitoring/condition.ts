@@ -5,6 +5,7 @@ export type ProblemCode =
   | 'NODE_FLAPS'
   | 'PEER_UNREACHABLE'
   | 'NO_LEADER'
+  | 'NOT_LEADING'
   | 'KEYS_LOCKED'
   | 'FEW_COPIES'
   | 'ZONE_AT_RISK'

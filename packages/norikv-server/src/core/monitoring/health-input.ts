@@ -1,6 +1,7 @@
 // The input of the health checks.
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
+import type { FitnessStatus } from '../../ports/leader-fitness.js';
 import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag } from '../../ports/replicated-log.js';
 import type { OldestLock } from '../../ports/txn-calls.js';
@@ -72,6 +73,7 @@ export interface HealthInput {
   /** Of the peers in the groups that this node leads. */
   readonly lags: readonly PeerLag[];
   readonly clock: ClockStatus;
+  readonly fitness?: FitnessStatus | undefined;
   /** Why the node is not ready, unless it is only starting or catching up. */
   readonly refusals: readonly string[];
   /** Writes are being rejected for lack of disk space. */

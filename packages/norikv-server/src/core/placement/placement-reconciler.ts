@@ -17,6 +17,7 @@ import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic
 import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
 import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
+import type { LeaderFitness } from './leader-fitness.js';
 import type { LeaderPolicy } from './leader-policy.js';
 import type { LoadReporter } from './load-reporter.js';
 import type { MetaPlacement } from './meta-placement.js';
@@ -43,6 +44,7 @@ export interface ControllableLog extends ReplicatedLog {
 
 export interface LeaderPlacer {
   readonly policy: LeaderPolicy;
+  readonly fitness: LeaderFitness;
   /** Undefined if the policy needs no reports. */
   readonly reporter: LoadReporter | undefined;
 }
@@ -100,7 +102,10 @@ export class PlacementReconciler extends PeriodicTask {
     this.#deps = deps;
     this.#downtime = new DowntimeTracker(deps);
     this.#slowNodes = new SlowNodes(deps);
-    deps.directory.setUnresponsiveTest((id) => (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS);
+    deps.directory.setUnresponsiveTest(
+      (id) =>
+        deps.leaders?.fitness.lacksLinkTo(id) === true || (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS,
+    );
   }
 
   protected async runOnce(): Promise<void> {

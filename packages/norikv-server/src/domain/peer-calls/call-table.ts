@@ -46,7 +46,7 @@ export const PEER_CALLS = {
   readChanges: { method: 15, isRead: true },
   /** Help for a node that serves watches while one of its links is down. */
   relay: { method: 17, isRead: true, service: Relay },
-  /** A node's load, for the meta leader's placement of the other leaders. */
+  /** Load reports, and probes of links and disks, for the placement of leaders. */
   placement: { method: 18, service: PlacementService },
   /** The prepares, resolves and inquiries of transactions over several Raft groups. */
   transactions: { method: 19, service: TransactionsService },

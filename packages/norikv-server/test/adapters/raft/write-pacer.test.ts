@@ -188,3 +188,13 @@ test('a floor of 100 percent disables pacing but still reports a hopeless peer',
   expect(least(model.run(30))).toBeCloseTo(40);
   expect(model.state).toEqual({ isPaced: false, isAbandoned: true, isStalled: false });
 });
+
+test('an exempt peer slows no write, but is abandoned if it keeps falling behind', () => {
+  const model = new Model();
+  model.pacer.exempt(['peer']);
+  model.capacity = 20;
+  expect(Math.min(...model.run(25))).toBeCloseTo(40);
+  expect(model.state).toMatchObject({ isPaced: false, isAbandoned: true });
+  model.pacer.exempt([]);
+  expect(Math.min(...model.run(40))).toBeLessThan(20);
+});

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/placement.proto.
  */
 export const file_peer_v1_placement: GenFile = /*@__PURE__*/
-  fileDesc("ChdwZWVyL3YxL3BsYWNlbWVudC5wcm90bxIHcGVlci52MSKGAQoRUmVwb3J0TG9hZFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIMCgRsb2FkGAIgASgBEhUKDWlzX292ZXJsb2FkZWQYAyABKAgSEwoLaXNfaW1wYWlyZWQYBCABKAgSFQoNZXhjZWVkc19jYWNoZRgFIAEoCBIPCgdsYWdnaW5nGAYgAygJIhQKElJlcG9ydExvYWRSZXNwb25zZTJSCglQbGFjZW1lbnQSRQoKUmVwb3J0TG9hZBIaLnBlZXIudjEuUmVwb3J0TG9hZFJlcXVlc3QaGy5wZWVyLnYxLlJlcG9ydExvYWRSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChdwZWVyL3YxL3BsYWNlbWVudC5wcm90bxIHcGVlci52MSKGAQoRUmVwb3J0TG9hZFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIMCgRsb2FkGAIgASgBEhUKDWlzX292ZXJsb2FkZWQYAyABKAgSEwoLaXNfaW1wYWlyZWQYBCABKAgSFQoNZXhjZWVkc19jYWNoZRgFIAEoCBIPCgdsYWdnaW5nGAYgAygJIhQKElJlcG9ydExvYWRSZXNwb25zZSJdCgxQcm9iZVJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIPCgdwZW5hbHR5GAIgASgNEhUKDXdhaXZlc19wYWNpbmcYAyABKAgSFAoMcmVxdWVzdGVkX2J5GAQgASgJIkgKDVByb2JlUmVzcG9uc2USFAoHc3luY19tcxgBIAEoAUgAiAEBEhUKDWhvc3RzX21pc3NpbmcYAiABKA1CCgoIX3N5bmNfbXMiOgoWUHJvYmVJbmRpcmVjdGx5UmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg8KB3RhcmdldHMYAiADKAkiQAoXUHJvYmVJbmRpcmVjdGx5UmVzcG9uc2USJQoHcmVhY2hlZBgBIAMoCzIULnBlZXIudjEuUmVhY2hlZE5vZGUiSwoLUmVhY2hlZE5vZGUSDwoHbm9kZV9pZBgBIAEoCRIUCgxjb25uZWN0ZWRfbXMYAiABKAESFQoNaG9zdHNfbWlzc2luZxgDIAEoDTLgAQoJUGxhY2VtZW50EkUKClJlcG9ydExvYWQSGi5wZWVyLnYxLlJlcG9ydExvYWRSZXF1ZXN0GhsucGVlci52MS5SZXBvcnRMb2FkUmVzcG9uc2USNgoFUHJvYmUSFS5wZWVyLnYxLlByb2JlUmVxdWVzdBoWLnBlZXIudjEuUHJvYmVSZXNwb25zZRJUCg9Qcm9iZUluZGlyZWN0bHkSHy5wZWVyLnYxLlByb2JlSW5kaXJlY3RseVJlcXVlc3QaIC5wZWVyLnYxLlByb2JlSW5kaXJlY3RseVJlc3BvbnNlYgZwcm90bzM");
 
 /**
  * @generated from message peer.v1.ReportLoadRequest
@@ -78,8 +78,143 @@ export const ReportLoadResponseSchema: GenMessage<ReportLoadResponse> = /*@__PUR
   messageDesc(file_peer_v1_placement, 1);
 
 /**
- * What the meta group's leader needs in order to place the other leaders. Only nodes use it
- * (docs/formats/peer-call.md).
+ * @generated from message peer.v1.ProbeRequest
+ */
+export type ProbeRequest = Message<"peer.v1.ProbeRequest"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * 0: none. 1: the sender's disk is slow. 2: it lacks a link. Leaderships move to the replica with the lowest penalty.
+   *
+   * @generated from field: uint32 penalty = 2;
+   */
+  penalty: number;
+
+  /**
+   * Leaders should not slow their writes for the sender.
+   *
+   * @generated from field: bool waives_pacing = 3;
+   */
+  waivesPacing: boolean;
+
+  /**
+   * The node that has asked for this probe, if any. The callee then tests its own link to that node.
+   *
+   * @generated from field: string requested_by = 4;
+   */
+  requestedBy: string;
+};
+
+/**
+ * Describes the message peer.v1.ProbeRequest.
+ * Use `create(ProbeRequestSchema)` to create a new message.
+ */
+export const ProbeRequestSchema: GenMessage<ProbeRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_placement, 2);
+
+/**
+ * @generated from message peer.v1.ProbeResponse
+ */
+export type ProbeResponse = Message<"peer.v1.ProbeResponse"> & {
+  /**
+   * The median duration of the callee's recent log syncs. Absent if it has had too few.
+   *
+   * @generated from field: optional double sync_ms = 1;
+   */
+  syncMs?: number | undefined;
+
+  /**
+   * The number of hosts that the callee has no link to.
+   *
+   * @generated from field: uint32 hosts_missing = 2;
+   */
+  hostsMissing: number;
+};
+
+/**
+ * Describes the message peer.v1.ProbeResponse.
+ * Use `create(ProbeResponseSchema)` to create a new message.
+ */
+export const ProbeResponseSchema: GenMessage<ProbeResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_placement, 3);
+
+/**
+ * @generated from message peer.v1.ProbeIndirectlyRequest
+ */
+export type ProbeIndirectlyRequest = Message<"peer.v1.ProbeIndirectlyRequest"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * @generated from field: repeated string targets = 2;
+   */
+  targets: string[];
+};
+
+/**
+ * Describes the message peer.v1.ProbeIndirectlyRequest.
+ * Use `create(ProbeIndirectlyRequestSchema)` to create a new message.
+ */
+export const ProbeIndirectlyRequestSchema: GenMessage<ProbeIndirectlyRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_placement, 4);
+
+/**
+ * @generated from message peer.v1.ProbeIndirectlyResponse
+ */
+export type ProbeIndirectlyResponse = Message<"peer.v1.ProbeIndirectlyResponse"> & {
+  /**
+   * The targets that have responded.
+   *
+   * @generated from field: repeated peer.v1.ReachedNode reached = 1;
+   */
+  reached: ReachedNode[];
+};
+
+/**
+ * Describes the message peer.v1.ProbeIndirectlyResponse.
+ * Use `create(ProbeIndirectlyResponseSchema)` to create a new message.
+ */
+export const ProbeIndirectlyResponseSchema: GenMessage<ProbeIndirectlyResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_placement, 5);
+
+/**
+ * @generated from message peer.v1.ReachedNode
+ */
+export type ReachedNode = Message<"peer.v1.ReachedNode"> & {
+  /**
+   * @generated from field: string node_id = 1;
+   */
+  nodeId: string;
+
+  /**
+   * How long the callee has been connected to this node in both directions.
+   *
+   * @generated from field: double connected_ms = 2;
+   */
+  connectedMs: number;
+
+  /**
+   * From this node's `ProbeResponse`. 0 for an older release.
+   *
+   * @generated from field: uint32 hosts_missing = 3;
+   */
+  hostsMissing: number;
+};
+
+/**
+ * Describes the message peer.v1.ReachedNode.
+ * Use `create(ReachedNodeSchema)` to create a new message.
+ */
+export const ReachedNodeSchema: GenMessage<ReachedNode> = /*@__PURE__*/
+  messageDesc(file_peer_v1_placement, 6);
+
+/**
+ * What nodes need in order to place the leaders of their Raft groups. Only nodes use it (docs/formats/peer-call.md).
  *
  * @generated from service peer.v1.Placement
  */
@@ -93,6 +228,26 @@ export const Placement: GenService<{
     methodKind: "unary";
     input: typeof ReportLoadRequestSchema;
     output: typeof ReportLoadResponseSchema;
+  },
+  /**
+   * Tests the link to the callee in both directions, and tells it how well the sender can lead.
+   *
+   * @generated from rpc peer.v1.Placement.Probe
+   */
+  probe: {
+    methodKind: "unary";
+    input: typeof ProbeRequestSchema;
+    output: typeof ProbeResponseSchema;
+  },
+  /**
+   * The callee probes the nodes that do not respond to the sender.
+   *
+   * @generated from rpc peer.v1.Placement.ProbeIndirectly
+   */
+  probeIndirectly: {
+    methodKind: "unary";
+    input: typeof ProbeIndirectlyRequestSchema;
+    output: typeof ProbeIndirectlyResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_placement, 0);

@@ -1,0 +1,56 @@
+// What a node needs in order to judge how well it can lead. `peer/v1/placement.proto` describes the messages.
+
+/** How well a node can lead, by its own account. */
+export interface Standing {
+  readonly nodeId: string;
+  readonly penalty: number;
+  readonly waivesPacing: boolean;
+}
+
+export interface ProbeRequest extends Standing {
+  readonly requestedBy: string;
+}
+
+export interface ProbeResponse {
+  readonly syncMs?: number | undefined;
+  readonly hostsMissing: number;
+}
+
+export interface ReachedNode {
+  readonly nodeId: string;
+  readonly connectedMs: number;
+  readonly hostsMissing: number;
+}
+
+/** Both calls fail as `PeerCalls.call` does, and with `UNIMPLEMENTED` at an older release. */
+export interface Probes {
+  probe(nodeId: string, request: ProbeRequest, timeoutMs: number): Promise<ProbeResponse>;
+  probeIndirectly(via: string, targets: string[], timeoutMs: number): Promise<readonly ReachedNode[]>;
+}
+
+export interface LinkState {
+  readonly connectedMs: number;
+  /** This node has sent a Raft frame or a request since it last received a frame. */
+  readonly isAwaited: boolean;
+  readonly framesReceived: number;
+}
+
+export interface PeerLinks {
+  /** Undefined unless there is a connection in each direction. */
+  linkTo(nodeId: string): LinkState | undefined;
+  /** While its link is broken, a peer does not count as reachable, and all calls to it but probes fail at once. */
+  setBroken(nodeId: string, isBroken: boolean): void;
+}
+
+/** A reason for which a node leaves leadership to others. */
+export interface Impairment {
+  readonly reason: 'link' | 'disk';
+  /** A clause about the node, such as "it has no link to node n2". */
+  readonly detail: string;
+}
+
+export interface FitnessStatus {
+  readonly impairments: readonly Impairment[];
+  /** The members that other nodes reach, but this one does not. */
+  readonly unreachable: readonly string[];
+}

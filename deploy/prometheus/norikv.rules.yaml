@@ -35,15 +35,36 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} Raft groups have no majority of live replicas"
-          description: Their keys cannot be read or written. Start the nodes that are down.
+          summary: "{{ $value }} Raft groups have no working quorum"
+          description: Their keys cannot be read or written. Start the nodes that are down. `norikv status` names broken links and stalled disks.
       - alert: NoriKVGroupsUnderReplicated
         expr: max by (job) (norikv_cluster_groups_under_replicated) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} Raft groups are under-replicated"
-          description: Another failure can make their keys unavailable. Start or replace the nodes that are down.
+          description: Another failure can make their keys unavailable. Start or replace the nodes that are down, and check `norikv status` for broken links.
+      - alert: NoriKVLeaderUnreachable
+        expr: norikv_leaders_unreachable > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is not ready because it cannot reach Raft leaders"
+          description: Open the peer port and the worker-ports in both directions. `norikv status` names the other end.
+      - alert: NoriKVJoinStuck
+        expr: norikv_join_stuck > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} or one of its workers cannot join the cluster"
+          description: Start the other nodes, and open the peer port, the gossip port and the worker-ports between all nodes.
+      - alert: NoriKVUdpBlocked
+        expr: norikv_udp_blocked_members > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Gossip of {{ $labels.instance }} reaches {{ $value }} members only over TCP"
+          description: Healthy nodes can be declared down. Open the gossip port and the worker-ports for UDP.
       - alert: NoriKVZoneAtRisk
         expr: max by (job) (norikv_cluster_zones_at_risk) > 0
         for: 30m
@@ -106,6 +127,13 @@ groups:
         annotations:
           summary: "WAL fsync p99 latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: Slow fsyncs delay writes. Check for other processes that use the disk, or use a faster disk.
+      - alert: NoriKVDiskStalled
+        expr: norikv_disk_stalled_seconds > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A WAL write on {{ $labels.instance }} has not completed for {{ $value | humanizeDuration }}"
+          description: Check the data volume and the kernel log. Replace the node if the disk does not recover.
       - alert: NoriKVDiskFills
         expr: norikv_disk_free_bytes / (norikv_disk_free_bytes + norikv_disk_used_bytes) < 0.05 or predict_linear(norikv_disk_free_bytes[1h], 4 * 3600) < 0
         for: 10m

@@ -276,7 +276,7 @@ class NodeLifecycle {
     const abortOnFailure = new AbortController();
     void this.#failed.then((error) => abortOnFailure.abort(error));
     const signal = AbortSignal.any([this.#signal, abortOnFailure.signal]);
-    const cluster = await this.#openCluster(dataDir, listeners, signal);
+    const cluster = await this.#health.join.during(this.#openCluster(dataDir, listeners, signal));
     this.#parts.cluster = cluster;
     this.#telemetry.setClusterId(cluster.clusterId);
     const time = this.#time;
@@ -293,12 +293,8 @@ class NodeLifecycle {
       time.onMembersChanged();
       this.#service.clusterChanged();
     };
-    await cluster.start(
-      opened.log,
-      loadSource(this.#host, this.#registry, this.#monitor, opened),
-      onViewChange,
-      signal,
-    );
+    const load = loadSource(this.#host, this.#registry, this.#monitor, opened);
+    await this.#health.join.during(cluster.start(opened.log, load, onViewChange, signal));
     await time.synchronize();
     await this.#serveIntegrity(dataDir, opened, cluster);
     await this.#serveBackups(dataDir, opened, cluster);

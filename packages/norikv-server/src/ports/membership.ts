@@ -9,6 +9,8 @@ export interface Peer {
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
   /** Its encoded `NodeDescriptor`. Empty until its own announcement has arrived. */
   readonly descriptor: Uint8Array;
+  /** Whether it responds to this node's probes over TCP, but not to those over UDP. */
+  readonly isUdpBlocked?: boolean;
 }
 
 /** Resolves conflicts between two processes that claim one id. */

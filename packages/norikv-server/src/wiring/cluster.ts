@@ -27,6 +27,7 @@ import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { MetaReconciler } from '../core/meta/meta-reconciler.js';
+import type { ContactMonitor } from '../core/monitoring/contact-monitor.js';
 import type { LeaderFitness } from '../core/placement/leader-fitness.js';
 import { MetaPlacement } from '../core/placement/meta-placement.js';
 import { PlacementReconciler } from '../core/placement/placement-reconciler.js';
@@ -44,6 +45,7 @@ import type { Membership } from '../ports/membership.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../ports/peer-calls.js';
 import type { WorkerAdmission } from '../ports/workers.js';
 import type { ClusterOptions } from './cluster-options.js';
+import { monitorContact } from './contact.js';
 import { leaderPlacement } from './leader-placement.js';
 import { advertisedAddresses, checkDescriptorSize, initialDescriptor, resolveWildcard } from './local-descriptor.js';
 import { makeTransport, openGossip, validAddresses } from './peer-links.js';
@@ -90,6 +92,7 @@ export class ClusterRuntime {
   #metaReconciler: MetaReconciler | undefined;
   #levels: LevelReporter | undefined;
   #gossip: GossipRejoin | undefined;
+  #contact: ContactMonitor | undefined;
   #placementReconciler: PlacementReconciler | undefined;
   #fitness: LeaderFitness | undefined;
   #workerReconciler: WorkerReconciler | undefined;
@@ -265,6 +268,17 @@ export class ClusterRuntime {
     return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
   }
 
+  /** Undefined if the node runs alone, and until it has joined. */
+  get contact(): ContactMonitor | undefined {
+    return this.#contact;
+  }
+
+  /** The running members with which gossip works only over TCP. */
+  get udpBlocked(): readonly string[] {
+    const blocked = this.#membership?.peers().filter(({ isUdpBlocked }) => isUdpBlocked) ?? [];
+    return blocked.flatMap(({ nodeId }) => (this.#directory.isGone(nodeId) ? [] : nodeId));
+  }
+
   /** Whether this node has replaced a member and does not vote in its place yet. */
   get isReplacing(): boolean {
     if (this.#options.dataDir.identity?.memberNumber === undefined) return false;
@@ -423,6 +437,7 @@ export class ClusterRuntime {
     const isKnown = this.#meta.state.nodes.has(this.#directory.nodeId);
     if (this.#bootstrap.initialMembers === undefined && !isKnown) await this.#join(signal);
     this.#startReconcilers(load);
+    this.#startContactMonitor(log);
     while (this.#meta.state.settings === undefined) await pause(this.#options.clock, signal);
   }
 
@@ -477,6 +492,26 @@ export class ClusterRuntime {
       isConfirmed: () => this.#guard.isConfirmed,
     });
     this.#workerReconciler.wake();
+  }
+
+  #startContactMonitor(log: RaftLog): void {
+    if (this.#transport === undefined) return;
+    const { monitor, handler } = monitorContact(
+      {
+        clock: this.#options.clock,
+        logger: this.#options.logger,
+        directory: this.#directory,
+        state: () => this.#meta.state,
+        expectedLeader: (group) => this.#placement.expectedLeader(group),
+        silent: () => this.#fitness!.silent,
+      },
+      log,
+      this.#transport,
+    );
+    this.#contact = monitor;
+    this.serve(PEER_METHOD.contact, handler);
+    this.#directory.addUnresponsiveTest((nodeId) => monitor.isUnresponsive(nodeId));
+    monitor.wake();
   }
 
   /** Starts before the join, which needs gossip to find the members. */
@@ -545,6 +580,7 @@ export class ClusterRuntime {
     this.#workerReconciler?.close();
     this.#gossip?.close();
     this.#quarantine?.close();
+    this.#contact?.close();
     this.#view.close();
     this.#directory.close();
     await this.#whenIgnoredSaved?.();

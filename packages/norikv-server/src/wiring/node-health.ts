@@ -12,6 +12,8 @@ import { machineMemory } from '../config/machine-memory.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
+import { JoinMonitor } from '../core/monitoring/join-monitor.js';
+import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
 import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
@@ -36,6 +38,8 @@ import type { ServedWatches } from './watch.js';
 /** The default of `maxBackupAgeMs`: a daily backup may take two hours. */
 const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
 const BACKUP_POLL_INTERVAL_MS = 60_000;
+/** Problems whose cause no other component logs. */
+const LOGGED_PROBLEMS: readonly string[] = ['DISK_STALLED', 'LEADER_UNREACHABLE', 'UDP_BLOCKED'];
 
 /** The parts of a node that appear during its start. */
 export interface StartedParts {
@@ -72,12 +76,14 @@ export interface NodeHealthDependencies {
 /** Gathers a node's status, readiness, health samples and reports from its parts, at any stage of its start. */
 export class NodeHealth {
   readonly watcher: ClusterWatcher;
+  readonly join: JoinMonitor;
   readonly #deps: NodeHealthDependencies;
   readonly #startedMs: number;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
   /** Learns of backups that completed before this node joined, or while it was unreachable. */
   readonly #backupPoller: PeerPoller;
+  #loggedCodes: readonly string[] = [];
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
 
   constructor(deps: NodeHealthDependencies) {
@@ -89,6 +95,14 @@ export class NodeHealth {
     this.#backupPoller = new PeerPoller(clock, BACKUP_POLL_INTERVAL_MS, (_nodeId, report) => {
       if (report?.backup?.timeMs !== undefined) parts.backups?.lastBackup.merge(report.backup.timeMs);
     });
+    const { nodeId, peerAddr, gossipAddr, peerAdvertise } = config;
+    this.join = new JoinMonitor({
+      ...deps,
+      nodeId,
+      peerAdvertise,
+      peerPort: peerAddr.port,
+      gossipPort: gossipAddr.port,
+    });
     this.watcher = new ClusterWatcher({
       clock: { now: nowMs, monotonic: () => clock.monotonic() },
       nodeId: config.nodeId,
@@ -96,6 +110,7 @@ export class NodeHealth {
       view: () => this.view(),
       groupOfShard: () => parts.cluster?.groupOfShard ?? NO_GROUPS,
       calls: () => parts.cluster?.calls,
+      contact: () => parts.cluster?.contact?.groups,
     });
   }
 
@@ -134,6 +149,9 @@ export class NodeHealth {
       fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
       isDiskFull: opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
+      diskStalledMs: opened?.log.diskStalledMs ?? 0,
+      cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
+      udpBlocked: cluster?.udpBlocked ?? [],
       isFenced: cluster?.fence.isActive ?? false,
       measures,
       security: security?.sample(view, cluster?.calls),
@@ -148,6 +166,16 @@ export class NodeHealth {
     backups?.lastBackup.sample();
     this.#backupPoller.poll(cluster?.calls);
     monitor.sample(input, readTotals(registry, measures, process, atMs));
+    this.#logProblems();
+  }
+
+  #logProblems(): void {
+    const { logger, monitor } = this.#deps;
+    const problems = monitor.problems.filter(({ code }) => LOGGED_PROBLEMS.includes(code));
+    for (const { code, message, advice } of problems) {
+      if (!this.#loggedCodes.includes(code)) logger.warn({ code }, `${message} ${advice}`);
+    }
+    this.#loggedCodes = problems.map(({ code }) => code);
   }
 
   /** @param sinceMs older samples and events are omitted */
@@ -200,7 +228,7 @@ export class NodeHealth {
       uptimeMs: Math.floor(clock.monotonic() - this.#startedMs),
       ready: reason === undefined,
       reasons: reason === undefined ? [] : [reason],
-      problems: monitor.problems,
+      problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,
@@ -226,7 +254,16 @@ export class NodeHealth {
 
   #refusal(): string | undefined {
     const { cluster, opened } = this.#deps.parts;
-    return cluster?.fence.refusal ?? opened?.store.refusal ?? cluster?.refusal;
+    const own = cluster?.fence.refusal ?? opened?.store.refusal;
+    // Either fault can also cost the node its meta leader, and is the better explanation.
+    return own ?? (this.#diskOrLinkFault() === undefined ? cluster?.refusal : undefined);
+  }
+
+  #diskOrLinkFault(): string | undefined {
+    const { cluster, opened } = this.#deps.parts;
+    if (opened?.log.diskStalledMs) return "The node's disk is stalled: a write to the log does not complete";
+    const members = cluster?.contact?.cutOffFrom ?? [];
+    return members.length === 0 ? undefined : cutOffReason(members);
   }
 
   #whyNotReady(): string | undefined {
@@ -234,11 +271,12 @@ export class NodeHealth {
     if (opened === undefined || cluster === undefined) {
       return 'The node is starting and does not belong to a cluster yet';
     }
-    const refusal = this.#refusal();
+    const refusal = this.#refusal() ?? this.#diskOrLinkFault();
     if (refusal !== undefined) return refusal;
     if (!this.#deps.service.isOpen) return 'The node is starting';
     if (cluster.isReplacing) return 'The node is copying the data of the node that it replaces, and does not vote yet';
-    return opened.log.catchingUp === 0 ? undefined : 'The node is catching up with the leaders of its Raft groups';
+    if (opened.log.catchingUp > 0) return 'The node is catching up with the leaders of its Raft groups';
+    return cluster.contact?.isConnecting ? 'The node is connecting to the other nodes' : undefined;
   }
 }
 

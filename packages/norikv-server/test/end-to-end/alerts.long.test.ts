@@ -1,4 +1,4 @@
-// Evaluates the alerts on damaged replicas with promtool.
+// Evaluates the alerts on replicas, zones, links and disks with promtool.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,11 +20,15 @@ const CASES: [series: string, values: string, firing: Record<number, string[]>][
   ['norikv_diverged_replicas', '0 1x5 0x5', { 3: ['NoriKVReplicaDiverged'], 10: [] }],
   ['norikv_scrub_passes_total{result="failed"}', '0+1x60', { 50: ['NoriKVScrubFails'] }],
   ['norikv_cluster_zones_at_risk', '1x40', { 10: [], 35: ['NoriKVZoneAtRisk'] }],
+  ['norikv_leaders_unreachable', '0 1x8 0x5', { 1: [], 8: ['NoriKVLeaderUnreachable'], 12: [] }],
+  ['norikv_join_stuck', '0 1x8 0x5', { 1: [], 8: ['NoriKVJoinStuck'], 12: [] }],
+  ['norikv_udp_blocked_members', '0 2x8 0x5', { 1: [], 8: ['NoriKVUdpBlocked'], 12: [] }],
+  ['norikv_disk_stalled_seconds', '0 5+60x8 0x5', { 1: [], 8: ['NoriKVDiskStalled'], 12: [] }],
 ];
 
 const lacksPromtool = lacking(runs('promtool', '--version'), 'install promtool (Debian: prometheus)');
 
-test.skipIf(lacksPromtool)('alerts fire for damage, divergence and zones at risk, and then resolve', () => {
+test.skipIf(lacksPromtool)('alerts fire for faults of replicas, zones, links and disks, and then resolve', () => {
   const dir = mkdtempSync(join(tmpdir(), 'norikv-alerts-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const tests = CASES.map(([series, values, firing]) => ({

@@ -2,6 +2,7 @@
 import type { Rng } from 'nori-testkit';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
+import { expectUnreadyWithoutLeader } from './readiness.js';
 import type { Simulation } from './simulation.js';
 
 /** For the nodes to notice the broken link, and for the watches to find another way. */
@@ -44,7 +45,10 @@ export const linkBroken = async (sim: Simulation, rng: Rng): Promise<void> => {
   if (isBothWays) sim.wires.hold(to, from, forMs);
   if (rng.chance(0.3)) sim.disconnect(from, to);
   await sim.pause(WRITING_MS);
-  await Promise.all(watchers.map((watcher) => watcher.catchUp(PROGRESS_MS, 'while one link is down')));
+  await Promise.all([
+    ...watchers.map((watcher) => watcher.catchUp(PROGRESS_MS, 'while one link is down')),
+    expectUnreadyWithoutLeader(sim, ends, PROGRESS_MS),
+  ]);
   sim.count('progress without a link');
   if (!isBothWays) sim.count('link broken one way');
   for (const watcher of watchers) watcher.close();

@@ -17,6 +17,7 @@ import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
+import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { varyScanPeers } from './scan-peers.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
@@ -333,6 +334,7 @@ export class Simulation {
     this.#checkHistory();
     await this.selfRepair?.check();
     await this.#keyFiles?.check();
+    await checkContact(this);
     if (hasZones) await checkZones(this);
     if (hasWorkers) await checkWorkers(this);
     if (this.profile.variesLeaders) await checkLeaders(this);

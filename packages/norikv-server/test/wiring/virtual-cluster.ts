@@ -114,8 +114,8 @@ export class VirtualCluster {
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder, backup, users }) => {
-        Object.assign(node, { service, forwarder, backup, users });
+      ports: ({ node: service, forwarder, backup, users, registry }) => {
+        Object.assign(node, { service, forwarder, backup, users, registry });
         const done = async (): Promise<void> => {};
         return { rpcAddress: `${host}:7447`, httpAddress: `${host}:8080`, listen: done, drain: done, close: done };
       },
@@ -124,8 +124,7 @@ export class VirtualCluster {
         return startGossip(this.#endpoints, this.wires, process, clock, options);
       },
       peers: (options) => new TcpTransport({ ...options, net: this.net.of(process) }),
-      watchProcess: (registry, _dir, onSample) => {
-        node.registry = registry;
+      watchProcess: (_registry, _dir, onSample) => {
         const sample = (): void => {
           onSample({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
           clock.setTimer(HEALTH_INTERVAL_MS, sample);

@@ -189,9 +189,13 @@ export class SwimMembership implements Membership {
   }
 
   peers(): readonly Peer[] {
-    return this.#swim
-      .view()
-      .others.map(({ id, address, state, metadata }) => ({ nodeId: id, address, state, descriptor: metadata }));
+    return this.#swim.view().others.map(({ id, address, state, metadata, udp, tcp }) => ({
+      nodeId: id,
+      address,
+      state,
+      descriptor: metadata,
+      isUdpBlocked: udp === 'unreachable' && tcp === 'reachable',
+    }));
   }
 
   foreigners(): readonly Peer[] {

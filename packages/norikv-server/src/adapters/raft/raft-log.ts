@@ -5,6 +5,7 @@ import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
+import type { ObservedReplica } from '../../ports/contact.js';
 import type { Standing } from '../../ports/leader-fitness.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
@@ -43,6 +44,8 @@ const SNAPSHOTS_MAX = 8;
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
+/** Leaders step down after 1 s already. The longer wait keeps one slow write from making the node unready. */
+const DISK_STALLED_MS = 3_000;
 const PACING_FLOOR_PERCENT = 25;
 
 /** Why a node must not lead: its clock is skewed, or its storage cannot write. */
@@ -512,6 +515,16 @@ export class RaftLog implements ReplicatedLog {
   get catchingUp(): number {
     if (!this.#open || !this.#catchUp.isBehind) return 0;
     return this.#catchUp.sample(this.#multi.groups, this.#deps.clock.monotonic());
+  }
+
+  observedReplicas(): Iterable<ObservedReplica> {
+    return this.#open ? this.#multi.groups : [];
+  }
+
+  /** How long the oldest write to the log has been in flight, if the disk is stalled. Otherwise 0. */
+  get diskStalledMs(): number {
+    const ms = this.#open ? this.#deps.storage.stalledMs() : 0;
+    return ms >= DISK_STALLED_MS ? ms : 0;
   }
 
   /** The nodes that have a voter in a group that this node leads, or that such a group needs as one. */

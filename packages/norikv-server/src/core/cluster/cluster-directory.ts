@@ -62,8 +62,8 @@ export class ClusterDirectory {
 
   #ignored: readonly string[] = [];
 
-  /** Whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
-  #isUnresponsive: (nodeId: string) => boolean = () => false;
+  /** Each says whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
+  readonly #unresponsiveTests: ((nodeId: string) => boolean)[] = [];
 
   constructor({ nodeId, descriptor, membership, featureLevel, holdFeatureLevel = 0 }: DirectoryDependencies) {
     this.#holdFeatureLevel = holdFeatureLevel;
@@ -157,14 +157,14 @@ export class ClusterDirectory {
     return isBlank || seen.descriptor?.phase === 'applying' ? 'dead' : seen.presence;
   }
 
-  /** Sets the test for nodes that are {@link isUnresponsive} without being gone. */
-  setUnresponsiveTest(isUnresponsive: (nodeId: string) => boolean): void {
-    this.#isUnresponsive = isUnresponsive;
+  /** Adds a test for nodes that are {@link isUnresponsive} without being gone. */
+  addUnresponsiveTest(isUnresponsive: (nodeId: string) => boolean): void {
+    this.#unresponsiveTests.push(isUnresponsive);
   }
 
   /** Whether this node should stop expecting another one to start a group. Other nodes may still reach it. */
   isUnresponsive(nodeId: string): boolean {
-    return this.isGone(nodeId) || this.#isUnresponsive(nodeId);
+    return this.isGone(nodeId) || this.#unresponsiveTests.some((test) => test(nodeId));
   }
 
   /** Whether a node is dead or has left. */

@@ -11,6 +11,7 @@ import { type HealthCounters, type HealthInput, isFailure } from './health-input
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
+import { networkConditions } from './network-checks.js';
 import { securityConditions } from './security-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
@@ -37,6 +38,8 @@ const FAILURES_PER_SECOND = 10;
 const FAILURES_SHARE = 0.2;
 
 const KEEP_OTHERS_UP = 'Do not stop another node meanwhile.';
+const CHECK_CONTACT =
+  'Some replicas are on running nodes, but out of contact. Check the peer ports, the firewall and the disks.';
 const NONE: readonly Condition[] = [];
 const count = (number: number, one: string, many = `${one}s`): string => `${number} ${number === 1 ? one : many}`;
 const nameOf = (memberId: string): string =>
@@ -79,7 +82,7 @@ const peersUnreachable: Check = (now, before) => {
     }));
 };
 
-const noLeader: Check = ({ replication: { unavailable } }) => {
+const noLeader: Check = ({ replication: { unavailable, lacksContact } }) => {
   if (unavailable.length === 0) return NONE;
   const shards = unavailable.reduce((sum, group) => sum + group.shards, 0);
   return [
@@ -88,15 +91,21 @@ const noLeader: Check = ({ replication: { unavailable } }) => {
       subject: '',
       isCritical: true,
       message:
-        `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of live replicas. ` +
+        `${count(unavailable.length, 'Raft group has', 'Raft groups have')} no majority of ` +
+        `${lacksContact ? 'replicas in contact' : 'live replicas'}. ` +
         `The keys of ${count(shards, 'shard')} cannot be read or written.`,
-      advice: 'Start the nodes that are down. If they are permanently lost, see norikv recover --help.',
+      advice: lacksContact
+        ? `${CHECK_CONTACT} Start any nodes that are down.`
+        : 'Start the nodes that are down. If they are permanently lost, see norikv recover --help.',
     },
   ];
 };
 
-const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, wanted } }) => {
+const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, wanted, lacksContact } }) => {
   if (underReplicated.length === 0) return NONE;
+  const whileAllRun = lacksContact
+    ? `${CHECK_CONTACT} ${KEEP_OTHERS_UP}`
+    : 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.';
   return [
     {
       code: 'FEW_COPIES',
@@ -106,7 +115,7 @@ const underReplicatedGroups: Check = ({ nodes, replication: { underReplicated, w
         `${count(underReplicated.length, 'Raft group is', 'Raft groups are')} under-replicated, ` +
         `with fewer than ${wanted} live replicas.`,
       advice: nodes.every(({ state }) => state === 'alive')
-        ? 'Replicas are being added. If that takes long, check the disk and the network of the newest nodes.'
+        ? whileAllRun
         : 'Start or replace the nodes that are down, and do not stop another node meanwhile.',
     },
   ];
@@ -186,6 +195,19 @@ const diskSlow: Check = ({ measures: now }, { measures: before }) => {
       isCritical: false,
       message: `WAL fsync takes ${Math.round(meanMs)} ms on average on this node, which delays writes.`,
       advice: 'Check for other processes that use the disk, or move the node to a faster disk.',
+    },
+  ];
+};
+
+const diskStalled: Check = ({ diskStalledMs = 0 }) => {
+  if (diskStalledMs === 0) return NONE;
+  return [
+    {
+      code: 'DISK_STALLED',
+      subject: '',
+      isCritical: true,
+      message: `The disk of this node is stalled: a WAL write has not completed for ${Math.round(diskStalledMs / 1000)} s.`,
+      advice: `Check the data volume and the kernel log. If the disk does not recover, replace the node. ${KEEP_OTHERS_UP}`,
     },
   ];
 };
@@ -315,6 +337,7 @@ const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(hostMember
 
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
+  ...[networkConditions, diskStalled],
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
   leadershipConditions,

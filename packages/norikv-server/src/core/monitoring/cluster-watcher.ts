@@ -3,7 +3,6 @@ import { hostOf, hostsOf, onHostOf, workerNumberOf } from '../../domain/cluster/
 import { toHex } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type {
-  ClusterGroup,
   ClusterMember,
   ClusterNode,
   ClusterReport,
@@ -12,10 +11,11 @@ import type {
   NodeReport,
 } from '../../ports/monitoring.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
+import type { GroupContact } from './contact-map.js';
 import { combineReports } from './host-report.js';
 import { hostMembers } from './host-status.js';
 import { mergeProblems } from './merge.js';
-import { groupsOf } from './replication.js';
+import { groupsOf, type ObservedGroup } from './replication.js';
 import { stopObstacles } from './stop-safety.js';
 
 const POLL_INTERVAL_MS = 900;
@@ -36,6 +36,8 @@ export interface WatchedNode {
   readonly groupOfShard: () => Readonly<Uint16Array>;
   /** Returns undefined while the node has no peer transport. */
   readonly calls: () => PeerCalls | undefined;
+  /** `ContactMonitor.groups`. */
+  readonly contact?: () => ReadonlyMap<number, GroupContact> | undefined;
 }
 
 /** A smaller clock offset is ignored, because it cannot be distinguished from response latency. */
@@ -99,7 +101,7 @@ export class ClusterWatcher implements ClusterWatch {
   readonly #known = new Map<string, NodeCache>();
   #position = 0;
   #polledMs = Number.NEGATIVE_INFINITY;
-  #groups: { readonly revision: number; readonly groups: readonly ClusterGroup[] } | undefined;
+  #groups: { readonly revision: number; readonly groups: readonly ObservedGroup[] } | undefined;
 
   constructor(node: WatchedNode) {
     this.#node = node;
@@ -120,7 +122,7 @@ export class ClusterWatcher implements ClusterWatch {
       return { ...host, ...this.#hostReportOf(members, from, nowMs), stopObstacles: obstacles.get(host.nodeId) };
     });
     const hostAt = cluster.nodes.map((member) => nodes.findIndex((host) => host.nodeId === hostOf(member.nodeId)));
-    const groups = this.groupsOf(cluster).map((group) => ({
+    const groups = this.groupsOf(cluster).map(({ copies: _, ...group }) => ({
       ...group,
       leader: hostAt[group.leader] ?? -1,
       // A node counts once while a replica moves between its workers.
@@ -139,8 +141,10 @@ export class ClusterWatcher implements ClusterWatch {
     return { next: this.#position, report };
   }
 
-  /** The groups of a view, computed once for each revision. */
-  groupsOf(cluster: ClusterSnapshot): readonly ClusterGroup[] {
+  /** The groups of a view. In a healthy cluster they are computed once for each revision. */
+  groupsOf(cluster: ClusterSnapshot): readonly ObservedGroup[] {
+    const contacts = this.#node.contact?.();
+    if (contacts !== undefined) return groupsOf(cluster, this.#node.groupOfShard(), contacts);
     if (this.#groups?.revision !== cluster.revision) {
       this.#groups = { revision: cluster.revision, groups: groupsOf(cluster, this.#node.groupOfShard()) };
     }

@@ -78,6 +78,12 @@ export interface HealthInput {
   readonly refusals: readonly string[];
   /** Writes are being rejected for lack of disk space. */
   readonly isDiskFull: boolean;
+  /** How long a write to the log has been in flight. 0 unless the disk is stalled. */
+  readonly diskStalledMs?: number;
+  /** The members whose missing links keep this node from being ready. */
+  readonly cutOffFrom?: readonly string[];
+  /** The members with which gossip works only over TCP. */
+  readonly udpBlocked?: readonly string[];
   /** Writes are being rejected for a recovery from quorum loss. */
   readonly isFenced?: boolean;
   readonly measures: HealthCounters;

@@ -1,5 +1,6 @@
 // Combines what the workers of a node report about themselves into the status of the node.
 import { hostOf } from '../../domain/cluster/hosts.js';
+import { asClause } from '../../domain/punctuation.js';
 import type { NodeStatus } from '../../ports/kv.js';
 import type { ClusterMember, Problem } from '../../ports/monitoring.js';
 import type { StorageStats } from '../../ports/storage.js';
@@ -70,6 +71,8 @@ export const workerReasons = (workers: readonly WorkerInfo[]): string[] =>
     .filter((worker) => worker.isNeeded && !isWorkerReady(worker))
     .map(({ number, state, detail, report }) => {
       if (state === 'running') return `Worker ${number}: ${report?.status.reasons[0] ?? 'It is not ready'}`;
+      const stuck = report?.status.problems.find(({ code }) => code === 'JOIN_STUCK');
+      if (stuck !== undefined) return `Worker ${number} cannot join the cluster. ${asClause(stuck.advice)}`;
       if (state === 'pending' || state === 'starting') return `Worker ${number} is starting`;
       return state === 'unresponsive' ? `Worker ${number} does not respond` : `Worker ${number} has exited: ${detail}`;
     });

@@ -3,20 +3,27 @@
 import { countHosts } from '../../domain/cluster/hosts.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { ClusterGroup } from '../../ports/monitoring.js';
+import type { GroupContact } from './contact-map.js';
 import { type ZoneRisk, zoneRisks } from './zone-checks.js';
 
 /** @param replicas positions in `nodes` */
 const liveReplicas = (nodes: readonly { readonly state: string }[], replicas: readonly number[]): number =>
   replicas.filter((position) => nodes[position]?.state === 'alive').length;
 
-/** @param groupOfShard the group ID of each shard */
+export interface ObservedGroup extends ClusterGroup {
+  /** The replicas that are in contact, if they are fewer than those that gossip reports alive. */
+  readonly copies?: number;
+}
+
+/** @param groupOfShard the group ID of each shard @param contacts by group ID; default: only gossip counts */
 export const groupsOf = (
   { nodes, stores, shardLeaders, shardTerms, replicaCounts, replicas, replicationFactor }: ClusterSnapshot,
   groupOfShard: Readonly<Uint16Array>,
-): ClusterGroup[] => {
+  contacts?: ReadonlyMap<number, GroupContact>,
+): ObservedGroup[] => {
   const positions = new Map(nodes.map(({ nodeId }, position) => [nodeId, position]));
   const nodeOf = (store: number): number => positions.get(stores[store - 1]?.nodeId ?? '') ?? -1;
-  const groups = new Map<number, { shards: number } & ClusterGroup>();
+  const groups = new Map<number, { shards: number } & ObservedGroup>();
   let at = 0;
   for (let shard = 0; shard < shardLeaders.length; shard++) {
     const count = replicaCounts[shard] ?? 0;
@@ -29,9 +36,12 @@ export const groupsOf = (
       const live = liveReplicas(nodes, own);
       // During a move the list includes a learner. Half of it can then be a quorum, which a known leader shows.
       const hasQuorum = 2 * live > count || (2 * live === count && count > replicationFactor && term > 0);
+      const contact = contacts?.get(id);
       // The view names an expected leader even for a group that cannot elect one.
-      const leader = hasQuorum ? nodeOf(shardLeaders[shard]!) : -1;
-      groups.set(id, { shards: 1, firstShard: shard, leader, term, replicas: own });
+      const leader = hasQuorum && contact?.hasQuorum !== false ? nodeOf(shardLeaders[shard]!) : -1;
+      // Where too many nodes are down, that explains why the other replicas have no leader.
+      const missing = hasQuorum && contact !== undefined && contact.copies < live ? { copies: contact.copies } : {};
+      groups.set(id, { shards: 1, firstShard: shard, leader, term, replicas: own, ...missing });
     }
     at += count;
   }
@@ -45,12 +55,14 @@ export interface ReplicationHealth {
   readonly unavailable: readonly ClusterGroup[];
   /** Groups that have a live majority, but fewer live replicas than wanted. */
   readonly underReplicated: readonly ClusterGroup[];
+  /** Whether replicas on running nodes are out of contact with their groups. */
+  readonly lacksContact: boolean;
   readonly zonesAtRisk: readonly ZoneRisk[];
 }
 
 export const replicationHealth = (
   { nodes, replicationFactor }: Pick<ClusterSnapshot, 'nodes' | 'replicationFactor'>,
-  groups: readonly ClusterGroup[],
+  groups: readonly ObservedGroup[],
 ): ReplicationHealth => {
   const wanted = Math.min(
     replicationFactor,
@@ -58,7 +70,14 @@ export const replicationHealth = (
   );
   const unavailable = groups.filter(({ leader }) => leader < 0);
   const underReplicated = groups.filter(
-    ({ leader, replicas }) => leader >= 0 && liveReplicas(nodes, replicas) < wanted,
+    ({ leader, replicas, copies }) => leader >= 0 && (copies ?? liveReplicas(nodes, replicas)) < wanted,
   );
-  return { wanted, unavailable, underReplicated, zonesAtRisk: zoneRisks(nodes, groups, replicationFactor) };
+  const lacksContact = groups.some(({ copies }) => copies !== undefined);
+  return {
+    wanted,
+    unavailable,
+    underReplicated,
+    lacksContact,
+    zonesAtRisk: zoneRisks(nodes, groups, replicationFactor),
+  };
 };

@@ -111,6 +111,11 @@ export class LeaderFitness {
     return this.#links.isSuspected(nodeId) && this.#links.broken.includes(nodeId);
   }
 
+  /** The members that do not respond to this node, whether or not others reach them. */
+  get silent(): readonly string[] {
+    return this.#links.missing;
+  }
+
   handleProbe({ requestedBy, ...standing }: ProbeRequest): ProbeResponse {
     if (standing.penalty === 0) this.#impairedPeers.delete(standing.nodeId);
     else this.#impairedPeers.set(standing.nodeId, { standing, atMs: this.#deps.clock.monotonic() });

@@ -102,7 +102,7 @@ export class PlacementReconciler extends PeriodicTask {
     this.#deps = deps;
     this.#downtime = new DowntimeTracker(deps);
     this.#slowNodes = new SlowNodes(deps);
-    deps.directory.setUnresponsiveTest(
+    deps.directory.addUnresponsiveTest(
       (id) =>
         deps.leaders?.fitness.lacksLinkTo(id) === true || (this.#downtime.downtimeMs(id) ?? 0) >= UNRESPONSIVE_AFTER_MS,
     );

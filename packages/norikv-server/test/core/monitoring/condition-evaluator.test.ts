@@ -61,6 +61,12 @@ const diagnose = (
 
 const codesOf = (...given: Parameters<typeof diagnose>): string[] => diagnose(...given).map(({ code }) => code);
 
+test('dropped UDP is one warning that names each node once', () => {
+  expect(diagnose(10, () => ({ udpBlocked: ['n3', 'n2~1', 'n2'] }))).toMatchObject([
+    { code: 'UDP_BLOCKED', isCritical: false, message: expect.stringContaining('nodes n2, n3 works over TCP') },
+  ]);
+});
+
 test('a healthy cluster under load has no problems', () => {
   const writes = (second: number) => new Float64Array(1024).fill(second * 50);
   const responses = (second: number) =>

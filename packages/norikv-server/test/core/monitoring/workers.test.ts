@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { detectConditions } from '../../../src/core/monitoring/checks.js';
 import { ClusterWatcher, encodeReport } from '../../../src/core/monitoring/cluster-watcher.js';
-import { combineProblems } from '../../../src/core/monitoring/host-status.js';
+import { combineProblems, workerReasons } from '../../../src/core/monitoring/host-status.js';
 import { MergedEvents, mergeProblems } from '../../../src/core/monitoring/merge.js';
 import { stopObstacles } from '../../../src/core/monitoring/stop-safety.js';
 import { SAMPLE_FIELDS } from '../../../src/ports/monitoring.js';
@@ -39,6 +39,14 @@ describe('health', () => {
     ['n2~1', 'Worker 1 of node n2'],
   ])('names the worker if only %s is down', (id, name) => {
     expect(found({ nodes: membersOf([id]) })).toEqual([expect.stringContaining(`WORKER_AWAY: ${name}`)]);
+  });
+
+  test('gives the remedy for a worker that cannot join', () => {
+    const starting = (problems) => [{ number: 1, isNeeded: true, state: 'starting', report: { status: { problems } } }];
+    expect(workerReasons(starting([]))).toEqual(['Worker 1 is starting']);
+    expect(workerReasons(starting([{ code: 'JOIN_STUCK', advice: 'Open the ports.' }]))).toEqual([
+      'Worker 1 cannot join the cluster. Open the ports',
+    ]);
   });
 
   test('notes workers that can lead nothing', () => {

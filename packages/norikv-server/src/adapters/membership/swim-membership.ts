@@ -39,6 +39,8 @@ export interface MembershipOptions {
   readonly advertise?: string | undefined;
   /** The gossip ports of this node's workers: the bound one for each advertised one. */
   readonly localPorts?: ReadonlyMap<number, number> | undefined;
+  /** Limit of accepted TCP connections. */
+  readonly connectionsMax?: number;
   readonly descriptor: Uint8Array;
   readonly meter: Meter;
   readonly logger?: Logger;
@@ -137,7 +139,7 @@ export class SwimMembership implements Membership {
     await security?.credentials.requirePeers();
     const foreigners = new Foreigners(logger);
     const options = { id: nodeId, bind: formatAddress(bind), metadata: descriptor, cluster: GOSSIP_NAME, meter };
-    const { advertise, localPorts } = given;
+    const { advertise, localPorts, connectionsMax } = given;
     const inside = advertise === undefined ? [] : await listenAddresses(bind);
     let membership: SwimMembership | undefined;
     const onProbe = (from: string): void => {
@@ -146,7 +148,7 @@ export class SwimMembership implements Membership {
     try {
       const hooks = { admission: admission(policy, foreigners), onKeyMismatch, onProbe };
       const location = { zone: given.zone ?? '', localPorts, ...(advertise === undefined ? {} : { advertise }) };
-      const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks });
+      const swim = await Swim.start({ ...options, ...location, ...encryption(security), ...hooks, connectionsMax });
       membership = new SwimMembership(swim, foreigners);
       membership.#inside = inside;
       membership.#warnUntilReached(given);

@@ -12,6 +12,8 @@ export type FaultLinkMode = 'open' | 'held' | 'cut';
 export interface FaultProxyOptions {
   /** Identifies the sender from a connection's first bytes, or returns undefined if it needs more. Default: ''. */
   readonly senderOf?: (head: Buffer) => string | undefined;
+  /** Carries all connections, so that the proxies of several ports can share their faults. Default: one per sender. */
+  readonly link?: FaultLink;
   /** Source of randomness in [0, 1), for losses. Default: `Math.random`. */
   readonly random?: () => number;
   /** Sees each chunk that arrives, in either direction. */
@@ -106,7 +108,7 @@ export class FaultProxy {
   link(sender = ''): FaultLink {
     let link = this.#links.get(sender);
     if (link === undefined) {
-      link = new FaultLink(this.#options.random ?? Math.random);
+      link = this.#options.link ?? new FaultLink(this.#options.random ?? Math.random);
       this.#links.set(sender, link);
     }
     return link;

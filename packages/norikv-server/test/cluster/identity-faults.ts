@@ -13,20 +13,23 @@ const ANY_PORT = '127.0.0.1:0';
 export class Outsider {
   readonly #number: number;
   readonly #dir: string;
+  readonly #env: Record<string, string>;
   #process: ServerProcess | undefined;
 
-  private constructor(number: number, dir: string) {
+  private constructor(number: number, dir: string, env: Record<string, string>) {
+    this.#env = env;
     this.#number = number;
     this.#dir = dir;
   }
 
   static async blank(cluster: ServerCluster, number: number): Promise<Outsider> {
-    return new Outsider(number, await mkdtemp(join(cluster.dir, 'outsider-')));
+    return new Outsider(number, await mkdtemp(join(cluster.dir, 'outsider-')), cluster.envOf(number));
   }
 
   /** With a snapshot of the member's volume, which is taken while the member is frozen. */
   static async clone(cluster: ServerCluster, number: number): Promise<Outsider> {
     const outsider = await Outsider.blank(cluster, number);
+    if (cluster.workers > 1) outsider.#env.NORIKV_WORKERS = String(cluster.workers);
     const filter = (path: string): boolean => !/^(LOCK|ballast)/.test(basename(path));
     cluster.node(number)!.signal('SIGSTOP');
     try {
@@ -43,6 +46,7 @@ export class Outsider {
   start(seeds: readonly string[], addresses: { readonly gossip?: string; readonly peer?: string } = {}): ServerProcess {
     const { gossip = ANY_PORT, peer = ANY_PORT } = addresses;
     this.#process = new ServerProcess({
+      env: this.#env,
       args: [
         ...['--node-id', `n${this.#number}`, '--data-dir', this.#dir, '--log-format', 'json', '--ballast-mb', '0'],
         ...['--rpc-addr', ANY_PORT, '--http-addr', ANY_PORT, '--gossip-addr', gossip, '--peer-addr', peer],

@@ -9,6 +9,7 @@ import { RestClient } from './rest-client.js';
 import type { ServerCluster } from './server-cluster.js';
 import { StaleReader } from './stale-reader.js';
 import { freshValue, Observations, StoreClient, type StoreOperation } from './store-client.js';
+import type { Part, Progress } from './workload/part.js';
 
 const CALLERS = 12;
 const CLIENTS = 3;
@@ -35,7 +36,8 @@ interface Family {
   readonly keys: readonly string[];
 }
 
-export class Load {
+export class Load implements Part {
+  readonly quota = { completed: 1500, written: 400, leastOfAKey: 40, scans: 30, bounded: 50 };
   readonly observations = new Observations();
   readonly stale: StaleReader;
   readonly #name: string;
@@ -129,10 +131,18 @@ export class Load {
     return { completed, unknown, failed, written, leastOfAKey: Math.min(...perKey.values()) };
   }
 
-  /** Whether the history is long enough to be worth checking. */
+  get progress(): Progress {
+    return { ...this.count(), scans: this.#scans, bounded: this.stale.bounded };
+  }
+
   isEnough(): boolean {
-    const { completed, written, leastOfAKey } = this.count();
-    return completed > 1500 && written > 400 && leastOfAKey > 40 && this.#scans > 30 && this.stale.bounded > 50;
+    const { progress } = this;
+    return Object.entries(this.quota).every(([name, least]) => progress[name] > least);
+  }
+
+  async verify(): Promise<void> {
+    await this.readEverything();
+    this.check();
   }
 
   /** After healing: every key can be read, and every acknowledged write is on all replicas. */

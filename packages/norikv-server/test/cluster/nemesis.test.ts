@@ -1,20 +1,27 @@
-// Real clusters under load and injected faults: kills, pauses, partitions, disk faults and clock jumps. The history
-// must be linearizable, and every acknowledged write must survive. README.md describes soak runs, how to repeat a
-// failure, and the history files.
-import { Rng, seedFromEnv, sleep } from 'nori-testkit';
+// Real clusters with TLS and workers under injected faults: kills, pauses, partitions, disk faults and clock jumps. They
+// serve plain operations, transfers, a watch and a lock at once. README.md describes the checks, soak runs, how to
+// repeat a failure, and the history files.
+import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
+import { norikv } from '../cli/norikv.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
-import { IDENTITY_KINDS, runNemesis, SOAK_KINDS } from './nemesis.js';
+import { IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
 import { ServerCluster } from './server-cluster.js';
+import { FencedLock } from './workload/fenced-lock.js';
+import { runRound } from './workload/round.js';
+import { Transfers } from './workload/transfers.js';
+import { WatchedKeys } from './workload/watched-keys.js';
 
 const SOAK_MINUTES = Number(process.env.NORI_SOAK_MINUTES ?? 0);
 /** The cluster sizes to test. A soak divides its time among them. */
 const NODES = (process.env.NORI_SOAK_NODES ?? (SOAK_MINUTES > 0 ? '3,5' : '3')).split(',').map(Number);
 const KINDS = process.env.NORI_SOAK_FAULTS === 'identity' ? IDENTITY_KINDS : SOAK_MINUTES > 0 ? SOAK_KINDS : undefined;
 const FAULTS_MS = 20_000;
-/** After healing, the final reads must complete within this time, even on a busy machine. */
-const RECOVERY_MS = 120_000;
+const PHASE_MS = 180_000;
+/** The exit code of `norikv check` while a replica is still being copied. */
+const CHECK_INCOMPLETE = 7;
+const WAIT = { timeout: PHASE_MS, interval: 500 };
 /** A soak starts a new cluster after this many rounds. */
 const ROUNDS_PER_CLUSTER = 20;
 
@@ -25,36 +32,20 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-type EventLog = (what: string) => void;
+/** Starts a cluster, and waits until every worker has replicas. */
+const startCluster = async (nodes: number, workers: number): Promise<void> => {
+  // A short replace-after-s keeps replicas moving all the time.
+  const args = ['--replace-after-s', '1'];
+  cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args });
+  await expect.poll(async () => new Set((await cluster!.view(1)).replicas).size, WAIT).toBe(nodes * workers);
+};
 
-/** Runs load and faults concurrently, heals the cluster, and checks the result. */
-const round = async (one: ServerCluster, rng: Rng, load: Load, log: EventLog): Promise<void> => {
-  await load.connect();
-  const untilMs = performance.now() + FAULTS_MS;
-  let isHealed = false;
-  let isOver = false;
-  const nemesis = runNemesis(one, rng, untilMs, log, KINDS).then(async () => {
-    await one.heal();
-    log('healed');
-    isHealed = true;
-  });
-  const late = nemesis.then(async () => {
-    for (let waitedMs = 0; waitedMs < RECOVERY_MS; waitedMs += 500) {
-      if (isOver) return new Promise<never>(() => {});
-      await sleep(500);
-    }
-    throw new Error(`No recovery within ${RECOVERY_MS} ms: ${load.summary()}`);
-  });
-  late.catch(() => {});
-  try {
-    await Promise.race([Promise.all([nemesis, load.run(() => isHealed && load.isEnough())]), one.broken, late]);
-    log('enough');
-    await Promise.race([load.readEverything(), one.broken, late]);
-    log(load.summary());
-    load.check();
-  } finally {
-    isOver = true;
-    await load.close();
+/** Stale reads do not reach the replicas of every worker, so the command compares them. */
+const expectEqualReplicas = async (one: ServerCluster): Promise<void> => {
+  const untilMs = performance.now() + PHASE_MS;
+  for (;;) {
+    const { code, text, stderr } = await norikv(['check'], { env: one.commandEnv });
+    if (code !== CHECK_INCOMPLETE || performance.now() > untilMs) return expect(code, text + stderr).toBe(0);
   }
 };
 
@@ -65,8 +56,14 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
   const rng = new Rng(seed);
   const load = new Load(one, rng.fork(), name);
   const before = await one.replicas(1);
+  const parts = [load, ...[Transfers, WatchedKeys, FencedLock].map((Kind) => new Kind(one, rng.fork(), name))];
+  const log = (what: string): void => void events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
+  const opening = KINDS === undefined ? OPENING : [];
+  const nemesis = (isNeeded: () => boolean) =>
+    runNemesis(one, rng, performance.now() + FAULTS_MS, log, KINDS, { opening, isNeeded });
   try {
-    await round(one, rng, load, (what) => events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`));
+    await runRound({ cluster: one, parts, nemesis, phaseMs: PHASE_MS, log });
+    await expectEqualReplicas(one);
     const moved = [...(await one.replicas(1))].filter((replica) => !before.has(replica));
     events.push(`${moved.length} replicas have moved`);
     if (process.env.NORI_VERBOSE !== undefined) console.log(events.join('\n'));
@@ -79,7 +76,7 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
 };
 
 test.each(NODES)(
-  '%i nodes stay linearizable and lose no acknowledged write under injected faults',
+  '%i nodes keep the guarantees of keys, transactions, watches and locks under injected faults',
   {
     timeout: 600_000 + SOAK_MINUTES * 60_000,
   },
@@ -90,8 +87,8 @@ test.each(NODES)(
     do {
       if (rounds % ROUNDS_PER_CLUSTER === 0) {
         await cluster?.close();
-        // A short replace-after-s keeps replicas moving all the time.
-        cluster = await ServerCluster.start({ nodes, clientProxies: true, args: ['--replace-after-s', '1'] });
+        // Every third cluster of a soak has no workers.
+        await startCluster(nodes, (rounds / ROUNDS_PER_CLUSTER) % 3 === 2 ? 1 : 2);
       }
       await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
       rounds++;

@@ -23,6 +23,15 @@ export const killed = killedFor(100, 4000);
 /** Long enough for the node's groups to be re-replicated, if there is a spare node. */
 const killedForLong = killedFor(5000, 9000);
 
+const workerKilled: Fault = async (cluster, rng, log) => {
+  if (cluster.workers === 1) return killed(cluster, rng, log);
+  const number = rng.pick(cluster.numbers);
+  const node = cluster.node(number)!;
+  log(`kill a worker of n${number}`);
+  node.killWorker([...node.workers][rng.int(cluster.workers)]);
+  await sleep(rng.range(1000, 3000));
+};
+
 const allKilled: Fault = async (cluster, rng, log) => {
   log('kill all');
   await Promise.all(cluster.numbers.map((number) => cluster.kill(number)));
@@ -208,7 +217,7 @@ const wrongJoin: Fault = async (cluster, rng, log) => {
 };
 
 const NODE_FAULTS: readonly Fault[] = [
-  ...[killed, killed, killed, killedForLong, allKilled, stopped, stopped, stopped],
+  ...[killed, killed, workerKilled, workerKilled, killedForLong, allKilled, stopped, stopped, stopped],
   ...[diskIsSlow, diskStalls, diskStalls, diskIsFull, diskFails, clockJumps],
 ];
 const LINK_FAULTS: readonly Fault[] = [
@@ -237,19 +246,30 @@ export const SOAK_KINDS: readonly (readonly Fault[])[] = [
 /** Only the identity faults, beside the faults of links. */
 export const IDENTITY_KINDS: readonly (readonly Fault[])[] = [IDENTITY_FAULTS, LINK_FAULTS];
 
-/** Starts faults until `untilMs`, by `performance.now()`, and resolves when the last ones have ended. */
+/** What the two sequences of a single round begin with, so that it has these faults however slow the machine is. */
+export const OPENING: readonly (readonly Fault[])[] = [
+  [workerKilled, stopped, diskStalls, killed, diskIsFull],
+  [responsesLost, nodePartitioned, oneWay, reset],
+];
+
+/**
+ * Starts faults until `untilMs`, by `performance.now()`, and beyond it while `isNeeded` holds. Resolves when the last
+ * ones have ended. Each sequence first runs its `opening`, in a random order.
+ */
 export const runNemesis = async (
   cluster: ServerCluster,
   rng: Rng,
   untilMs: number,
   log: (what: string) => void,
   kinds = ALL_KINDS,
+  { opening = [] as typeof OPENING, isNeeded = (): boolean => false } = {},
 ): Promise<void> => {
-  const series = async (some: readonly Fault[], own: Rng) => {
-    while (performance.now() < untilMs) {
+  const series = async (some: readonly Fault[], first: readonly Fault[], own: Rng) => {
+    const due = own.shuffle(first);
+    while (due.length > 0 || performance.now() < untilMs || isNeeded()) {
       await sleep(own.range(200, 2000));
-      await own.pick(some)(cluster, own, log);
+      await (due.pop() ?? own.pick(some))(cluster, own, log);
     }
   };
-  await Promise.all(kinds.map((some) => series(some, rng.fork())));
+  await Promise.all(kinds.map((some, at) => series(some, opening[at] ?? [], rng.fork())));
 };

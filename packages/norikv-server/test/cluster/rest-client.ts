@@ -47,11 +47,11 @@ export class RestClient {
     if (ifVersion !== undefined) parameters.set('if_version', `${ifVersion.term}.${ifVersion.index}`);
     if (ifAbsent === true) parameters.set('if_absent', 'true');
     if (consistency !== undefined) parameters.set('consistency', consistency);
-    const url = `${this.#cluster.http(this.#number)}/kv/${encodeURIComponent(key)}?${parameters}`;
+    const path = `/kv/${encodeURIComponent(key)}?${parameters}`;
     let response: Response;
     let failure: { readonly code: string; readonly message: string };
     try {
-      response = await fetch(url, {
+      response = await this.#cluster.fetch(this.#number, path, {
         method,
         signal: AbortSignal.timeout(timeoutMs),
         ...(body === undefined ? {} : { body }),

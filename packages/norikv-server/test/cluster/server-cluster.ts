@@ -1,15 +1,25 @@
 // A cluster of real processes with a fault proxy on each peer link.
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type FaultLink, FaultProxy, freePort } from 'nori-testkit';
+import { type FaultLink, FaultProxy, freePort, freePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
+import { initCaDirectory, writeNodeDirectory } from '../../src/adapters/pki/ca-directory.js';
+import { PORTS_PER_WORKER } from '../../src/config/workers.js';
 import type { Exit } from '../node-process.js';
 import { dialledBy } from './handshake.js';
+import { type Credentials, type FetchOptions, httpsFetch } from './https-fetch.js';
 import { type FaultCommand, ServerProcess } from './server-process.js';
+
+const { redirect } = createRequire(import.meta.url)('./child/routes.cjs');
 
 export interface ServerClusterOptions {
   readonly nodes: number;
+  /** Per node. Default: 1. */
+  readonly workers?: number;
+  /** Secures all ports with TLS, and requires a token. */
+  readonly tls?: boolean;
   /** Extra arguments for all nodes. */
   readonly args?: readonly string[];
   /** The rate of each node's clocks, by position. Default: 1. */
@@ -41,6 +51,8 @@ interface Ports {
   readonly peer: number;
   readonly gossip: number;
   readonly http: number;
+  /** A client, a peer and a gossip port for each worker. Empty without workers. */
+  readonly workers: readonly number[];
 }
 
 /** For tests that never fill a disk: saves writing 64 MiB per node. */
@@ -70,6 +82,12 @@ export class ServerCluster {
   /** The nodes that run this build instead of `options.binary`, and their extra arguments. */
   readonly #upgraded = new Map<number, readonly string[]>();
   readonly #blocked = new Map<number, Set<number>>();
+  /** For each node, the ports that it dials through a proxy of its own (child/routes.cjs). */
+  readonly #routes: Record<number, number>[] = [];
+  readonly #routeProxies: FaultProxy[] = [];
+  readonly #jumpedClocks = new Set<number>();
+  #endRedirect: (() => void) | undefined;
+  #credentials: Credentials | undefined;
   #closed = false;
   #rejectBroken!: (error: Error) => void;
 
@@ -93,6 +111,8 @@ export class ServerCluster {
           peer: await freePort(),
           gossip: await freePort(),
           http: await freePort(),
+          workers:
+            cluster.workers > 1 ? await freePorts(cluster.workers * PORTS_PER_WORKER, { consecutive: true }) : [],
         };
         cluster.#proxies[number] = await FaultProxy.open({ senderOf: dialledBy, onBytes: tap('peer') });
         cluster.#proxies[number].target = `${HOST}:${cluster.#ports[number].peer}`;
@@ -100,12 +120,69 @@ export class ServerCluster {
         cluster.#clientProxies[number] = await FaultProxy.open({ onBytes: tap('client') });
         cluster.#clientProxies[number].target = `${HOST}:${cluster.#ports[number].rpc}`;
       }
+      if (options.tls) await cluster.#createCredentials();
+      if (options.tls || cluster.workers > 1) await cluster.#openRoutes();
       await cluster.#startAll();
     } catch (error) {
       await cluster.close();
       throw error;
     }
     return cluster;
+  }
+
+  get workers(): number {
+    return this.#options.workers ?? 1;
+  }
+
+  async #createCredentials(): Promise<void> {
+    const certs = join(this.dir, 'certs');
+    await initCaDirectory(certs);
+    for (const number of this.numbers) await writeNodeDirectory(certs, `n${number}`);
+    const [ca, token] = await Promise.all(['ca.crt', 'root.token'].map((name) => readFile(join(certs, name), 'utf8')));
+    this.#credentials = { tls: { ca }, token: token.trim() };
+  }
+
+  #workerPorts(number: number, kind: 'rpc' | 'peer' | 'gossip'): number[] {
+    return this.#ports[number]!.workers.filter((_, at) => ['rpc', 'peer', 'gossip'][at % PORTS_PER_WORKER] === kind);
+  }
+
+  /** Makes all connections between two nodes, and those of this process to a node's workers, share one link. */
+  async #openRoutes(): Promise<void> {
+    const portOf = ({ address }: FaultProxy): number => Number(address.split(':')[1]);
+    const proxyOf = async (port: number, link: FaultLink): Promise<number> => {
+      const proxy = await FaultProxy.open({ link });
+      proxy.target = `${HOST}:${port}`;
+      this.#routeProxies.push(proxy);
+      return portOf(proxy);
+    };
+    const clientRoutes: Record<number, number> = {};
+    for (const from of this.numbers) {
+      const routes = (this.#routes[from] = { [portOf(this.#proxies[from]!)]: this.#ports[from]!.peer });
+      for (const to of this.others(from)) {
+        routes[portOf(this.#proxies[to]!)] = await proxyOf(this.#ports[to]!.peer, this.link(from, to));
+        for (const port of this.#workerPorts(to, 'peer')) routes[port] = await proxyOf(port, this.link(from, to));
+      }
+      if (this.#options.clientProxies !== true) continue;
+      for (const port of this.#workerPorts(from, 'rpc'))
+        clientRoutes[port] = await proxyOf(port, this.clientLink(from));
+    }
+    this.#endRedirect = redirect(clientRoutes);
+  }
+
+  /** The variables that give a process the certificate and the links of a node. */
+  envOf(number: number): Record<string, string> {
+    return {
+      ...(this.#credentials && { NORIKV_CERTS_DIR: join(this.dir, 'certs', `n${number}`) }),
+      ...(this.#routes[number] && { NORI_TEST_ROUTES: JSON.stringify(this.#routes[number]) }),
+    };
+  }
+
+  /** The variables with which a command reaches the cluster. */
+  get commandEnv(): Record<string, string> {
+    return {
+      NORIKV_ENDPOINTS: this.numbers.map((number) => this.rpc(number)).join(),
+      ...(this.#credentials && { NORIKV_CERTS_DIR: join(this.dir, 'certs'), NORIKV_TOKEN: this.#credentials.token }),
+    };
   }
 
   async #startAll(): Promise<void> {
@@ -121,7 +198,7 @@ export class ServerCluster {
   }
 
   #arguments(number: number): string[] {
-    const { rpc, peer, gossip, http } = this.#ports[number]!;
+    const { rpc, peer, gossip, http, workers } = this.#ports[number]!;
     const all = this.numbers.map((each) => `${HOST}:${this.#ports[each]!.gossip}`);
     return [
       ...['--node-id', `n${number}`, '--data-dir', join(this.dir, `n${number}`), '--log-format', 'json'],
@@ -129,6 +206,9 @@ export class ServerCluster {
       ...['--peer-addr', `${HOST}:${peer}`, '--peer-advertise', this.#proxies[number]!.address],
       ...['--rpc-advertise', this.rpc(number)],
       ...['--join', all.join(','), '--expect', String(all.length)],
+      ...(this.workers > 1
+        ? ['--workers', `${this.workers}`, '--worker-ports', `${workers[0]}-${workers.at(-1)}`]
+        : []),
       ...(this.#options.args ?? []),
       ...(this.#upgraded.get(number) ?? []),
     ];
@@ -146,11 +226,12 @@ export class ServerCluster {
 
   /** Starts a node's process without waiting until it serves. */
   launch(number: number): ServerProcess {
+    if (this.#closed) throw new Error('The cluster is closed');
     const { clockRates = [], bug } = this.#options;
     const rate = clockRates[number - 1];
     const node = new ServerProcess({
       args: this.#arguments(number),
-      env: this.env,
+      env: { ...this.envOf(number), ...this.env },
       binary: this.#upgraded.has(number) ? undefined : this.#options.binary,
       ...(rate === undefined ? {} : { clock: { rate } }),
       ...(bug === undefined ? {} : { bug }),
@@ -159,11 +240,15 @@ export class ServerCluster {
     this.starts[number] = (this.starts[number] ?? 0) + 1;
     const blocked = this.#blocked.get(number);
     if (blocked !== undefined) void node.inject({ block: [...blocked] });
-    void node.exited.then((exit) => {
-      if (this.#nodes.get(number) === node) this.#nodes.delete(number);
+    const exited = (who: string, details: string): void => {
       // A node with an injected bug may detect it and exit.
       if (this.#closed || this.#expectedExits.has(node) || bug !== undefined) return;
-      this.#rejectBroken(new Error(`Node ${number} exited unexpectedly: ${textOf(exit)}`));
+      this.#rejectBroken(new Error(`${who} exited unexpectedly: ${details}`));
+    };
+    node.onWorkerExit = () => exited(`A worker of node ${number}`, node.log);
+    void node.exited.then((exit) => {
+      if (this.#nodes.get(number) === node) this.#nodes.delete(number);
+      exited(`Node ${number}`, textOf(exit));
     });
     return node;
   }
@@ -215,7 +300,17 @@ export class ServerCluster {
   }
 
   inject(number: number, command: FaultCommand): Promise<boolean> {
+    if (command.clock?.jumpMs) this.#jumpedClocks.add(number);
     return this.#nodes.get(number)?.inject(command) ?? Promise.resolve(false);
+  }
+
+  /** The cluster's time ignores one wrong clock, but may follow several. */
+  get mayTimeHaveJumped(): boolean {
+    return this.#jumpedClocks.size > 1;
+  }
+
+  async resetClocks(): Promise<void> {
+    await Promise.all(this.numbers.map((number) => this.inject(number, { clock: { rate: 1, offsetMs: 0 } })));
   }
 
   /** The link that carries peer traffic from `from` to `to`. */
@@ -241,8 +336,10 @@ export class ServerCluster {
       ] as const) {
         const ports = this.#blocked.get(from) ?? new Set<number>();
         this.#blocked.set(from, ports);
-        if (isCut) ports.add(this.#ports[to]!.gossip);
-        else ports.delete(this.#ports[to]!.gossip);
+        for (const port of [this.#ports[to]!.gossip, ...this.#workerPorts(to, 'gossip')]) {
+          if (isCut) ports.add(port);
+          else ports.delete(port);
+        }
       }
     }
     await Promise.all(this.numbers.map((each) => this.inject(each, { block: [...(this.#blocked.get(each) ?? [])] })));
@@ -290,18 +387,28 @@ export class ServerCluster {
   }
 
   http(number: number): string {
-    return `http://${HOST}:${this.#ports[number]!.http}`;
+    return `${this.#options.tls ? 'https' : 'http'}://${HOST}:${this.#ports[number]!.http}`;
+  }
+
+  /** Sends a request to a node's HTTP port, with the cluster's credentials. */
+  fetch(number: number, path: string, options: FetchOptions = {}): Promise<Response> {
+    const url = this.http(number) + path;
+    return this.#credentials === undefined ? fetch(url, options) : httpsFetch(url, options, this.#credentials);
   }
 
   /** Connects a client that is closed with the cluster. */
   async client(options: Partial<NoriClientOptions> = {}): Promise<NoriClient> {
-    const client = await NoriClient.connect({ endpoints: this.numbers.map((number) => this.rpc(number)), ...options });
+    const client = await NoriClient.connect({
+      endpoints: this.numbers.map((number) => this.rpc(number)),
+      ...this.#credentials,
+      ...options,
+    });
     this.#clients.push(client);
     return client;
   }
 
   async view(number: number): Promise<View> {
-    return (await (await fetch(`${this.http(number)}/meta/cluster`)).json()) as View;
+    return (await (await this.fetch(number, '/meta/cluster')).json()) as View;
   }
 
   /** The replicas in a node's view, each as `shard@node`. */
@@ -317,7 +424,7 @@ export class ServerCluster {
 
   /** The value of a series, named with its labels as in `/metrics`. */
   async metric(number: number, series: string): Promise<number> {
-    const text = await (await fetch(`${this.http(number)}/metrics`)).text();
+    const text = await (await this.fetch(number, '/metrics')).text();
     const line = text.split('\n').find((each) => each.startsWith(`${series} `));
     if (line === undefined) throw new Error(`n${number} has no metric ${series}`);
     return Number(line.slice(series.length));
@@ -334,7 +441,8 @@ export class ServerCluster {
     this.#closed = true;
     await Promise.all(this.#clients.map((client) => client.close()));
     await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
-    await Promise.all([...this.#proxies, ...this.#clientProxies].map((proxy) => proxy?.close()));
+    this.#endRedirect?.();
+    await Promise.all([...this.#proxies, ...this.#clientProxies, ...this.#routeProxies].map((proxy) => proxy?.close()));
     await rm(this.dir, { recursive: true, force: true });
   }
 }

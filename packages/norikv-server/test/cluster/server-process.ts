@@ -11,8 +11,8 @@ export interface FaultCommand {
   readonly disk?: 'fine' | 'stalled' | 'slow' | 'full' | 'failing';
   /** The extra duration of each sync on a slow disk. */
   readonly slowMs?: number;
-  /** Sets the rate of the node's clocks, and makes its wall clock jump. */
-  readonly clock?: { readonly rate?: number; readonly jumpMs?: number };
+  /** Sets the rate of the node's clocks, and makes its wall clock jump, or sets its offset from the real one. */
+  readonly clock?: { readonly rate?: number; readonly jumpMs?: number; readonly offsetMs?: number };
   /** Gossip ports that it cannot reach. */
   readonly block?: readonly number[];
 }
@@ -27,7 +27,19 @@ export interface ServerProcessOptions {
   readonly bug?: string;
 }
 
+const signalWorker = (pid: number, signal: NodeJS.Signals): void => {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if (error.code !== 'ESRCH') throw error;
+  }
+};
+
 export class ServerProcess extends NodeProcess {
+  /** The process IDs of the running workers. */
+  readonly workers = new Set<number>();
+  /** Called when a worker exits that {@link ServerProcess.killWorker} has not killed. */
+  onWorkerExit: () => void = () => {};
   readonly #waiting = new Map<number, (done: boolean) => void>();
   #lastId = 0;
 
@@ -43,10 +55,26 @@ export class ServerProcess extends NodeProcess {
       ipc: true,
       logLengthMax: LOG_KEPT,
     });
-    this.child.on('message', ({ id }: { id: number }) => this.#waiting.get(id)?.(true));
+    this.child.on('message', ({ id, workerStarted, workerExited }: Record<string, number>) => {
+      if (workerStarted !== undefined) this.workers.add(workerStarted);
+      if (this.workers.delete(workerExited)) this.onWorkerExit();
+      this.#waiting.get(id)?.(true);
+    });
     this.child.once('close', () => {
+      this.workers.clear();
       for (const settle of [...this.#waiting.values()]) settle(false);
     });
+  }
+
+  /** Kills, pauses and resumes reach the workers too, as faults of the machine do. */
+  override signal(signal: NodeJS.Signals): void {
+    super.signal(signal);
+    if (['SIGKILL', 'SIGSTOP', 'SIGCONT'].includes(signal)) for (const pid of this.workers) signalWorker(pid, signal);
+  }
+
+  /** The supervisor restarts it. */
+  killWorker(pid: number): void {
+    if (this.workers.delete(pid)) signalWorker(pid, 'SIGKILL');
   }
 
   /** Resolves with whether the node confirmed the command in time. A paused node applies it when it resumes. */

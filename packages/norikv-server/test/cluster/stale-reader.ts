@@ -40,9 +40,9 @@ export class StaleReader {
     let response: Response;
     let value: string;
     try {
-      const path = `${this.#cluster.http(number)}/kv/${encodeURIComponent(key)}?consistency=stale_ok`;
+      const path = `/kv/${encodeURIComponent(key)}?consistency=stale_ok`;
       const bound = maxStalenessMs === 0 ? '' : `&max_staleness_ms=${maxStalenessMs}`;
-      response = await fetch(`${path}${bound}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+      response = await this.#cluster.fetch(number, `${path}${bound}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
       value = await response.text();
     } catch {
       return undefined;
@@ -60,6 +60,8 @@ export class StaleReader {
         );
       }
     }
+    // Any worker may have received the request, and one without a replica forwards it to the leader.
+    if (this.#cluster.workers > 1) return value;
     const at = `${number}/${key}`;
     const before = this.#seen.get(at);
     if (before !== undefined && before.start === start && (before.term - term || before.index - index) > 0) {

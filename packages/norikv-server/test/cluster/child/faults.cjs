@@ -1,14 +1,17 @@
 // Preloaded into a node and its worker threads (node --require) to inject disk, clock and gossip faults. The parent
-// sends commands over IPC: {id, disk}, {id, slowMs}, {id, clock: {rate, jumpMs}} and {id, block: ports}.
+// sends commands over IPC: {id, disk}, {id, slowMs}, {id, clock: {rate, jumpMs}} and {id, block: ports}. A
+// supervisor passes them on to its workers, and reports {workerStarted: pid} and {workerExited: pid}.
 //
 // Disk modes: "fine"; "stalled": writes and syncs wait until the mode changes; "slow": each sync takes slowMs longer;
 // "full": writes fail with ENOSPC; "failing": the next sync fails with EIO. A write to a file opened with O_DSYNC
 // counts as a sync.
 'use strict';
+const childProcess = require('node:child_process');
 const dgram = require('node:dgram');
 const fs = require('node:fs');
 const net = require('node:net');
 const { performance } = require('node:perf_hooks');
+const { createInterface } = require('node:readline');
 const { getEnvironmentData, isMainThread, setEnvironmentData } = require('node:worker_threads');
 
 const MODES = ['fine', 'stalled', 'slow', 'full', 'failing'];
@@ -108,9 +111,10 @@ let origin = { wall: realNow(), monotonic: realMonotonic(), shownWall: realNow()
 const shownWall = () => Math.floor(origin.shownWall + (realNow() - origin.wall) * rate);
 const shownMonotonic = () => origin.shownMonotonic + (realMonotonic() - origin.monotonic) * rate;
 
-const setClock = ({ rate: newRate = rate, jumpMs = 0 }) => {
+const setClock = ({ rate: newRate = rate, jumpMs = 0, offsetMs }) => {
   const [wall, monotonic] = [realNow(), realMonotonic()];
-  origin = { wall, monotonic, shownWall: shownWall() + jumpMs, shownMonotonic: shownMonotonic() };
+  const shown = offsetMs === undefined ? shownWall() + jumpMs : wall + offsetMs;
+  origin = { wall, monotonic, shownWall: shown, shownMonotonic: shownMonotonic() };
   rate = newRate;
 };
 
@@ -145,17 +149,52 @@ net.Socket.prototype.connect = function connect(...given) {
   return this;
 };
 
+if (process.env.NORI_TEST_ROUTES !== undefined)
+  require('./routes.cjs').redirect(JSON.parse(process.env.NORI_TEST_ROUTES));
+
 // --- commands
 
-if (isMainThread && process.send !== undefined) {
+/** A worker's IPC channel belongs to its supervisor, so it gets its commands through a pipe, one per line. */
+const COMMANDS_FD = process.env.NORI_TEST_COMMANDS_FD;
+const workerPipes = new Set();
+
+const execute = (command) => {
+  const { disk: mode, slowMs, clock, block } = command;
+  if (slowMs !== undefined) Atomics.store(disk, 1, slowMs);
+  if (mode !== undefined) Atomics.store(disk, 0, MODES.indexOf(mode));
+  if (clock !== undefined) setClock(clock);
+  if (block !== undefined) blocked = new Set(block);
+  for (const pipe of workerPipes) pipe.write(`${JSON.stringify(command)}\n`);
+};
+
+const realSpawn = childProcess.spawn;
+/** A worker starts with the faults that its node has. */
+const spawn = (command, args, options) => {
+  if (!options?.stdio?.includes('ipc')) return realSpawn(command, args, options);
+  const clock = JSON.stringify({ rate, offsetMs: shownWall() - realNow() });
+  const env = { ...options.env, NORI_TEST_CLOCK: clock, NORI_TEST_COMMANDS_FD: options.stdio.length };
+  const worker = realSpawn(command, args, { ...options, env, stdio: [...options.stdio, 'pipe'] });
+  const pipe = worker.stdio.at(-1).on('error', () => {});
+  pipe.write(`${JSON.stringify({ disk: modeOf(), slowMs: Atomics.load(disk, 1), block: [...blocked] })}\n`);
+  workerPipes.add(pipe);
+  process.send({ workerStarted: worker.pid }, () => {});
+  return worker.once('exit', () => {
+    workerPipes.delete(pipe);
+    process.send({ workerExited: worker.pid }, () => {});
+  });
+};
+
+if (isMainThread && COMMANDS_FD !== undefined) {
+  createInterface({ input: new net.Socket({ fd: Number(COMMANDS_FD) }).unref() })
+    .on('line', (line) => execute(JSON.parse(line)))
+    .on('error', () => {});
+} else if (isMainThread && process.send !== undefined) {
+  childProcess.spawn = spawn;
   // Exit with the parent.
   process.on('disconnect', () => process.exit());
-  process.on('message', ({ id, disk: mode, slowMs, clock, block }) => {
-    if (slowMs !== undefined) Atomics.store(disk, 1, slowMs);
-    if (mode !== undefined) Atomics.store(disk, 0, MODES.indexOf(mode));
-    if (clock !== undefined) setClock(clock);
-    if (block !== undefined) blocked = new Set(block);
-    process.send({ id }, () => {});
+  process.on('message', (command) => {
+    execute(command);
+    process.send({ id: command.id }, () => {});
   });
   process.channel.unref();
 }

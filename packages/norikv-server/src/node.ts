@@ -36,6 +36,7 @@ import type { Logger } from './ports/logger.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
 import { serveBackups } from './wiring/backup.js';
 import { ClusterRuntime } from './wiring/cluster.js';
+import { reportFullDisks } from './wiring/full-disks.js';
 import { serveIntegrity } from './wiring/integrity.js';
 import { loadSource } from './wiring/leader-placement.js';
 import { NodeHealth, type StartedParts } from './wiring/node-health.js';
@@ -295,6 +296,7 @@ class NodeLifecycle {
     };
     const load = loadSource(this.#host, this.#registry, this.#monitor, opened);
     await this.#health.join.during(cluster.start(opened.log, load, onViewChange, signal));
+    reportFullDisks(opened, cluster, clock);
     await time.synchronize();
     await this.#serveIntegrity(dataDir, opened, cluster);
     await this.#serveBackups(dataDir, opened, cluster);

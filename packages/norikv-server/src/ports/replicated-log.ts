@@ -89,7 +89,7 @@ export interface StoreStateMachine extends ReplicatedStateMachine {
   activeGroups(): Iterable<GroupId>;
   /** Durably deletes all state of the group. */
   drop(group: GroupId): Promise<void>;
-  /** {@link ReplicatedLog.refusal} has been set or cleared. */
+  /** {@link ReplicatedLog.refusal} or {@link ReplicatedLog.isBlocked} may have changed. */
   onRefusalChanged(): void;
   /** The log may accept writes that it had held back, or this node's last proposal in flight has completed. */
   onCapacity(): void;
@@ -192,8 +192,10 @@ export interface ReplicatedLog {
    * @throws NodeError
    */
   retire(group: GroupId): Promise<void>;
-  /** Why writes are refused at the moment; undefined when they are not. */
+  /** Set while the disk is full. The log still takes proposals, which use up its reserve. */
   readonly refusal: NodeError | undefined;
+  /** The disk is full and there is no reserve, so the entries in flight wait for space. */
+  readonly isBlocked: boolean;
   /** Frees the ballast file, because the tables on the same disk have run out of space. */
   releaseBallast(): void;
   /** Resolves with an error after which it is unsafe to continue, such as a failed fsync. Never rejects. */

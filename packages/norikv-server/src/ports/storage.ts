@@ -144,6 +144,8 @@ export interface Storage {
   readonly refusal: string | undefined;
   /** Writes are stalled because compaction cannot read a damaged table. Installs, drops and flushes still work. */
   readonly isStalledByDamage: boolean;
+  /** Writes are stalled because tables cannot be written, but the memtables may still grow a little. */
+  readonly mayOverfill: boolean;
   /** Flushes fail for lack of space, although the memtable may still accept writes. */
   readonly isFull: boolean;
   /** @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true */

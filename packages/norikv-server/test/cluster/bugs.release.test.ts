@@ -5,6 +5,10 @@ import { violationOf } from './checker.js';
 import { Load } from './load.js';
 import { type Fault, nodePartitioned, responsesLost, runNemesis } from './nemesis.js';
 import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { FencedLock } from './workload/fenced-lock.js';
+import { runRound } from './workload/round.js';
+import { Transfers } from './workload/transfers.js';
+import { WatchedKeys } from './workload/watched-keys.js';
 
 /** The rounds within which a bug must be found. The first one nearly always finds it. */
 const ROUNDS_MAX = 8;
@@ -52,4 +56,31 @@ test.each([
     return;
   }
   expect.fail(`Not found in ${ROUNDS_MAX} rounds of ${ROUND_MS} ms from NORI_SEED=${seed} on.\n${one.logs()}`);
+});
+
+const noFaults = async (isNeeded: () => boolean): Promise<void> => {
+  while (isNeeded()) await sleep(100);
+};
+
+test.each([
+  { bug: 'commits discarded', Kind: Transfers, message: /^Transfers: / },
+  { bug: 'expiries unreported', Kind: WatchedKeys, message: /^Watch: .*expire/ },
+  { bug: 'checks mistaken', Kind: FencedLock, message: /^Lock: the replaced holder/ },
+])('the workload detects the bug "$bug"', { timeout: 300_000 }, async ({ bug, Kind, message }) => {
+  cluster = await ServerCluster.start({ nodes: 1, bug, args: NO_BALLAST });
+  const part = new Kind(cluster, new Rng(seedFromEnv()), bug);
+  if (part instanceof WatchedKeys) {
+    part.quota.expire = 50;
+    part.catchUpMs = 4000;
+  }
+  const round = runRound({ cluster, parts: [part], nemesis: noFaults, phaseMs: 120_000, log: () => {} });
+  await expect(round).rejects.toThrow(message);
+});
+
+test('a round fails if the cluster makes no progress', { timeout: 300_000 }, async () => {
+  cluster = await ServerCluster.start({ nodes: 1, args: NO_BALLAST });
+  await cluster.inject(1, { disk: 'stalled' });
+  const parts = [Transfers, FencedLock].map((Kind) => new Kind(cluster, new Rng(1), 'stalled'));
+  const round = runRound({ cluster, parts, nemesis: noFaults, phaseMs: 4000, log: () => {} });
+  await expect(round).rejects.toThrow(/Below quota: .*transfers.*holders/);
 });

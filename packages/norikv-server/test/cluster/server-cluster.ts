@@ -20,6 +20,8 @@ export interface ServerClusterOptions {
   readonly workers?: number;
   /** Secures all ports with TLS, and requires a token. */
   readonly tls?: boolean;
+  /** The data directory of each node, by position. Default: below {@link ServerCluster.dir}. */
+  readonly dataDirs?: readonly string[];
   /** Extra arguments for all nodes. */
   readonly args?: readonly string[];
   /** The rate of each node's clocks, by position. Default: 1. */
@@ -199,9 +201,10 @@ export class ServerCluster {
 
   #arguments(number: number): string[] {
     const { rpc, peer, gossip, http, workers } = this.#ports[number]!;
+    const dataDir = this.#options.dataDirs?.[number - 1] ?? join(this.dir, `n${number}`);
     const all = this.numbers.map((each) => `${HOST}:${this.#ports[each]!.gossip}`);
     return [
-      ...['--node-id', `n${number}`, '--data-dir', join(this.dir, `n${number}`), '--log-format', 'json'],
+      ...['--node-id', `n${number}`, '--data-dir', dataDir, '--log-format', 'json'],
       ...['--rpc-addr', `${HOST}:${rpc}`, '--http-addr', `${HOST}:${http}`, '--gossip-addr', `${HOST}:${gossip}`],
       ...['--peer-addr', `${HOST}:${peer}`, '--peer-advertise', this.#proxies[number]!.address],
       ...['--rpc-advertise', this.rpc(number)],

@@ -3,13 +3,15 @@ import type { WalStorage } from 'nori-raft/wal-storage';
 import type { Ballast } from '../storage/ballast.js';
 
 /** The share of the ballast's space that the log may use. The rest is for closing files and for the tables. */
-const RESERVE_SHARE = 1 / 2;
+const RESERVE_SHARE = 3 / 4;
 
 /**
  * The Raft log on disk, with a {@link Ballast} to survive a full disk.
  *
- * When a write finds no space, the ballast is released and the writes in flight use its space. New writes are refused
- * until the ballast has been restored. Without a ballast, the writes in flight wait for space.
+ * When a write finds no space, the ballast is released and its space becomes the log's *reserve*. The store refuses new
+ * writes until the ballast has been restored. Raft keeps running on the reserve, because reads need leaders, elections
+ * and a few small entries. So this class sets no `RaftStorage.refusal`, which would silence the node. Without a
+ * reserve, the writes in flight wait for space.
  */
 export class BallastedStorage implements RaftStorage {
   readonly #wal: WalStorage;
@@ -17,22 +19,30 @@ export class BallastedStorage implements RaftStorage {
   /** Set while the last write failed for lack of space. */
   #failed: RaftError | undefined;
   #refusal: RaftError | undefined;
+  #isBlocked = false;
   #writtenSince = 0;
-  /** Called when {@link BallastedStorage.refusal} is set or cleared. */
+  /** Called when {@link BallastedStorage.shortage} or {@link BallastedStorage.isBlocked} changes. */
   onRefusal: () => void = () => {};
 
   constructor(wal: WalStorage, ballast: Ballast) {
     this.#wal = wal;
     this.#ballast = ballast;
     ballast.onRestored = () => this.#updateRefusal();
+    this.#updateRefusal();
   }
 
   get storedGroups() {
     return this.#wal.storedGroups;
   }
 
-  get refusal(): RaftError | undefined {
+  /** Set while the disk is full. */
+  get shortage(): RaftError | undefined {
     return this.#refusal;
+  }
+
+  /** Whether a write waits for space, because there is no reserve or it is used up. */
+  get isBlocked(): boolean {
+    return this.#isBlocked;
   }
 
   log(groupId: number) {
@@ -47,23 +57,39 @@ export class BallastedStorage implements RaftStorage {
 
   async #retryAfterFull(error: unknown, writes: readonly GroupWrite[]): Promise<void> {
     if (!isFull(error)) throw error;
-    if (!(await this.#onDiskFull(error))) throw error;
+    await this.#onDiskFull(error);
     return this.#writeIntoReserve(writes);
   }
 
   async #writeIntoReserve(writes: readonly GroupWrite[]): Promise<void> {
     const bytes = bytesOf(writes);
-    if (this.#ballast.isReleased && this.#writtenSince + bytes > this.#ballast.bytes * RESERVE_SHARE)
-      throw this.#refusal ?? full();
     try {
-      await this.#wal.write(writes);
+      if (this.#ballast.isReleased && this.#writtenSince + bytes > this.#ballast.bytes * RESERVE_SHARE) throw full();
+      await this.#releasingMore(() => this.#wal.write(writes));
     } catch (error) {
-      if (isFull(error)) this.#failed = error;
+      if (isFull(error)) this.#noteWrite(error);
       throw error;
     }
     this.#writtenSince += bytes;
-    this.#failed = undefined;
+    this.#noteWrite(undefined);
+  }
+
+  async #releasingMore(write: () => Promise<void>): Promise<void> {
+    for (;;) {
+      try {
+        return await write();
+      } catch (error) {
+        if (!isFull(error) || !((await this.#ballast.release()) || (await this.#ballast.releaseMore()))) throw error;
+      }
+    }
+  }
+
+  #noteWrite(failure: RaftError | undefined): void {
+    const wasBlocked = this.#isBlocked;
+    this.#failed = failure;
+    this.#isBlocked = failure !== undefined;
     this.#updateRefusal();
+    if (this.#isBlocked !== wasBlocked) this.onRefusal();
   }
 
   /** Called when the tables have run out of space. Resolves with whether there was a ballast to release. */
@@ -91,9 +117,9 @@ export class BallastedStorage implements RaftStorage {
     try {
       await this.#wal.createGroup(group);
     } catch (error) {
-      if (!isFull(error) || !(await this.#ballast.release())) throw error;
-      this.#updateRefusal();
-      await this.#wal.createGroup(group);
+      if (!isFull(error)) throw error;
+      await this.releaseBallast();
+      await this.#releasingMore(() => this.#wal.createGroup(group));
     }
   }
 

@@ -48,8 +48,8 @@ const SAMPLE_INTERVAL_MS = 500;
 const DISK_STALLED_MS = 3_000;
 const PACING_FLOOR_PERCENT = 25;
 
-/** Why a node must not lead: its clock is skewed, or its storage cannot write. */
-type IneligibilityReason = 'clock' | 'storage';
+/** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
+type IneligibilityReason = 'clock' | 'storage' | 'space';
 
 export interface RaftLogDependencies {
   readonly nodeId: string;
@@ -157,6 +157,7 @@ export class RaftLog implements ReplicatedLog {
   async start(store: StoreStateMachine): Promise<ReplayReport> {
     this.#store = store;
     this.#deps.storage.onRefusal = () => this.#refusalChanged();
+    this.#refusalChanged();
     const { nodeId, clock, storage, transport, random, keepLogMs = 0, snapshotBytesPerSecond } = this.#deps;
     // Finish deletions that a crash interrupted. Peers can request a new replica as soon as the transport starts.
     const active = new Set(store.activeGroups());
@@ -453,9 +454,21 @@ export class RaftLog implements ReplicatedLog {
     return this.#refusal;
   }
 
+  get isBlocked(): boolean {
+    return this.#deps.storage.isBlocked;
+  }
+
+  /** The nodes of a group's voters, apart from this one. */
+  otherVoters(group: GroupId): string[] {
+    const replica = this.#multi.group(group);
+    const peers = this.#deps.placement.replicaOf(group)?.peers;
+    return replica?.config.voters.flatMap((id) => (id !== replica.replicaId && peers?.get(id)) || []) ?? [];
+  }
+
   #refusalChanged(): void {
-    const { refusal } = this.#deps.storage;
-    this.#refusal = refusal === undefined ? undefined : noSpace(refusal);
+    const { shortage } = this.#deps.storage;
+    this.#refusal = shortage === undefined ? undefined : noSpace(shortage);
+    this.setLeaderEligible(shortage === undefined, 'space');
     this.#store.onRefusalChanged();
   }
 

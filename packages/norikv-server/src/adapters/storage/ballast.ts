@@ -6,6 +6,12 @@ const RETRY_MS = 1_000;
 const FREE_SHARE = 1 / 16;
 /** The file is recreated once the free space is this multiple of its size. */
 const RESTORE_FACTOR = 1.5;
+/** The share of a released file's space that the remnant holds back. */
+const REMNANT_SHARE = 1 / 8;
+/** A smaller remnant would free no block. */
+const REMNANT_BYTES_MIN = 4096;
+/** Follows the ballast's name, and precedes its size. */
+const REMNANT_INFIX = '.released-';
 const CHUNK_BYTES = 1024 * 1024;
 
 export interface BallastOptions {
@@ -20,6 +26,9 @@ export interface BallastOptions {
  * A file that reserves disk space. It is deleted when a write finds the disk full, so that the writes in flight can
  * complete and files can be closed. The node refuses new writes until there is space to recreate it, with a margin.
  *
+ * Flushes, other workers and other programs compete for the released space. So a second file, the *remnant*, takes a
+ * part of it back, and shrinks only for the log. It also tells a restarted node that the ballast is released.
+ *
  *     absent → present ⇄ released      absent: the node has just started, or there was never enough space
  */
 export class Ballast {
@@ -27,8 +36,9 @@ export class Ballast {
   #state: 'absent' | 'present' | 'released' = 'absent';
   /** The size of the file, also while it is released. */
   #bytes = 0;
+  #remnantBytes = 0;
   #timer: TimerHandle | undefined;
-  #work: Promise<void> = Promise.resolve();
+  #work: Promise<unknown> = Promise.resolve();
   #closed = false;
   /** Called when a released file has been recreated. */
   onRestored: () => void = () => {};
@@ -51,7 +61,29 @@ export class Ballast {
       if (found !== undefined) await fs.unlink(path);
       ballast.#schedule();
     }
+    await ballast.#adoptRemnant();
     return ballast;
+  }
+
+  /** Stays released if the disk is still full. Otherwise each restart would give the reserve to new writes. */
+  async #adoptRemnant(): Promise<void> {
+    const { fs, path } = this.#options;
+    const prefix = path + REMNANT_INFIX;
+    const paths = (await fs.readdir(dirOf(path))).map((name) => `${dirOf(path)}/${name}`);
+    for (const remnant of paths.filter((each) => each.startsWith(prefix))) {
+      const bytes = Number(remnant.slice(prefix.length));
+      const remnantBytes = (await fs.stat(remnant))?.sizeBytes ?? 0;
+      const free = remnantBytes + (await fs.freeBytes(dirOf(path)).catch(() => 0));
+      if (this.#state === 'absent' && bytes <= this.#options.bytes && free < bytes * RESTORE_FACTOR) {
+        this.#state = 'released';
+        this.#bytes = bytes;
+        this.#remnantBytes = remnantBytes;
+      } else await fs.unlink(remnant);
+    }
+  }
+
+  get #remnantPath(): string {
+    return this.#options.path + REMNANT_INFIX + this.#bytes;
   }
 
   /** The size of the file, also while it is released. */
@@ -68,15 +100,45 @@ export class Ballast {
     if (this.#state !== 'present') return false;
     this.#state = 'released';
     const { fs, path } = this.#options;
-    await (this.#work = fs.unlink(path).catch(() => {}));
+    await this.#inTurn(async () => {
+      await fs.unlink(path).catch(() => {});
+      await this.#resizeRemnant(this.#bytes * REMNANT_SHARE);
+    });
     this.#schedule();
     return true;
+  }
+
+  /** Halves the remnant. Resolves with whether that has freed any space. */
+  releaseMore(): Promise<boolean> {
+    return this.#inTurn(async () => {
+      if (this.#remnantBytes === 0) return false;
+      await this.#resizeRemnant(this.#remnantBytes / 2);
+      return true;
+    });
+  }
+
+  /** Replaces the file, because a full copy-on-write file system may refuse to truncate it. */
+  async #resizeRemnant(wantedBytes: number): Promise<void> {
+    const bytes = wantedBytes < REMNANT_BYTES_MIN ? 0 : Math.floor(wantedBytes);
+    // Whatever fits is of use.
+    await this.#writeFile(this.#remnantPath, bytes).catch(() => {});
+    const found = await this.#options.fs.stat(this.#remnantPath).catch(() => undefined);
+    this.#remnantBytes = Math.min(bytes, found?.sizeBytes ?? 0);
+  }
+
+  /** Runs one change of the files at a time. `work` must not reject. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#work.then(work);
+    this.#work = done;
+    return done;
   }
 
   #schedule(): void {
     if (this.#closed || this.#options.bytes === 0) return;
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void (this.#work = this.#create()), { unref: true });
+    this.#timer = this.#options.clock.setTimer(RETRY_MS, () => void this.#inTurn(() => this.#create()), {
+      unref: true,
+    });
   }
 
   async #create(): Promise<void> {
@@ -85,6 +147,8 @@ export class Ballast {
       if (await this.#write()) {
         if (this.#closed) return;
         const wasReleased = this.isReleased;
+        if (wasReleased) await fs.unlink(this.#remnantPath).catch(() => {});
+        this.#remnantBytes = 0;
         this.#state = 'present';
         if (wasReleased) this.onRestored();
         return;
@@ -101,7 +165,21 @@ export class Ballast {
     const { fs, path } = this.#options;
     const free = await fs.freeBytes(dirOf(path));
     const bytes = this.isReleased ? this.#bytes : fitting(this.#options.bytes, free);
-    if (bytes === 0 || free < bytes * RESTORE_FACTOR) return false;
+    if (bytes === 0 || free + this.#remnantBytes < bytes * RESTORE_FACTOR) {
+      // A failed flush or compaction returns the space that it took.
+      const wantedBytes = bytes * REMNANT_SHARE;
+      const hasShrunk = this.isReleased && this.#remnantBytes + REMNANT_BYTES_MIN <= wantedBytes;
+      if (hasShrunk && free >= 2 * wantedBytes) await this.#resizeRemnant(wantedBytes);
+      return false;
+    }
+    await this.#writeFile(path, bytes);
+    if (this.#closed) throw new Error('closed');
+    this.#bytes = bytes;
+    return true;
+  }
+
+  async #writeFile(path: string, bytes: number): Promise<void> {
+    const { fs } = this.#options;
     if ((await fs.stat(path)) !== undefined) await fs.unlink(path);
     const file = await fs.open(path, 'create');
     try {
@@ -113,9 +191,6 @@ export class Ballast {
       await file.close();
     }
     await fs.syncDir(dirOf(path));
-    if (this.#closed) throw new Error('closed');
-    this.#bytes = bytes;
-    return true;
   }
 
   /** Stops the background work. The file stays. */

@@ -33,6 +33,8 @@ import {
   readFailure,
 } from './stored-entry.js';
 
+/** Beyond the two sealed memtables of a stall: room for the entries in flight, and for prepared transactions. */
+const OVERFILL_BYTES_MAX = 64 * 1024 * 1024;
 /** About what a memtable needs for an entry besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 48;
 const SCRATCH_KEEP_BYTES_MAX = 4 * 1024 * 1024;
@@ -307,6 +309,12 @@ export class LsmStorage implements Storage {
   /** Stalls for a flush or an ingestion end by themselves, whatever compaction has met. */
   get isStalledByDamage(): boolean {
     return this.#lsm.stalled && isDamage(this.#lsm.backgroundError) && this.#lsm.stats().stalled === 'l0';
+  }
+
+  get mayOverfill(): boolean {
+    if (this.refusal === undefined) return false;
+    const { stalled, memtableBytes, sealedBytes } = this.#lsm.stats();
+    return stalled !== 'ingest' && memtableBytes + sealedBytes < 2 * this.#options.memtableBytes + OVERFILL_BYTES_MAX;
   }
 
   get isFull(): boolean {

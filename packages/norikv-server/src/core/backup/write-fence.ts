@@ -23,7 +23,8 @@ export interface FencedStore {
  * - The node exchanges no Raft messages with the lost members, so one that returns gives it no quorum.
  * - The reconcilers neither move nor delete replicas.
  *
- * Survivors still replicate among themselves, so the groups that have a quorum keep serving reads.
+ * Survivors still replicate among themselves, so the groups that have a quorum keep serving reads. For those reads
+ * they still commit time entries and resolves, which change nothing that a restore would not derive by itself.
  *
  * The fence is stored before it takes effect, and loaded before the node opens its log. Only `set(undefined)` lifts it.
  */

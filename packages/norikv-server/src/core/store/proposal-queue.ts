@@ -8,9 +8,10 @@ import type { WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { EntryPacker } from './entry-packer.js';
+import type { FullDisks } from './full-disks.js';
 import type { GroupClocks } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
-import { failRequest, isTimeRequest, type TimeRequest, type Upkeep } from './respond.js';
+import { failRequest, isTimeRequest, type TimeRequest, type Upkeep, unblocksReads } from './respond.js';
 import { NO_SINK, txnOf } from './txn-write.js';
 import type { WriteScreen } from './write-screen.js';
 
@@ -31,6 +32,8 @@ const entryFormatAt = (level: number): EntryFormat => {
 const hasTtl = (request: WriteRequest): boolean =>
   txnOf(request)?.writes.some((write) => write.kind !== 'delete' && write.ttlMs > 0) ??
   request.operations.some(({ ttlMs }) => ttlMs > 0);
+
+const isRefusable = (request: WriteRequest): boolean => !unblocksReads(request);
 
 const timeUnconfirmed = (): NodeError =>
   new NodeError(
@@ -59,7 +62,10 @@ export interface ProposalQueueDependencies {
  * the log accepts proposals, a microtask packs the queued writes of all groups into one batch.
  *
  * A write that this class fails was never proposed, so it is certain not to be applied. Every proposal to a data group
- * passes through here, so {@link ProposalQueue.pause} and {@link ProposalQueue.refuse} hold for all of them.
+ * passes through here, so {@link ProposalQueue.pause} holds for all of them.
+ *
+ * A full disk, failing tables and {@link ProposalQueue.refuse} stop writes but not reads. They therefore let the
+ * requests pass that reads wait for ({@link unblocksReads}).
  */
 export class ProposalQueue {
   readonly #log: ReplicatedLog;
@@ -92,6 +98,8 @@ export class ProposalQueue {
   readonly proposed = { writes: 0, writtenBytes: 0 };
   /** Sees each write before it is queued. */
   observer: { onWrite(group: GroupId, request: WriteRequest): void } | undefined;
+  /** Undefined on a node without peers. */
+  fullDisks: FullDisks | undefined;
 
   constructor({ log, storage, clock, meter, clocks, screen, level }: ProposalQueueDependencies) {
     this.#log = log;
@@ -116,8 +124,16 @@ export class ProposalQueue {
   refuse(error: NodeError | undefined): void {
     this.#refusal = error;
     if (error === undefined) return;
-    for (const request of this.#awaitingLeader.takeWhere(() => true)) failRequest(request, error);
-    this.#failPending(error);
+    for (const request of this.#awaitingLeader.takeWhere(isRefusable)) failRequest(request, error);
+    this.#failPending(error, isRefusable);
+  }
+
+  /** Why a group that this node leads serves only reads. {@link WriteScreen} reports damage. */
+  readOnlyReason(group: GroupId): NodeError | undefined {
+    const refusal = this.#refusal ?? this.#log.refusal ?? this.fullDisks?.refusalOf(group);
+    if (refusal !== undefined) return refusal;
+    const message = this.#storage.isStalledByDamage ? undefined : this.#storage.refusal;
+    return message === undefined ? undefined : new NodeError('RESOURCE_EXHAUSTED', message);
   }
 
   /** Keeps writes queued until the returned function is called, once. Pauses may overlap. */
@@ -155,15 +171,20 @@ export class ProposalQueue {
     this.write(group, request);
   }
 
-  /** Fails the time entries in flight, so that the reads behind them do not wait for disk space. */
-  failTimeRequests(error: NodeError): void {
-    for (const request of this.#timeRequests) request.settled(error);
+  /** Called when the log's disk may have filled up, or has space again. */
+  onSpaceChanged(): void {
+    const { refusal, isBlocked } = this.#log;
+    this.fullDisks?.setFull(refusal !== undefined);
+    if (refusal === undefined) return;
+    this.#failPending(refusal, isRefusable);
+    // The reads behind the time entries in flight must not wait for disk space.
+    if (isBlocked) for (const request of this.#timeRequests) request.settled(refusal);
   }
 
   /** Queues a write for the next batch, or fails it. */
   write(group: GroupId, request: WriteRequest): void {
     this.observer?.onWrite(group, request);
-    const refusal = this.#stopReason ?? this.#refusal;
+    const refusal = this.#stopReason ?? (unblocksReads(request) ? undefined : this.#refusal);
     if (refusal !== undefined) {
       failRequest(request, refusal);
       return;
@@ -229,12 +250,8 @@ export class ProposalQueue {
   #refusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
-    if (this.#log.refusal !== undefined) return this.#log.refusal;
-    const damaged = this.#screen.refusalOf(group, request);
-    if (damaged !== undefined) return damaged;
-    const refusal = this.#storage.refusal;
-    if (refusal !== undefined) return new NodeError('RESOURCE_EXHAUSTED', refusal);
-    return undefined;
+    if (this.#log.isBlocked) return this.#log.refusal;
+    return this.#screen.refusalOf(group, request) ?? (unblocksReads(request) ? undefined : this.readOnlyReason(group));
   }
 
   /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
@@ -262,10 +279,7 @@ export class ProposalQueue {
 
   #proposeBatch(): void {
     if (this.#pauses > 0 || !this.#log.accepting || this.#pending.requests === 0) return;
-    if (this.#storage.stalled) {
-      this.#waitForStorage();
-      return;
-    }
+    if (this.#storage.stalled && !this.#proceedWhileStalled()) return;
     if (!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
     const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
@@ -308,6 +322,13 @@ export class ProposalQueue {
     return true;
   }
 
+  /** Waits for a stall that will end. Returns whether the requests that reads wait for may be proposed now. */
+  #proceedWhileStalled(): boolean {
+    const proceeds = this.#storage.mayOverfill && [...this.#pending.byGroup.values()].flat().every(unblocksReads);
+    if (!proceeds) this.#waitForStorage();
+    return proceeds;
+  }
+
   #waitForStorage(): void {
     if (this.#waitingForStorage) return;
     this.#waitingForStorage = true;
@@ -319,15 +340,17 @@ export class ProposalQueue {
       (error) => {
         this.#waitingForStorage = false;
         const message = this.#storage.refusal ?? asNodeError(error).message;
-        this.#failPending(this.#screen.stallRefusal ?? new NodeError('RESOURCE_EXHAUSTED', message, { cause: error }));
+        const refusal = this.#screen.stallRefusal ?? new NodeError('RESOURCE_EXHAUSTED', message, { cause: error });
+        this.#failPending(refusal, this.#storage.mayOverfill ? isRefusable : undefined);
+        this.wake();
       },
     );
   }
 
-  /** Fails all writes that wait for the log. */
-  #failPending(error: NodeError): void {
-    const waiting = this.#pending.takeWhere(() => true);
-    this.#pendingGauge.set(0);
+  /** Fails the writes that wait for the log, by default all. */
+  #failPending(error: NodeError, fails: (request: WriteRequest) => boolean = () => true): void {
+    const waiting = this.#pending.takeWhere(fails);
+    this.#pendingGauge.set(this.#pending.requests);
     for (const request of waiting) failRequest(request, error);
     this.#checkDrained();
   }

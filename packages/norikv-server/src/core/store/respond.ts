@@ -25,6 +25,10 @@ export interface TimeRequest extends WriteRequest, Upkeep {
 export const isTimeRequest = (request: WriteRequest): request is TimeRequest =>
   request.operations.length === 0 && !(request instanceof TxnWriteRequest);
 
+/** Whether reads may wait for a request: it only advances the time, or it unlocks the keys of a prepared part. */
+export const unblocksReads = (request: WriteRequest): boolean =>
+  isTimeRequest(request) && request.sweep === undefined && (request.step === undefined || request.part !== undefined);
+
 /** Fails every operation of a request with the same error. */
 export const failRequest = (request: WriteRequest, error: NodeError): void => {
   if (request instanceof TxnWriteRequest) request.fail(error);

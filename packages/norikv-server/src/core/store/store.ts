@@ -37,6 +37,7 @@ import { type DecodedEntry, decodeEntry } from './decoded-entry.js';
 import { DurabilityTracker } from './durability-tracker.js';
 import { requestBytes } from './entry-packer.js';
 import { ExpiryReclaimer } from './expiry-reclaimer.js';
+import type { FullDisks } from './full-disks.js';
 import { GroupClocks } from './group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
 import { KeyWaits } from './key-waits.js';
@@ -139,6 +140,8 @@ export class Store implements StoreStateMachine {
   readonly #aheadGauge: Gauge;
   /** The warning about a clock that is behind has been logged. */
   #isClockBehind = false;
+  /** The reason for refusing writes that was last logged. */
+  #loggedRefusal: string | undefined;
   #storage!: Storage;
   #writes!: ProposalQueue;
   #overtaken!: OvertakenWrites;
@@ -281,7 +284,7 @@ export class Store implements StoreStateMachine {
     return this.#log;
   }
 
-  get writes(): Pick<ProposalQueue, 'write' | 'pause' | 'commitTime'> {
+  get writes(): Pick<ProposalQueue, 'write' | 'pause' | 'commitTime' | 'readOnlyReason'> {
     return this.#writes;
   }
 
@@ -309,12 +312,22 @@ export class Store implements StoreStateMachine {
 
   /**
    * Fails the queued writes and all later ones with `error`, which must state that the write was not applied. Entries
-   * that were already proposed still complete. Undefined accepts writes again.
+   * that were already proposed still complete, and so do those that reads wait for. Undefined accepts writes again.
    */
   refuseWrites(error: NodeError | undefined): void {
-    const isChanged = error?.message !== this.#writes.refusal?.message;
     this.#writes.refuse(error);
-    if (isChanged) this.onRefusalChanged();
+    this.onRefusalChanged();
+  }
+
+  /** Whether {@link Store.refuseWrites} is in force. */
+  get isFenced(): boolean {
+    return this.#writes.refusal !== undefined;
+  }
+
+  /** Reports this node's full disk through `disks`, and heeds those of the others, until the store closes. */
+  useFullDisks(disks: FullDisks): void {
+    this.#writes.fullDisks = disks;
+    this.#writes.onSpaceChanged();
   }
 
   /** Whether this node has applied state of the group. */
@@ -459,10 +472,11 @@ export class Store implements StoreStateMachine {
 
   /**
    * A stall behind a corrupt table ends only with a repair, which needs a started node and sources that are up to date.
-   * Applying therefore ignores it, and the node proposes nothing meanwhile.
+   * Applying therefore ignores it, and the node proposes nothing meanwhile. A stall on a full disk is ignored up to a
+   * limit, because reads wait for the committed entries.
    */
   get #mustWait(): boolean {
-    return this.#storage.stalled && !this.#storage.isStalledByDamage;
+    return this.#storage.stalled && !this.#storage.isStalledByDamage && !this.#storage.mayOverfill;
   }
 
   /** Keeps waiting after an error, because neither a full disk nor a corrupt table must fail the replica. */
@@ -592,6 +606,9 @@ export class Store implements StoreStateMachine {
 
   onRefusalChanged(): void {
     const refusal = this.#writes.refusal ?? this.#log.refusal;
+    this.#writes.onSpaceChanged();
+    if (refusal?.message === this.#loggedRefusal) return;
+    this.#loggedRefusal = refusal?.message;
     const atMs = this.#clock.now();
     if (refusal === undefined) {
       this.#meter.event({ type: 'node.writes_resumed', atMs });
@@ -600,7 +617,6 @@ export class Store implements StoreStateMachine {
     }
     this.#meter.event({ type: 'node.writes_refused', atMs, reason: refusal.message });
     this.#logger.warn({}, `Writes are refused. ${refusal.message}`);
-    this.#writes.failTimeRequests(refusal);
   }
 
   onLogFailed(error: NodeError): void {
@@ -679,6 +695,7 @@ export class Store implements StoreStateMachine {
     try {
       await this.#log.close();
     } finally {
+      this.#writes.fullDisks?.close();
       this.#reads.close();
       await this.timelines.close();
       await this.#storage.close();

@@ -5,6 +5,7 @@ import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Storage } from '../../ports/storage.js';
 import type { ReplicaDamage } from './replica-damage.js';
+import { unblocksReads } from './respond.js';
 import { txnOf } from './txn-write.js';
 
 export interface WriteScreenDependencies {
@@ -33,7 +34,8 @@ export class WriteScreen {
   /** Why a group that this node leads must not take the write; undefined if it may. */
   refusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
     const { storage, damage } = this.#deps;
-    let refusal = storage.isStalledByDamage ? damage.stallRefusal(group) : damage.leaderRefusal(group);
+    const isStalled = storage.isStalledByDamage && !unblocksReads(request);
+    let refusal = isStalled ? damage.stallRefusal(group) : damage.leaderRefusal(group);
     if (refusal !== undefined) return refusal;
     const txn = txnOf(request);
     if (damage.of(group) !== undefined && this.#deps.hasExpiryEvents(group)) {

@@ -131,6 +131,9 @@ export class Coordinator {
         const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
         const stored = identity && txn.writes.length > 0 ? store.settledMachine(home)?.outcomeOf(identity) : undefined;
         if (stored !== undefined) return orThrow(resultOfOutcome(txn, stored));
+        // An attempt that cannot be decided would only lock keys, and use up the reserve of a full disk.
+        const refusal = store.writes.readOnlyReason(home);
+        if (refusal !== undefined) throw refusal;
         const id = { home, term, counter: ++this.#counter };
         const result = await this.#attempt({ id, request, parts, layout, arrivedMs, asked: new Set() }, mayWait);
         if (result !== 'busy') return orThrow(result);
@@ -266,6 +269,8 @@ export class Coordinator {
     if (table === undefined || store.log.leaderTerm(home) !== term) throw leaderChanged(home);
     const decisionOf = ({ attempt, group, index }: Inquiry): Decision => {
       if (table.hasCommitted(attempt, group, index)) return 'commit';
+      // A recovery may have copied this attempt's decision from a log whose tail a later leader has dropped.
+      if (store.isFenced && attempt.term !== term) return 'running';
       return attempt.term === term && this.#running.has(nameOf(attempt)) ? 'running' : 'abort';
     };
     return { decisions: inquiries.map(decisionOf), term };

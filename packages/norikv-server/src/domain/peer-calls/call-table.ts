@@ -1,5 +1,5 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
-import { Backup, ContactService, PlacementService, Relay, TransactionsService } from 'norikv-protocol';
+import { Backup, ContactService, PlacementService, Relay, SpaceService, TransactionsService } from 'norikv-protocol';
 import { isForwardedRead } from './forwarded-operation.js';
 
 export interface PeerCall {
@@ -52,6 +52,8 @@ export const PEER_CALLS = {
   transactions: { method: 19, service: TransactionsService },
   /** The links and leaders that a node observes, for readiness and the health checks. */
   contact: { method: 20, isRead: true, service: ContactService },
+  /** Whether the caller's disk is full. */
+  space: { method: 22, service: SpaceService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

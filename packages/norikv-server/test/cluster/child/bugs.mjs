@@ -13,6 +13,12 @@ export const BUGS = {
   'retries forgotten': ['const outcome = client.outcomes.get(sequence);', 'const outcome = undefined;'],
   /** All replicas acknowledge the puts of every 20th entry without applying them. */
   'writes dropped': [/storage\.stagePut\(group, operation\.key,/, 'if (index % 20 !== 0) $&'],
+  /** A participant discards some parts of transactions that have committed. */
+  'commits discarded': [/\.set\(part, commits\)/, '.set(part, commits && part.index % 5 !== 0)'],
+  /** Some keys expire without an event. */
+  'expiries unreported': [/if \((expiresAtMs <= [^|]*horizonBeforeMs)/, 'if (expiresAtMs % 3 === 0 || $1'],
+  /** A transaction's check accepts any version with the expected term. */
+  'checks mistaken': [/(\w+\.term === check\d*\.version\.term) && \w+\.index === check\d*\.version\.index/, '$1'],
   /** A conditional write accepts any version with the expected term. */
   'versions mistaken': [/(\w+\.term === ifVersion\.term) && \w+\.index === ifVersion\.index/, '$1'],
 };

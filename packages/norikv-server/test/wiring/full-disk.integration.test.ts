@@ -1,0 +1,198 @@
+// Reads continue in every state that refuses writes: with locked keys, with expired keys, and across elections.
+import { afterEach, describe, expect, test } from 'vitest';
+import { isReady, VirtualCluster } from './virtual-cluster.js';
+
+const GROUPS = 4;
+const BALLAST_BYTES = 512 * 1024;
+const TTL_MS = 30_000;
+const EXPIRING = Array.from({ length: 12 }, (_, i) => `session ${i}`);
+
+let cluster: VirtualCluster;
+let config: object;
+let acknowledged: string[];
+let orders: number;
+
+afterEach(() => cluster.close());
+
+const bytesOf = (text) => new TextEncoder().encode(text);
+const storeOf = (id) => cluster.nodes[id].parts.opened.store;
+const pass = (ms) => cluster.clock.advanceAsync(ms);
+const deadline = () => cluster.clock.monotonic() + 20_000;
+
+const write = (id, keys, { valueBytes = 2000, ttlMs = 0 } = {}) => {
+  const value = Uint8Array.from({ length: valueBytes }, (_, i) => Math.imul(i * i + orders, 0x9e3779b1) >>> 24);
+  const txn = { checks: [], reads: [], writes: keys.map((key) => ({ kind: 'put', key: bytesOf(key), value, ttlMs })) };
+  return cluster.nodes[id].forwarder.txn({ txn, identity: undefined, deadlineMs: deadline(), cancelled: false });
+};
+
+const exists = (id, key) =>
+  new Promise((resolve, reject) => {
+    const sink = { value: () => resolve(true), absent: () => resolve(false), failed: (_tag, error) => reject(error) };
+    cluster.nodes[id].forwarder.get(bytesOf(key), 'linearizable', deadline(), sink, 0);
+  });
+
+const start = async (size, settings = {}) => {
+  [acknowledged, orders] = [[], 0];
+  config = { ballastBytes: BALLAST_BYTES, ...settings };
+  cluster = new VirtualCluster(size, GROUPS);
+  await cluster.bootstrap({ n1: { config }, n2: { config }, n3: { config } });
+  await cluster.settle(write('n1', EXPIRING, { valueBytes: 1, ttlMs: TTL_MS }));
+  await pass(3000);
+};
+
+/** Another program takes all free space. */
+const fill = async (...ids) => {
+  for (const { disk } of ids.map((id) => cluster.nodes[id])) {
+    disk.capacityBytes = 2 ** 40;
+    disk.capacityBytes -= await disk.freeBytes('/data');
+  }
+};
+
+/** Each caller sends two-key transactions until one fails, or `count` are sent. Resolves with the errors. */
+const order = (id, count = 1000) => {
+  const end = orders + count;
+  const caller = async () => {
+    while (orders < end) {
+      const keys = [`order ${orders}`, `invoice ${orders++}`];
+      await write(id, keys);
+      acknowledged.push(...keys);
+    }
+  };
+  return cluster.settle(Promise.all(Array.from({ length: 8 }, () => caller().catch((error) => error))));
+};
+
+const orderUntilRefused = async (id) => {
+  for (let before = -1; before < acknowledged.length; await pass(1500)) {
+    before = acknowledged.length;
+    expect(await order(id)).not.toContain(undefined);
+  }
+};
+
+const expectReads = async (id) => {
+  const keys = [...acknowledged.slice(-32), ...EXPIRING.slice(0, 2)];
+  const found = await cluster.settle(Promise.all(keys.map((key) => exists(id, key))));
+  expect(found).toEqual(keys.map((key) => !EXPIRING.includes(key)));
+  expect(await cluster.keys(id)).toEqual(acknowledged.toSorted());
+};
+
+const expectRefusal = (id, message = 'full', code = 'RESOURCE_EXHAUSTED') =>
+  expect(cluster.settle(write(id, ['refused']))).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining(message),
+  });
+
+const restart = async (...ids) => {
+  const nodes = ids.map((id) => cluster.start(id, { disk: cluster.nodes[id].kill(), config }));
+  await cluster.until(() => nodes.every(({ parts }) => parts?.txns !== undefined));
+  await pass(8000);
+};
+
+const expectWritesAfterFreeing = async (...ids) => {
+  for (const id of ids) cluster.nodes[id].disk.capacityBytes = 2 ** 40;
+  await cluster.until(() => ids.every((id) => isReady(cluster.nodes[id])));
+  await pass(3000);
+  expect(await order(ids[0], 8)).toEqual(new Array(8).fill(undefined));
+  await expectReads(ids[0]);
+};
+
+describe.each(['spread', 'gather'])('with leader-placement %s', { timeout: 120_000 }, (leaderPlacement) => {
+  test('three full disks serve reads, also after a failover and a restart of all', async () => {
+    await start(3, { leaderPlacement });
+    await fill('n1', 'n2', 'n3');
+    await orderUntilRefused('n1');
+    await pass(TTL_MS);
+    await expectReads('n2');
+    const [leader, other] = ['n1', 'n2', 'n3'].sort((a, b) => storeOf(b).leads(1) - storeOf(a).leads(1));
+    cluster.nodes[leader].kill();
+    await pass(8000);
+    await expectReads(other);
+    await restart('n1', 'n2', 'n3');
+    await expectRefusal('n3');
+    await expectReads('n3');
+    await expectWritesAfterFreeing('n1', 'n2', 'n3');
+  });
+
+  test('writes outlast one full disk, and stop before a second one costs the quorum', async () => {
+    await start(3, { leaderPlacement });
+    await fill('n1');
+    while (!cluster.nodes.n1.parts.opened.log.isBlocked) {
+      await order('n3', 40);
+      await pass(500);
+    }
+    expect(await order('n3', 8)).toEqual(new Array(8).fill(undefined));
+    await fill('n2');
+    await orderUntilRefused('n3');
+    await pass(TTL_MS);
+    await expectRefusal('n3', 'The disk is full on n');
+    await expectReads('n3');
+    await expectWritesAfterFreeing('n2');
+  });
+});
+
+describe('a single node', { timeout: 120_000 }, () => {
+  test('restarts and serves reads after another program has taken the released space', async () => {
+    await start(1);
+    await fill('n1');
+    await orderUntilRefused('n1');
+    await fill('n1');
+    await pass(TTL_MS);
+    await expectReads('n1');
+    await restart('n1');
+    await expectRefusal('n1');
+    await expectReads('n1');
+    await expectWritesAfterFreeing('n1');
+    expect((await cluster.nodes.n1.disk.readdir('/data/store-0')).filter((name) => /ballast/.test(name))).toEqual([
+      'ballast',
+    ]);
+  });
+
+  test('spends none of its reserve on refused transactions', async () => {
+    await start(1);
+    await fill('n1');
+    await orderUntilRefused('n1');
+    const { writes } = storeOf('n1').proposed;
+    await orderUntilRefused('n1');
+    expect(storeOf('n1').proposed.writes).toBe(writes);
+  });
+
+  test.each(['IO_NO_SPACE', 'IO_FAILED'])('serves reads while flushes fail with %s', async (code) => {
+    await start(1, { ballastBytes: 0 });
+    cluster.nodes.n1.disk.inject({ on: 'write', path: '/tables/', code, times: Number.POSITIVE_INFINITY });
+    await orderUntilRefused('n1');
+    await pass(TTL_MS);
+    await expectRefusal('n1', 'SSTables');
+    await expectReads('n1');
+  });
+});
+
+describe('the fence of a recovery', { timeout: 120_000 }, () => {
+  const fence = (id, lost) => cluster.nodes[id].parts.cluster.fence.set(lost && { lost });
+
+  test('leaves no key locked, and lets keys expire', async () => {
+    await start(3);
+    cluster.nodes.n3.kill();
+    await pass(5000);
+    cluster.clock.setTimer(100, () => ['n1', 'n2'].map((id) => fence(id, ['n3'])));
+    await orderUntilRefused('n1');
+    await pass(TTL_MS);
+    await expectRefusal('n1', 'recovered', 'QUORUM_UNAVAILABLE');
+    await expectReads('n2');
+  });
+
+  test('aborts no attempt of an earlier term, whose decision the recovery may have copied', async () => {
+    await start(1);
+    await restart('n1');
+    const term = storeOf('n1').log.leaderTerm(GROUPS);
+    const inquiries = [term - 1, term].map((each) => ({
+      attempt: { home: GROUPS, term: each, counter: 99 },
+      group: 1,
+      index: 99,
+    }));
+    const decisions = async () =>
+      (await cluster.settle(cluster.nodes.n1.parts.txns.calls.inquire(GROUPS, inquiries))).decisions;
+    await cluster.settle(fence('n1', ['n2']));
+    expect(await decisions()).toEqual(['running', 'abort']);
+    await cluster.settle(fence('n1', undefined));
+    expect(await decisions()).toEqual(['abort', 'abort']);
+  });
+});

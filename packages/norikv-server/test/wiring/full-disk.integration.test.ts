@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 
 const GROUPS = 4;
-const BALLAST_BYTES = 512 * 1024;
+const BALLAST_BYTES = 256 * 1024;
 const TTL_MS = 30_000;
 const EXPIRING = Array.from({ length: 12 }, (_, i) => `session ${i}`);
 

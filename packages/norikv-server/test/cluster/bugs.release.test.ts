@@ -58,9 +58,7 @@ test.each([
   expect.fail(`Not found in ${ROUNDS_MAX} rounds of ${ROUND_MS} ms from NORI_SEED=${seed} on.\n${one.logs()}`);
 });
 
-const noFaults = async (isNeeded: () => boolean): Promise<void> => {
-  while (isNeeded()) await sleep(100);
-};
+const steps = { start: () => {} };
 
 test.each([
   { bug: 'commits discarded', Kind: Transfers, message: /^Transfers: / },
@@ -69,11 +67,9 @@ test.each([
 ])('the workload detects the bug "$bug"', { timeout: 300_000 }, async ({ bug, Kind, message }) => {
   cluster = await ServerCluster.start({ nodes: 1, bug, args: NO_BALLAST });
   const part = new Kind(cluster, new Rng(seedFromEnv()), bug);
-  if (part instanceof WatchedKeys) {
-    part.quota.expire = 50;
-    part.catchUpMs = 4000;
-  }
-  const round = runRound({ cluster, parts: [part], nemesis: noFaults, phaseMs: 120_000, log: () => {} });
+  for (const name of Object.keys(part.quota)) part.quota[name] *= 10;
+  if (part instanceof WatchedKeys) part.catchUpMs = 4000;
+  const round = runRound({ cluster, parts: [part], steps, phaseMs: 120_000, log: () => {} });
   await expect(round).rejects.toThrow(message);
 });
 
@@ -81,6 +77,6 @@ test('a round fails if the cluster makes no progress', { timeout: 300_000 }, asy
   cluster = await ServerCluster.start({ nodes: 1, args: NO_BALLAST });
   await cluster.inject(1, { disk: 'stalled' });
   const parts = [Transfers, FencedLock].map((Kind) => new Kind(cluster, new Rng(1), 'stalled'));
-  const round = runRound({ cluster, parts, nemesis: noFaults, phaseMs: 4000, log: () => {} });
+  const round = runRound({ cluster, parts, steps, phaseMs: 4000, log: () => {} });
   await expect(round).rejects.toThrow(/Below quota: .*transfers.*holders/);
 });

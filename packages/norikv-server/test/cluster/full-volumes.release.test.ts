@@ -57,11 +57,17 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
     for (const [at, volume] of volumes.entries()) leaveFree(volume, (2 + at) * MIB);
 
     const acknowledged = [];
+    const unknown = [];
     let orders = 0;
     const order = async () => {
       const keys = [`order ${++orders}`, `invoice ${orders}`];
       const writes = keys.map((key) => ({ type: 'put', key, value: randomBytes(16_000) }));
-      await db.txn({ writes: [...writes, { type: 'put', key: `session ${orders}`, value: '', ttlMs: TTL_MS }] });
+      await db
+        .txn({ writes: [...writes, { type: 'put', key: `session ${orders}`, value: '', ttlMs: TTL_MS }] })
+        .catch((error) => {
+          if (error.code === 'OUTCOME_UNKNOWN') unknown.push(keys);
+          throw error;
+        });
       acknowledged.push(...keys);
     };
     const caller = async () => {
@@ -71,10 +77,12 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
     for (let before = -1; before < acknowledged.length; await sleep(1500)) {
       before = acknowledged.length;
       const codes = await Promise.all(Array.from({ length: 12 }, () => caller().catch(({ code }) => code)));
-      expect(new Set(codes)).toEqual(new Set(['RESOURCE_EXHAUSTED']));
+      // A retry after a change of leader may be refused, which leaves the first attempt's outcome unknown.
+      for (const code of codes) expect(['RESOURCE_EXHAUSTED', 'OUTCOME_UNKNOWN']).toContain(code);
     }
     expect(acknowledged.length).toBeGreaterThan(50);
     await sleep(TTL_MS);
+    for (const keys of unknown) if (await db.get(keys[0])) acknowledged.push(...keys);
 
     const expectReads = async () => {
       expect(await Promise.all(acknowledged.slice(-100).map((key) => db.get(key)))).not.toContain(undefined);

@@ -37,7 +37,7 @@ interface Family {
 }
 
 export class Load implements Part {
-  readonly quota = { completed: 1500, written: 400, leastOfAKey: 40, scans: 30, bounded: 50 };
+  readonly quota = { completed: 200, written: 50, leastOfAKey: 5, scans: 4, bounded: 5 };
   readonly observations = new Observations();
   readonly stale: StaleReader;
   readonly #name: string;
@@ -135,9 +135,11 @@ export class Load implements Part {
     return { ...this.count(), scans: this.#scans, bounded: this.stale.bounded };
   }
 
+  /** Whether the history is long enough to be worth checking, also beside the unknown outcomes that faults caused. */
   isEnough(): boolean {
-    const { progress } = this;
-    return Object.entries(this.quota).every(([name, least]) => progress[name] > least);
+    const { completed, unknown, written, leastOfAKey } = this.count();
+    if (completed <= (unknown + CALLERS) * UNKNOWN_SHARE) return false;
+    return completed > 1500 && written > 400 && leastOfAKey > 40 && this.#scans > 30 && this.stale.bounded > 50;
   }
 
   async verify(): Promise<void> {

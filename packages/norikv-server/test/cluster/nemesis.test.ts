@@ -32,12 +32,20 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** Starts a cluster, and waits until every worker has replicas. */
+/** Starts a cluster, and waits until every worker has its share of the replicas. */
 const startCluster = async (nodes: number, workers: number): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
-  const args = ['--replace-after-s', '1'];
+  const args = ['--replace-after-s', '1', '--replication-groups', String(2 * nodes * workers)];
   cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args });
-  await expect.poll(async () => new Set((await cluster!.view(1)).replicas).size, WAIT).toBe(nodes * workers);
+  const leastShare = async (): Promise<number> => {
+    const { replicas } = await cluster!.view(1);
+    const counts = Array.from(
+      { length: nodes * workers },
+      (_, at) => replicas.filter((store) => store === at + 1).length,
+    );
+    return Math.min(...counts) / (replicas.length / counts.length);
+  };
+  await expect.poll(leastShare, WAIT).toBeGreaterThan(0.75);
 };
 
 /** Stale reads do not reach the replicas of every worker, so the command compares them. */
@@ -59,10 +67,22 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
   const parts = [load, ...[Transfers, WatchedKeys, FencedLock].map((Kind) => new Kind(one, rng.fork(), name))];
   const log = (what: string): void => void events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
   const opening = KINDS === undefined ? OPENING : [];
-  const nemesis = (isNeeded: () => boolean) =>
-    runNemesis(one, rng, performance.now() + FAULTS_MS, log, KINDS, { opening, isNeeded });
+  const isolated = rng.pick(one.numbers);
+  const steps = {
+    start: () => {},
+    faults: async () => {
+      await runNemesis(one, rng, performance.now() + FAULTS_MS, log, KINDS, opening);
+      await one.heal();
+      await one.resetClocks();
+    },
+    // The partition lasts until the majority has served every part.
+    [`partitioning n${isolated}`]: () => {
+      for (const link of one.linksOf(isolated)) link.mode = 'held';
+    },
+    healing: () => one.heal(),
+  };
   try {
-    await runRound({ cluster: one, parts, nemesis, phaseMs: PHASE_MS, log });
+    await runRound({ cluster: one, parts, steps, phaseMs: PHASE_MS, log });
     await expectEqualReplicas(one);
     const moved = [...(await one.replicas(1))].filter((replica) => !before.has(replica));
     events.push(`${moved.length} replicas have moved`);

@@ -253,8 +253,8 @@ export const OPENING: readonly (readonly Fault[])[] = [
 ];
 
 /**
- * Starts faults until `untilMs`, by `performance.now()`, and beyond it while `isNeeded` holds. Resolves when the last
- * ones have ended. Each sequence first runs its `opening`, in a random order.
+ * Starts faults until `untilMs`, by `performance.now()`, and resolves when the last ones have ended. Each sequence
+ * first runs its `opening`, in a random order.
  */
 export const runNemesis = async (
   cluster: ServerCluster,
@@ -262,11 +262,11 @@ export const runNemesis = async (
   untilMs: number,
   log: (what: string) => void,
   kinds = ALL_KINDS,
-  { opening = [] as typeof OPENING, isNeeded = (): boolean => false } = {},
+  opening: typeof OPENING = [],
 ): Promise<void> => {
   const series = async (some: readonly Fault[], first: readonly Fault[], own: Rng) => {
     const due = own.shuffle(first);
-    while (due.length > 0 || performance.now() < untilMs || isNeeded()) {
+    while (due.length > 0 || performance.now() < untilMs) {
       await sleep(own.range(200, 2000));
       await (due.pop() ?? own.pick(some))(cluster, own, log);
     }

@@ -16,7 +16,7 @@ const VANISH_EVERY = 6;
 
 export class FencedLock extends SdkPart implements Part {
   readonly progress = { holders: 0, takeovers: 0, accepted: 0, fenced: 0 };
-  readonly quota = { holders: 6, takeovers: 1, accepted: 6, fenced: 3 };
+  readonly quota = { holders: 3, accepted: 3, fenced: 2 };
   readonly #resource = `${this.name} resource`;
   readonly #holding = new Set<Lock>();
   readonly #tokens = new Set<string>();
@@ -28,6 +28,10 @@ export class FencedLock extends SdkPart implements Part {
 
   get #highest(): Version {
     return this.#latest?.token ?? { term: 0, index: 0 };
+  }
+
+  isEnough(): boolean {
+    return this.progress.takeovers > 0;
   }
 
   async run(isDone: () => boolean): Promise<void> {

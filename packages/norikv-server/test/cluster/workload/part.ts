@@ -9,8 +9,10 @@ export type Progress = Readonly<Record<string, number>>;
 export interface Part {
   /** Counts what has succeeded. */
   readonly progress: Progress;
-  /** The least progress that is worth checking. */
+  /** The progress that shows that the cluster serves this part. */
   readonly quota: Progress;
+  /** Whether the whole history is long enough to be worth checking. */
+  isEnough?(): boolean;
   /** Called before the first fault. */
   connect(): Promise<void>;
   /** Rejects at the first result that is wrong by itself. */

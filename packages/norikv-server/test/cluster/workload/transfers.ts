@@ -4,14 +4,16 @@ import { type Rng, sleep } from 'nori-testkit';
 import { expect } from 'vitest';
 import { FINAL_READ, type Part, SdkPart, textOf } from './part.js';
 
-const ACCOUNTS = 8;
+const ACCOUNTS = 5;
 const CALLERS = 3;
+/** An audit waits for the lock of each account in turn. */
+const AUDIT = { timeoutMs: 20_000 };
 
 const numberOf = (entry): number => (entry === undefined ? 0 : Number(textOf(entry.value)));
 
 export class Transfers extends SdkPart implements Part {
   readonly progress = { transfers: 0, audits: 0 };
-  readonly quota = { transfers: 30, audits: 6 };
+  readonly quota = { transfers: 15, audits: 3 };
   readonly #accounts = Array.from({ length: ACCOUNTS }, (_, i) => `${this.name} account/${i}`);
   readonly #sent: { receipt: string; from: string; to: string; amount: number; outcome: string }[] = [];
 
@@ -40,7 +42,7 @@ export class Transfers extends SdkPart implements Part {
 
   async #audit(isDone: () => boolean): Promise<void> {
     for (; !isDone(); await sleep(150)) {
-      const result = await this.attempt(this.db.txn({ reads: this.#accounts }));
+      const result = await this.attempt(this.db.txn({ reads: this.#accounts }, AUDIT));
       if (typeof result === 'string') continue;
       const balances = result.reads.map(numberOf);
       const total = balances.reduce((sum, balance) => sum + balance);

@@ -12,8 +12,8 @@ const REUSED_KEYS = 12;
 const LONG_TTL_MS = 3_600_000;
 
 export class WatchedKeys extends SdkPart implements Part {
-  readonly progress = { put: 0, delete: 0, expire: 0 };
-  readonly quota = { put: 45, delete: 3, expire: 12 };
+  readonly progress = { put: 0, delete: 0, expire: 0, resumed: 0 };
+  readonly quota = { put: 20, delete: 1, expire: 5 };
   /** How long `verify` waits for the last events. */
   catchUpMs = 60_000;
   readonly #prefix = `${this.name} watched/`;
@@ -36,11 +36,22 @@ export class WatchedKeys extends SdkPart implements Part {
   }
 
   async #watch(started: () => void): Promise<never> {
-    for await (const { changes } of this.db.watch({ prefix: this.#prefix, expiries: true, progressIntervalMs: 1000 })) {
-      started();
-      for (const change of changes) this.#apply(change);
+    const options = { prefix: this.#prefix, expiries: true, progressIntervalMs: 1000 };
+    for (let cursor: string | undefined; ; await sleep(250)) {
+      try {
+        for await (const batch of this.db.watch({ ...options, cursor })) {
+          started();
+          for (const change of batch.changes) this.#apply(change);
+          cursor = batch.cursor;
+        }
+        throw new Error('Watch: the stream has ended');
+      } catch (error) {
+        // A replica that has just moved has no history, and the others may be unreachable. Only a first batch has a
+        // deadline.
+        if (error.code !== 'COMPACTED') await this.attempt(Promise.reject(error));
+        this.progress.resumed++;
+      }
     }
-    throw new Error('Watch: the stream has ended');
   }
 
   #apply(change): void {

@@ -7,6 +7,9 @@ import { SpareFiles } from './spare-files.js';
 import type { TruncationPoint } from './truncation-point.js';
 import { asWalError, isNoSpace, isTooManyFiles, truncated, WalError } from './wal-error.js';
 
+/** A long log must not use up the process's open files. The least recently read segment is closed first. */
+const READ_HANDLES_MAX = 16;
+
 export interface SegmentStoreOptions {
   readonly fs: FileSystem;
   readonly dir: string;
@@ -42,6 +45,7 @@ export class SegmentStore {
   readonly #dir: string;
   readonly #options: SegmentStoreOptions;
   readonly #segments: Segment[];
+  #reads = 0;
   readonly #spares: SpareFiles;
   /** Dropped segments whose files are still to be removed. */
   readonly #leftovers: Segment[] = [];
@@ -178,12 +182,19 @@ export class SegmentStore {
     const segment = this.#segments.find(({ base, endOffset }) => base <= position && end <= base + endOffset);
     if (segment === undefined || segment.leaving) throw truncated(position);
     try {
-      segment.reading ??= this.#fs.openSync(segment.path, 'read');
+      segment.reading ??= this.#openForReading(segment);
+      segment.lastRead = ++this.#reads;
       if (segment.reading.readSync(buffer, position - segment.base) === buffer.length) return;
     } catch (error) {
       throw asWalError(error);
     }
     throw truncated(position);
+  }
+
+  #openForReading({ path }: Segment): File {
+    const open = this.#segments.filter(({ reading }) => reading !== undefined);
+    if (open.length >= READ_HANDLES_MAX) closeReadHandle(open.reduce((a, b) => (a.lastRead! < b.lastRead! ? a : b)));
+    return this.#fs.openSync(path, 'read');
   }
 
   /** True if all written data is durable and no sync is in flight. */

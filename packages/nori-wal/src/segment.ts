@@ -17,6 +17,8 @@ export interface Segment {
   leaving: boolean;
   /** Handle for `readSync`, opened on first use. */
   reading?: File | undefined;
+  /** The sequence number of the last read through that handle. */
+  lastRead?: number;
 }
 
 /** Path of a segment in a log's directory. */

@@ -430,6 +430,29 @@ test('records, bytes, syncs and segments are measured', async () => {
   await wal.close();
 });
 
+test('synchronous reads of a long log keep at most 16 segments open', async () => {
+  const fs = new MemoryFileSystem();
+  const wal = await openMemory(fs);
+  const positions = [];
+  while (wal.stats().segments < 24) positions.push(await wal.append(new Uint8Array(1000).fill(positions.length)));
+  const open = new Set();
+  const openSync = fs.openSync.bind(fs);
+  fs.openSync = (path, mode) => {
+    const file = openSync(path, mode);
+    const closeSync = file.closeSync.bind(file);
+    open.add(file);
+    return Object.assign(file, { closeSync: () => open.delete(file) && closeSync() });
+  };
+  const buffer = new Uint8Array(100);
+  for (const [at, position] of [...positions.entries(), ...positions.entries()]) {
+    wal.readSync(position, buffer);
+    expect(buffer.at(-1)).toBe(at % 256);
+  }
+  expect(open.size).toBe(16);
+  await wal.close();
+  expect(open.size).toBe(0);
+});
+
 describe('invalid arguments', () => {
   const WRONG = [undefined, null, '', '1', [], true, 1n, Symbol('1'), Number.NaN, -1, 0.5, Number.POSITIVE_INFINITY];
 

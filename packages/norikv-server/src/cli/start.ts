@@ -10,6 +10,7 @@
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
+import { notifyReady } from '../adapters/process/notify-ready.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
 import { WORKER_OPTION } from '../adapters/workers/messages.js';
@@ -43,6 +44,7 @@ export const startCommand = (): Command =>
           logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');
           const line = readyLine(config, node);
           process.stdout.write(process.stdout.isTTY ? escapeControls(line) : line);
+          notifyReady(logger);
         };
         const { nodeFileSystem: fs } = await import('nori-io');
         const dataDir = await (await import('../adapters/storage/data-dir.js')).findDataDir(fs, config.dataDir);

@@ -1,4 +1,5 @@
 // `nori-observe/process`: memory, CPU, event loop and garbage collection metrics. Requires Node.
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 import type { MetricRegistry } from './metric-registry.js';
 import { now } from './time.js';
@@ -18,6 +19,10 @@ export interface ProcessReaders {
   cpuSeconds(): number;
   /** When the process started, in seconds since the epoch. */
   startTimeSeconds(): number;
+  /** The number of open file descriptors. Undefined if it cannot be read, as on systems other than Linux. */
+  openFiles?(): number | undefined;
+  /** The current limit on file descriptors. Undefined if it cannot be read. */
+  openFilesMax?(): number | undefined;
   /** Starts measuring the event loop. */
   eventLoop(): { read(): EventLoopDelay; stop(): void };
   /** Calls `onPause` with the duration of each garbage collection in seconds. */
@@ -27,9 +32,25 @@ export interface ProcessReaders {
 /** Event loop sampling interval. Each sample wakes the process: 10 ms costs 1% of a core, and 50 ms 0.3%. */
 const LOOP_PROBE_MS = 50;
 
-/** Readers of this process. */
-export const nodeProcessReaders: ProcessReaders = {
-  memory: () => process.memoryUsage(),
+/** A read of /proc fails on other systems, and while the process is at its limit of open files. */
+const unlessFailing = <T>(read: () => T): T | undefined => {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+};
+
+let lastMemory: ReturnType<ProcessReaders['memory']> = { rss: 0, heapUsed: 0, heapTotal: 0, external: 0 };
+
+/** Readers of this process. At its limit of open files, `memory` repeats its last result. */
+export const nodeProcessReaders: Required<ProcessReaders> = {
+  memory: () => (lastMemory = unlessFailing(() => process.memoryUsage()) ?? lastMemory),
+  // From Linux 6.2 on, the size is the count. A listing includes its own descriptor.
+  openFiles: () => unlessFailing(() => statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length - 1),
+  openFilesMax: () =>
+    unlessFailing(() => Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1])) ||
+    undefined,
   cpuSeconds: () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
@@ -74,6 +95,8 @@ export function collectProcessMetrics(registry: MetricRegistry, readers: Partial
     'nodejs_external_memory_bytes',
     'Memory used by buffers and other objects outside the V8 heap.',
   );
+  const openFiles = gauge('process_open_fds', 'Open files and sockets of the process. 0 except on Linux.');
+  const openFilesMax = gauge('process_max_fds', 'Limit of open files and sockets. 0 except on Linux.');
   const delayP50 = gauge('nodejs_eventloop_lag_p50_seconds', 'Median event loop lag since the last scrape.');
   const delayP99 = gauge(
     'nodejs_eventloop_lag_p99_seconds',
@@ -96,6 +119,9 @@ export function collectProcessMetrics(registry: MetricRegistry, readers: Partial
     heapUsed.set(memory.heapUsed);
     heapTotal.set(memory.heapTotal);
     external.set(memory.external);
+    const [open, openMax] = [read.openFiles?.(), read.openFilesMax?.()];
+    if (open !== undefined) openFiles.set(open);
+    if (openMax !== undefined) openFilesMax.set(openMax);
     const cpuNow = read.cpuSeconds();
     cpu.inc(Math.max(0, cpuNow - cpuSeen));
     cpuSeen = Math.max(cpuSeen, cpuNow);

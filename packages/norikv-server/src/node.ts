@@ -36,6 +36,7 @@ import type { Logger } from './ports/logger.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
 import { serveBackups } from './wiring/backup.js';
 import { ClusterRuntime } from './wiring/cluster.js';
+import { withinFileLimit } from './wiring/file-limit.js';
 import { reportFullDisks } from './wiring/full-disks.js';
 import { serveIntegrity } from './wiring/integrity.js';
 import { loadSource } from './wiring/leader-placement.js';
@@ -105,7 +106,7 @@ export interface RunningNode {
  *   was opened is closed again.
  */
 export const startNode = async (config: NodeConfig, dependencies: NodeDependencies): Promise<RunningNode> => {
-  if ((config.workers ?? 1) === 1) return startNodeOn(systemHost, config, dependencies);
+  if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost), config, dependencies);
   throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
 };
 
@@ -114,7 +115,7 @@ export const startWorker = (
   config: NodeConfig,
   dependencies: NodeDependencies,
   link: WorkerLink,
-): Promise<RunningNode> => startNodeOn({ ...systemHost, link }, config, dependencies);
+): Promise<RunningNode> => startNodeOn({ ...withinFileLimit(systemHost), link }, config, dependencies);
 
 export interface InspectingHost extends NodeHost {
   /** Lets the simulation's oracles read a node's parts, which appear in `parts` as the start proceeds. */
@@ -422,6 +423,7 @@ class NodeLifecycle {
       report: () => this.#health.workerReport(),
       metrics: () => this.#registry.snapshot(),
       flush: () => this.#service.flush(),
+      room: (port) => this.#host.connectionRoom?.(port) ?? Number.POSITIVE_INFINITY,
       adopt: (port, socket) => listeners.adopt(port, socket),
     });
     return listeners;
@@ -482,7 +484,7 @@ class NodeLifecycle {
       logger: this.#logger,
       random: this.#random,
       executor: this.#executor,
-      tableReads: this.#tableReads,
+      tableReads: { ...this.#host.tableLimits, ...this.#tableReads },
     };
     let opened: OpenedStore;
     try {

@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { machineCores } from '../adapters/process/machine-cores.js';
 import { memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
-import { threadPoolSize } from '../adapters/process/thread-pool.js';
+import { nodePoolVariables } from '../adapters/process/thread-pool.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf } from '../config/memory-budget.js';
 import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
@@ -205,7 +205,7 @@ const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetByte
   const child = spawn(process.execPath, [...memoryOptions(process.execArgv), process.argv[1]!, ...args], {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     detached: true,
-    env: { ...memoryEnvironment(environment()), UV_THREADPOOL_SIZE: threadPoolSize(process.env, nodes * workers) },
+    env: { ...memoryEnvironment(environment()), ...nodePoolVariables(process.env, workers > 1, nodes) },
   });
   let log = '';
   child.stderr!.on('data', (chunk: Buffer) => {

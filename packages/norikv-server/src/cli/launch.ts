@@ -5,7 +5,8 @@
 // bin/norikv.js loads this module with `require`, so it must have no top-level await.
 
 import { hasMemoryOptions, memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
-import { startThreadPool, threadPoolSize } from '../adapters/process/thread-pool.js';
+import { nodePoolVariables, startThreadPool } from '../adapters/process/thread-pool.js';
+import { asksForWorkers } from './asks-for-workers.js';
 import { isHangupIgnored } from './hangup.js';
 
 /** Available from Node.js 22.15. */
@@ -18,7 +19,7 @@ const reexecWithMemoryOptions = (): void => {
   if (hasMemoryOptions(process.execArgv) || process.send !== undefined) return;
   const [node, ...args] = process.argv;
   const env = memoryEnvironment(process.env);
-  if (args[1] === 'start') env.UV_THREADPOOL_SIZE = threadPoolSize(env);
+  if (args[1] === 'start') Object.assign(env, nodePoolVariables(env, asksForWorkers(args, env)));
   execve(process.execPath, [node!, ...memoryOptions(process.execArgv), ...args], env);
 };
 
@@ -27,6 +28,6 @@ if (process.argv[2] === 'start' || process.argv[2] === 'cluster') {
   if (isHangupIgnored(process.env)) process.on('SIGHUP', () => {});
   reexecWithMemoryOptions();
 }
-if (process.argv[2] === 'start') startThreadPool();
+if (process.argv[2] === 'start') startThreadPool(asksForWorkers(process.argv, process.env));
 // The computed URL keeps bundlers from inlining the CLI, so that it is loaded only after the re-execution.
 void import(new URL('cli.js', import.meta.url).href);

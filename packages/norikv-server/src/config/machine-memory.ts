@@ -1,5 +1,6 @@
 // How much memory this process may use.
 import { totalmem } from 'node:os';
+import { cgroupDirs, lowestLimit, type ReadText, readOrEmpty } from './cgroup.js';
 
 /** The memory that is available to a process. */
 export interface MachineMemory {
@@ -9,9 +10,12 @@ export interface MachineMemory {
   readonly isLimited: boolean;
 }
 
-export const machineMemory = (): MachineMemory => {
-  const limit = process.constrainedMemory();
-  // Without a known limit, this is 0 or more than the machine has.
-  const isLimited = limit > 0 && limit < totalmem();
+const LIMIT_FILES = ['memory.max', 'memory.high', 'memory.limit_in_bytes'];
+
+export const machineMemory = (read: ReadText = readOrEmpty): MachineMemory => {
+  // `constrainedMemory` can miss the limits of the cgroup's ancestors.
+  const limits = cgroupDirs('memory', read).flatMap((dir) => LIMIT_FILES.map((file) => read(`${dir}/${file}`)));
+  const limit = lowestLimit([process.constrainedMemory(), ...limits]);
+  const isLimited = limit < totalmem();
   return { usableBytes: isLimited ? limit : totalmem(), isLimited };
 };

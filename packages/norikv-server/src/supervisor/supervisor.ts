@@ -1,8 +1,7 @@
 import type { TimerHandle } from 'nori-io';
-import type { PortName } from '../adapters/net/tls-reporter.js';
 import { workerDir } from '../adapters/storage/worker-dirs.js';
 import { REPORT_INTERVAL_MS, type Task, type TaskResult } from '../adapters/workers/messages.js';
-import type { AcceptedConnection, SupervisorHost } from '../adapters/workers/supervisor-host.js';
+import type { SupervisorHost } from '../adapters/workers/supervisor-host.js';
 import type { LoadedConfig } from '../config/load.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { workerConfig } from '../config/workers.js';
@@ -11,11 +10,14 @@ import { CommandFailure, EXIT, type ExitCode } from '../domain/command-failure.j
 import type { Logger } from '../ports/logger.js';
 import type { ListenAddress } from '../ports/transport.js';
 import type { WorkerAdmission, WorkerInfo } from '../ports/workers.js';
+import { Handover } from './handover.js';
 import { type WorkerExit, WorkerProcess } from './worker-process.js';
 import { WorkerSlot } from './worker-slot.js';
 
-/** Like the backlog of a listening socket. */
+/** Like the backlog of a listening socket, for each port and worker. */
 const BACKLOG_MAX = 1024;
+/** The share of its open files that the supervisor spends on the backlog of one port. */
+const BACKLOG_FILES_SHARE = 1 / 3;
 /** A scrape omits a worker that takes longer. */
 const METRICS_TIMEOUT_MS = 3_000;
 /** How long after the main worker's start the node waits to learn whether the cluster admits new workers. */
@@ -39,11 +41,12 @@ export interface NodeAddresses {
 /**
  * Runs the workers of one node, each in its own process. It holds no data and takes no part in the cluster.
  *
- * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker.
+ * 1. It listens on the node's client and HTTP ports, and hands each connection to a worker (`Handover`).
  * 2. It starts the main worker, which locks the data directory and bootstraps or joins the cluster.
  * 3. It starts the workers that are members, and new ones once the main worker reports that the cluster admits them.
  * 4. It tells each worker the state of all, so that any of them can respond for the node.
  * 5. It restarts a worker that exits, with backoff, unless the exit code says that this would not help.
+ * 6. It kills a worker that hangs, which step 5 then restarts.
  *
  * Invariants:
  * - A directory with data is deleted only after the meta group has refused its own worker as removed. A meta state
@@ -57,6 +60,7 @@ export class Supervisor {
   readonly started: Promise<void>;
   readonly #options: SupervisorOptions;
   readonly #host: SupervisorHost;
+  readonly #handover: Handover;
   /** By ascending number. */
   #slots: WorkerSlot[];
   /** The number of workers among which the node's resources are divided. */
@@ -78,6 +82,12 @@ export class Supervisor {
     const numbers = new Set([...new Array(loaded.config.workers).keys(), ...stored]);
     this.#slots = Array.from(numbers, (number) => new WorkerSlot(host, number, workerDir(dataDir, number)));
     this.#sharers = numbers.size;
+    this.#handover = new Handover({
+      clock: host.clock,
+      logger: options.logger,
+      heldMax: Math.min(BACKLOG_MAX * numbers.size, Math.floor(host.openFilesMax * BACKLOG_FILES_SHARE)),
+      tiers: () => this.#tiers(),
+    });
     this.failed = new Promise((resolve) => {
       this.#fail = resolve;
     });
@@ -87,8 +97,10 @@ export class Supervisor {
   /** Opens the ports and starts the main worker. @throws ListenError, CommandFailure */
   async open(): Promise<NodeAddresses> {
     const { config } = this.#options.loaded;
-    const rpc = await this.#host.ports.listen('rpc', config.rpcAddr, this.#acceptor('rpc'));
-    const http = await this.#host.ports.listen('http', config.httpAddr, this.#acceptor('http'));
+    const rpc = await this.#host.ports.listen('rpc', config.rpcAddr, (socket) => this.#handover.accept('rpc', socket));
+    const http = await this.#host.ports.listen('http', config.httpAddr, (socket) =>
+      this.#handover.accept('http', socket),
+    );
     this.#httpAddress = http;
     await this.#host.checkWorkerPorts(
       config,
@@ -147,24 +159,15 @@ export class Supervisor {
       .filter(({ isSurplus, state }) => !isSurplus || (state !== 'pending' && state !== 'waiting'));
   }
 
-  /** The workers that are ready and stay, or else those that can at least say why the node is not ready. */
-  #candidates(): WorkerProcess[] {
-    const listening = this.#describe().filter(({ report }) => report !== undefined);
-    const ready = listening.filter(isWorkerReady);
-    const best = [ready.filter(({ isSurplus }) => !isSurplus), ready].find(({ length }) => length > 0) ?? listening;
-    return best.map(({ number }) => this.#slots.find((slot) => slot.number === number)!.process!);
-  }
-
-  /** Hands the connections of a port to the workers in turn. */
-  #acceptor(port: PortName): (socket: AcceptedConnection) => void {
-    let turn = 0;
-    return (socket) => {
-      const candidates = this.#candidates();
-      const backlog = Math.min(...candidates.map((worker) => worker.backlog));
-      const free = candidates.filter((worker) => worker.backlog === backlog);
-      if (backlog < BACKLOG_MAX) free[turn++ % free.length]!.hand(port, socket);
-      else socket.destroy();
-    };
+  /** The workers that are ready and stay, those that are ready, and those that can say why the node is not ready. */
+  #tiers(): WorkerProcess[][] {
+    const tiers: WorkerProcess[][] = [[], [], []];
+    for (const slot of this.#slots) {
+      if (slot.process?.report === undefined) continue;
+      const worker = slot.describe(this.#wanted, this.#admission);
+      tiers[isWorkerReady(worker) ? Number(worker.isSurplus) : 2]!.push(slot.process);
+    }
+    return tiers;
   }
 
   #hasStarted(): boolean {
@@ -186,6 +189,12 @@ export class Supervisor {
 
   #tick(): void {
     this.#timer = this.#host.clock.setTimer(REPORT_INTERVAL_MS, () => this.#tick());
+    for (const slot of this.#isStopping ? [] : this.#slots) {
+      const silentMs = slot.killIfHung();
+      if (silentMs === undefined) continue;
+      const message = `Worker ${slot.number} has not responded for ${silentMs / 1000} s. Killing it`;
+      this.#options.logger.error({ worker: slot.number }, message);
+    }
     this.#reconcile(true);
   }
 
@@ -225,7 +234,8 @@ export class Supervisor {
   #launch(slot: WorkerSlot, mainGossipAddress: string): void {
     const { config, givenSizes } = this.#options.loaded;
     const { number, dataDir } = slot;
-    const placement = { number, dataDir, sharers: this.#sharers, mainGossipAddress, givenSizes };
+    const numbers = this.#slots.map((each) => each.number);
+    const placement = { number, numbers, dataDir, sharers: this.#sharers, mainGossipAddress, givenSizes };
     const start = {
       config: workerConfig(config, { ...placement, machine: machineMemory() }),
       httpAddress: this.#httpAddress,
@@ -237,6 +247,7 @@ export class Supervisor {
         slot.hasJoined ||= worker.isStarted;
         this.#reconcile();
       },
+      onRoom: (room) => this.#handover.onRoom(worker, room),
       gather: (task) => this.#gather(task, slot),
     });
     slot.process = worker;
@@ -246,9 +257,12 @@ export class Supervisor {
   async #onExit(slot: WorkerSlot, exit: WorkerExit): Promise<void> {
     const { logger } = this.#options;
     const { number: worker } = slot;
+    const process = slot.process!;
     const delayMs = slot.recordExit(exit);
+    this.#handover.onExit(process);
+    const isFailedStart = this.#mainStartedMs === undefined && !process.isHung;
     if (this.#isStopping) this.#reconcile();
-    else if (worker === 0 && (delayMs === undefined || this.#mainStartedMs === undefined || isFatal(exit))) {
+    else if (worker === 0 && (delayMs === undefined || isFailedStart || isFatal(exit))) {
       this.#isStopping = true;
       this.#fail(failureOf(exit));
     } else if (exit.code === 'NODE_REMOVED') await this.#clear(slot);

@@ -1,7 +1,8 @@
 import type { TimerHandle } from 'nori-io';
 import { version } from '../../package.json';
-import type { PortName } from '../adapters/net/tls-reporter.js';
 import {
+  REPORT_INTERVAL_MS,
+  type Room,
   SILENT_MS,
   type Task,
   type TaskResult,
@@ -22,6 +23,7 @@ export interface WorkerExit {
 export interface WorkerProcessEvents {
   /** The report or the stage of the process has changed. */
   onChange(): void;
+  onRoom(room: Room): void;
   /** The worker wants a task run in all workers. */
   gather(task: Task): Promise<ReadonlyMap<number, TaskResult>>;
 }
@@ -34,13 +36,13 @@ export class WorkerProcess {
   report: WorkerReport | undefined;
   isStarted = false;
   isDrained = false;
+  isHung = false;
   readonly #host: SupervisorHost;
   readonly #child: WorkerChannel;
   readonly #start: WorkerStart;
   readonly #events: WorkerProcessEvents;
   readonly #running = new Map<number, (result: TaskResult) => void>();
-  /** The connections that the worker has not confirmed, oldest first. */
-  readonly #handing: AcceptedConnection[] = [];
+  #silentTicks = 0;
   #heardMs: number;
   #isListening = false;
   #failure: Omit<WorkerExit, 'status'> | undefined;
@@ -53,7 +55,6 @@ export class WorkerProcess {
     this.startedMs = this.#heardMs = host.clock.monotonic();
     this.#child = host.spawn(start.config.nodeId, sharers, (message) => this.#receive(message));
     this.exited = this.#child.exited.then((exit) => {
-      for (const socket of this.#handing) socket.destroy();
       for (const resolve of this.#running.values()) resolve({ error: 'It has exited.' });
       return { code: 'WORKER_FAILED', ...exit, ...this.#failure };
     });
@@ -67,20 +68,18 @@ export class WorkerProcess {
     return this.#host.clock.monotonic() - this.#heardMs >= SILENT_MS;
   }
 
-  /** The number of connections that the worker has not taken yet. */
-  get backlog(): number {
-    return this.#handing.length;
+  /**
+   * Call it every `REPORT_INTERVAL_MS`. It counts calls instead of reading the clock, so that a pause of the whole
+   * machine counts as one interval.
+   * @returns how long the worker has been silent while the supervisor ran
+   */
+  countSilence(): number {
+    return this.#silentTicks++ * REPORT_INTERVAL_MS;
   }
 
   /** Drops the message if the worker does not listen yet, or is gone. */
-  send(message: ToWorker): void {
-    if (this.#isListening) this.#child.send(message);
-  }
-
-  /** Keeps the socket until the worker has it. Node.js would leave it open forever if the worker died before that. */
-  hand(port: PortName, socket: AcceptedConnection): void {
-    this.#handing.push(socket);
-    this.#child.send({ type: 'connection', port }, socket);
+  send(message: ToWorker, connection?: AcceptedConnection): void {
+    if (this.#isListening) this.#child.send(message, connection);
   }
 
   /** @param timeoutMs undefined: wait for as long as the worker reports */
@@ -114,7 +113,14 @@ export class WorkerProcess {
     this.#child.kill();
   }
 
+  killAsHung(silentMs: number): void {
+    this.isHung = true;
+    this.#failure ??= { code: 'WORKER_FAILED', message: `It did not respond for ${silentMs / 1000} s, and was killed` };
+    this.kill();
+  }
+
   #receive(message: ToSupervisor): void {
+    this.#silentTicks = 0;
     this.#heardMs = this.#host.clock.monotonic();
     switch (message.type) {
       case 'hello':
@@ -133,8 +139,8 @@ export class WorkerProcess {
           .gather(message.task)
           .then((results) => this.send({ type: 'gathered', id: message.id, results }));
         return;
-      case 'adopted':
-        this.#handing.shift()?.destroy();
+      case 'room':
+        this.#events.onRoom(message.room);
         return;
       case 'result':
         this.#running.get(message.id)?.(message.result);

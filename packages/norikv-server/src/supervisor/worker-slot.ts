@@ -6,6 +6,8 @@ import type { WorkerExit, WorkerProcess } from './worker-process.js';
 const RESTART_DELAY_MS = { first: 250, max: 30_000 };
 /** After a run of this length, the delay starts over. */
 const STABLE_MS = 60_000;
+/** A worker that is silent for this long is hung. A start replays the log without a pause, and so gets longer. */
+const HUNG_MS = { started: 60_000, starting: 300_000 };
 
 /** One worker of a node, across the runs of its process. */
 export class WorkerSlot {
@@ -21,6 +23,8 @@ export class WorkerSlot {
   readonly #host: SupervisorHost;
   #isFailed = false;
   #dueMs = 0;
+  /** Doubles with each start that is killed, so that a recovery of any length completes in the end. */
+  #startSilenceMaxMs = HUNG_MS.starting;
   #delayMs = RESTART_DELAY_MS.first;
 
   constructor(host: SupervisorHost, number: number, dataDir: string) {
@@ -38,6 +42,17 @@ export class WorkerSlot {
     return (
       this.process === undefined && !this.isClearing && !this.#isFailed && this.#host.clock.monotonic() >= this.#dueMs
     );
+  }
+
+  /** Call it every `REPORT_INTERVAL_MS`. @returns how long the process was silent, if this call has killed it */
+  killIfHung(): number | undefined {
+    const { process } = this;
+    if (process === undefined || process.isHung) return undefined;
+    const silentMs = process.countSilence();
+    if (silentMs < (process.isStarted ? HUNG_MS.started : this.#startSilenceMaxMs)) return undefined;
+    if (!process.isStarted) this.#startSilenceMaxMs *= 2;
+    process.killAsHung(silentMs);
+    return silentMs;
   }
 
   /** @returns the delay until the next start, or undefined if the worker stays down */

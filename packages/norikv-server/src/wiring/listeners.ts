@@ -4,6 +4,7 @@ import type { Meter, MetricRegistry } from 'nori-observe';
 import { HttpPort } from '../adapters/http/http-port.js';
 import { metricsPage } from '../adapters/http/metrics-page.js';
 import { defaultBufferBudget } from '../adapters/net/buffer-budget.js';
+import type { ConnectionLimits } from '../adapters/net/connection-limits.js';
 import type { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import type { PortName } from '../adapters/net/tls-reporter.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
@@ -45,6 +46,7 @@ export interface ListenerDependencies {
   /** Undefined with `tls=off`. */
   readonly tls?: TlsFrontEnd | undefined;
   readonly credentials?: Credentials | undefined;
+  readonly connectionLimits?: ConnectionLimits;
   /** Set in a worker, whose supervisor listens on the node's addresses. */
   readonly link?: WorkerLink | undefined;
 }
@@ -97,6 +99,7 @@ export class Listeners {
       metrics: new RequestMetrics(meter, slow),
       readiness: new Readiness(node, clock, this.#access, requiresTls ? deps.credentials : undefined),
       tls: deps.tls,
+      connectionLimits: deps.connectionLimits,
       allowedHosts: [...config.allowedHosts, ...advertised],
       allowedOrigins: config.allowedOrigins ?? [],
     };

@@ -159,6 +159,7 @@ export class NodeHealth {
       backup: this.#backupStatus(),
       groupCount: this.#deps.parts.router?.groupCount,
       workers: this.#deps.workers(),
+      connections: process.connections,
       cpu: process.cpu,
       oldestLock: this.#deps.parts.txns?.oldestLock,
     };

@@ -1,6 +1,8 @@
+import type { LsmOptions } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
 import type { TcpTransportOptions } from 'nori-raft/tcp-transport';
 import type { MembershipOptions } from '../adapters/membership/swim-membership.js';
+import type { PortName } from '../adapters/net/tls-reporter.js';
 import type { PeerConnections } from '../adapters/peer/peer-transport.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
@@ -20,6 +22,10 @@ export interface NodeHost {
   ports(
     deps: ListenerDependencies,
   ): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'adopt' | 'drain' | 'close'>;
+  /** How many more connections a listener accepts. Default: any number. */
+  connectionRoom?(port: PortName): number;
+  /** Keeps the tables within their share of the open files. Default: nori-lsm's own limits. */
+  readonly tableLimits?: Pick<LsmOptions, 'maxOpenFiles' | 'concurrentReadsMax'>;
   /** Starts gossip. @throws StartupError if the address cannot be used or the descriptor is too large */
   membership(options: MembershipOptions): Promise<Membership>;
   peers(options: TcpTransportOptions): PeerConnections;

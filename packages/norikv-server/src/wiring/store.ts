@@ -62,7 +62,7 @@ export interface StoreEnvironment {
   /** Default: nori-lsm's own. */
   readonly executor?: TaskExecutor | undefined;
   /** How block cache misses are read. Default: nori-lsm decides by the disk's latency. */
-  readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> | undefined;
+  readonly tableReads?: Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> | undefined;
 }
 
 /** The cluster's side of a store. */

@@ -1,7 +1,7 @@
 // The NodeHost of a real process.
 import { cpus } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { collectProcessMetrics } from 'nori-observe/process';
+import { collectProcessMetrics, nodeProcessReaders } from 'nori-observe/process';
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
@@ -43,7 +43,7 @@ export const systemHost: NodeHost = {
       onSample({
         lateMs: Math.max(0, nowMs - dueMs),
         cpuSeconds: (user + system) / 1e6,
-        memoryBytes: process.memoryUsage.rss(),
+        memoryBytes: nodeProcessReaders.memory().rss,
         ...(isBusy && { cpu: cpuTimes(loopBusyMs, (user + system) / 1e3) }),
       });
       dueMs = nowMs + SAMPLE_INTERVAL_MS;

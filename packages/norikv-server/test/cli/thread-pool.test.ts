@@ -5,7 +5,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { threadLimit, threadPoolProblem, threadPoolSize } from '../../src/adapters/process/thread-pool.js';
+import {
+  nodePoolVariables,
+  threadLimit,
+  threadPoolProblem,
+  threadPoolSize,
+  workerPoolSize,
+} from '../../src/adapters/process/thread-pool.js';
+import { asksForWorkers } from '../../src/cli/asks-for-workers.js';
 import { ENTRY, NodeProcess } from '../node-process.js';
 import { withDirectory } from './norikv.js';
 
@@ -58,6 +65,38 @@ test('the pools of all nodes take at most a quarter of a limit on threads', () =
   expect(threadPoolSize({}, 4, 512)).toBe('32');
   expect(threadPoolSize({}, 9, 100)).toBe('4');
 });
+
+test("workers divide the node's pool, but not the user's", () => {
+  const supervisor = { UV_THREADPOOL_SIZE: '4', NORI_NODE_THREADS: '72' };
+  expect([1, 2, 4, 24].map((workers) => workerPoolSize(supervisor, workers, Infinity))).toEqual([
+    '72',
+    '36',
+    '18',
+    '8',
+  ]);
+  expect(workerPoolSize(nodePoolVariables({}, false), 4, 100)).toBe('6');
+  const given = { UV_THREADPOOL_SIZE: '72' };
+  expect(workerPoolSize({ ...given, ...nodePoolVariables(given, true) }, 4, 100)).toBe('72');
+});
+
+test('the launcher recognizes a supervisor by flag, variable and file, in that order', () =>
+  withDirectory(async (dir) => {
+    const file = join(dir, 'norikv.yaml');
+    await writeFile(file, 'node-id: a\r\nworkers: 4 # two cores each\r\n');
+    for (const [args, env, isSupervisor] of [
+      [['--workers', '2'], {}, true],
+      [['--workers', '2', '--workers=1'], { NORIKV_WORKERS: '2' }, false],
+      [['--workers', 'auto'], {}, false],
+      [[], { NORIKV_WORKERS: '2' }, true],
+      [['--config', file], {}, true],
+      [[], { NORIKV_CONFIG: file, NORIKV_WORKERS: '' }, true],
+      [['--config', file], { NORIKV_WORKERS: '1' }, false],
+      [['--config', dir], {}, false],
+      [[], {}, false],
+    ]) {
+      expect(asksForWorkers(args, env), JSON.stringify([args, env])).toBe(isSupervisor);
+    }
+  }));
 
 test('the limit on threads is the lowest of the cgroup and the user', () => {
   const limitOf = (files: Record<string, string>): number => threadLimit((path) => files[path] ?? '');

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
@@ -80,6 +80,24 @@ test('new workers take their share of the groups, and each responds for the whol
   const [{ report, workers }] = JSON.parse((await norikv(['top', '--endpoints', node.rpc, '-o', 'json'])).text).nodes;
   expect([report, ...workers.map((worker) => worker.report)]).toMatchObject(new Array(4).fill({ ready: true }));
 }, 90_000);
+
+test.skipIf(process.platform !== 'linux')(
+  'the workers divide the thread pool, and the supervisor takes no share',
+  async () => {
+    const threadsOf = (pid) => readdirSync(`/proc/${pid}/task`).length;
+    const othersMax = 20;
+    expect(threadsOf(node.pid)).toBeLessThan(4 + othersMax);
+    for (const { pid } of (await healthOf(node)).workers) expect(threadsOf(pid)).toBeLessThan(72 / 3 + othersMax);
+  },
+);
+
+test.each([0, 2])('probes get a response right after worker %i has frozen', async (number) => {
+  const { pid } = (await healthOf(node)).workers[number];
+  process.kill(pid, 'SIGSTOP');
+  onTestFinished(() => void process.kill(pid, 'SIGCONT'));
+  const probes = await Promise.all(Array.from({ length: 6 }, () => fetchText(`${node.http}/livez`)));
+  expect(probes.map(({ status }) => status)).toEqual(new Array(6).fill(200));
+});
 
 test.each([0, 2])(
   'worker %i is restarted after a crash, and the node is not ready meanwhile',

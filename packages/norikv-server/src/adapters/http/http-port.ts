@@ -3,6 +3,7 @@ import net, { type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Meter } from 'nori-observe';
 import { ERROR_TABLE } from 'norikv-protocol';
+import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { type Endpoint, Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -67,7 +68,6 @@ type NodePath = keyof typeof NODE_ROUTES;
 /** `caller` is undefined only on paths that need no token. */
 type Sender = (response: ServerResponse, query: Query, caller: Caller | undefined) => void | Promise<void>;
 
-const CONNECTIONS_MAX = 1024;
 const REQUEST_TIMEOUT_MS = 30_000;
 const IDLE_TIMEOUT_MS = 120_000;
 const KV_PREFIX = '/kv/';
@@ -138,7 +138,8 @@ export class HttpPort implements Transport {
     this.#listener = new Listener('http', options, connections);
     this.#gate = new Gate(options, this.#listener);
     this.#events = new EventsSocket(clock, options.eventsLimits);
-    const { connectionsMax = CONNECTIONS_MAX, heldBytesMax = defaultBufferBudget() } = options;
+    const { heldBytesMax = defaultBufferBudget() } = options;
+    const connectionsMax = options.connectionsMax ?? options.connectionLimits?.room('http') ?? CONNECTIONS_MAX.http;
     // The other connections stay available to requests and health probes.
     this.#watches = new WatchRoute(Math.floor(connectionsMax / 2), heldBytesMax, clock, logger);
     this.#held = new BufferBudget(heldBytesMax, clock, logger, () =>
@@ -192,8 +193,7 @@ export class HttpPort implements Transport {
   #createTcp(): net.Server {
     // As in `http.Server`, the HTTP layer decides when to end a connection that the client has half-closed.
     const server = net.createServer({ allowHalfOpen: true, noDelay: true });
-    server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX;
-    server.on('drop', () => this.#logger.warn({}, 'Rejected an HTTP connection: the connection limit is reached'));
+    server.maxConnections = this.#options.connectionsMax ?? CONNECTIONS_MAX.http;
     server.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
     // The HTTP server never listens by itself; this starts the check of its timeouts.
     server.on('listening', () => this.#server.emit('listening'));

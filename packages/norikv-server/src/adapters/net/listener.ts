@@ -8,6 +8,7 @@ import { formatAddress } from '../../config/address.js';
 import type { Logger } from '../../ports/logger.js';
 import { type ListenAddress, ListenError } from '../../ports/transport.js';
 import { AdmissionQueue } from './admission-queue.js';
+import type { ConnectionLimits } from './connection-limits.js';
 import { HostPolicy } from './host-policy.js';
 import { type Connection, isTls } from './is-tls.js';
 import { RequestTracker } from './request-tracker.js';
@@ -35,6 +36,8 @@ export interface ListenerOptions {
   readonly allowedHosts?: readonly string[];
   /** Origins allowed by CORS. Default: only the node's own. */
   readonly allowedOrigins?: readonly string[];
+  /** Shared by the ports of a node. Default: only the port's own limit applies. */
+  readonly connectionLimits?: ConnectionLimits | undefined;
   /** Default: the port serves only plaintext. */
   readonly tls?: TlsFrontEnd | undefined;
 }
@@ -68,6 +71,7 @@ export class Listener {
     const flag = `--${this.#name}-addr`;
     const bound = await listenOn(server, address, flag);
     server.on('error', (error) => logger.error({ err: error }, `Failed to accept a connection on ${flag}`));
+    server.on('drop', () => this.#options.connectionLimits?.countRefused(this.#name));
     return this.serveAt(bound);
   }
 
@@ -78,22 +82,23 @@ export class Listener {
     return bound;
   }
 
-  /** Treats a connection that the supervisor has accepted like one of `server`, which counts only its own. */
+  /** Treats a connection that the supervisor has accepted like one of `server`. */
   adopt(server: Server, socket: Socket): void {
     socket.setNoDelay(true);
-    if (this.sockets.size < server.maxConnections) server.emit('connection', socket);
-    else {
-      socket.destroy();
-      server.emit('drop');
-    }
+    server.emit('connection', socket);
   }
 
   /**
    * Counts a new connection until it closes, and calls `serve` with the socket that carries HTTP, which may be paused.
-   * A connection whose TLS handshake fails is never served.
+   * A connection that exceeds the limits, or whose TLS handshake fails, is never served.
    */
   accept(tcp: Socket, serve: (socket: Socket) => void): void {
-    const { tls } = this.#options;
+    const { tls, connectionLimits } = this.#options;
+    if (connectionLimits?.room(this.#name) === 0) {
+      tcp.destroy();
+      connectionLimits.countRefused(this.#name);
+      return;
+    }
     this.#track(tcp);
     if (tls === undefined) {
       serve(tcp);
@@ -138,6 +143,7 @@ export class Listener {
   #track(socket: Socket): void {
     this.sockets.add(socket);
     this.#connections.add(1);
+    this.#options.connectionLimits?.setOpen(this.#name, this.sockets.size);
     socket.on('close', () => this.#forget(socket));
   }
 
@@ -145,6 +151,7 @@ export class Listener {
     if (!this.sockets.delete(socket)) return;
     this.requests.forget(socket);
     this.#connections.add(-1);
+    this.#options.connectionLimits?.setOpen(this.#name, this.sockets.size);
     if (this.sockets.size === 0) this.#onEmpty?.();
   }
 

@@ -9,6 +9,8 @@ export interface LocalWorker {
   report(): WorkerReport;
   metrics(): MetricSnapshot[];
   flush(): Promise<void>;
+  /** How many more connections it would accept. */
+  room(port: PortName): number;
   /** Serves a connection that the supervisor has accepted on one of the node's ports. */
   adopt(port: PortName, socket: Socket): void;
 }

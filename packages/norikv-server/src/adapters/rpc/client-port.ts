@@ -4,6 +4,7 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
+import { CONNECTIONS_MAX } from '../../config/open-files.js';
 import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -63,7 +64,7 @@ export interface ClientPortLimits {
 }
 
 const LIMITS_DEFAULT: Omit<ClientPortLimits, 'heldBytesMax'> = Object.freeze({
-  connectionsMax: 4096,
+  connectionsMax: CONNECTIONS_MAX.rpc,
   streamsMax: 256,
   sniffTimeoutMs: 5_000,
   requestTimeoutMs: 30_000,
@@ -177,7 +178,6 @@ export class ClientPort implements Transport {
     this.#tcp = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_DELAY_MS });
     this.#tcp.maxConnections = this.#limits.connectionsMax;
     this.#tcp.on('connection', (tcp) => this.#listener.accept(tcp, (socket) => this.#accept(socket)));
-    this.#tcp.on('drop', () => this.#logger.warn({}, 'Rejected a client connection: the connection limit is reached'));
   }
 
   async listen(): Promise<ListenAddress> {

@@ -45,7 +45,7 @@ const FITS_AGAIN_SHARE = 0.8;
 const COLD_MS = 600_000;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
-export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax'> {
+export interface LsmStorageOptions extends Pick<LsmOptions, 'diskReads' | 'concurrentReadsMax' | 'maxOpenFiles'> {
   /** Whether flushes and compactions leave most of the time to requests. Default: true. */
   readonly paceBackground?: boolean;
   readonly dir: string;
@@ -138,6 +138,7 @@ export class LsmStorage implements Storage {
       ...(options.executor === undefined ? {} : { executor: options.executor }),
       ...(options.diskReads === undefined ? {} : { diskReads: options.diskReads }),
       ...(options.concurrentReadsMax === undefined ? {} : { concurrentReadsMax: options.concurrentReadsMax }),
+      ...(options.maxOpenFiles === undefined ? {} : { maxOpenFiles: options.maxOpenFiles }),
       wal: false,
       lock: false,
       // A table with both keys and records would overlap all groups in between, and so would its corruption.

@@ -1,5 +1,6 @@
 // Reads the input of the health checks, the sample history and the load reports from the node's own metrics.
 import type { MetricRegistry, MetricSnapshot } from 'nori-observe';
+import type { ConnectionHealth } from '../../core/monitoring/connection-checks.js';
 import { type CpuTimes, type HealthCounters, isFailure } from '../../core/monitoring/health-input.js';
 import type { Durations, Totals } from '../../core/monitoring/sample-history.js';
 import type { LoadCounters, SyncCounters } from '../../ports/load-reports.js';
@@ -59,6 +60,10 @@ export const readSyncCounters = (registry: MetricRegistry): SyncCounters => {
   return { count, durationMs: sum * 1000, bytes: sumOf(registry, 'wal_bytes_total') };
 };
 
+/** The TCP connections that gossip has refused at its limits. */
+export const readGossipRefusals = (registry: MetricRegistry): number =>
+  sumOf(registry, 'swim_dropped_total', (series) => labelOf(series, 'result') === 'overload');
+
 type Labelled = { readonly labels: readonly (readonly [string, string])[] };
 
 /** Returns the empty string if the label is absent. */
@@ -98,6 +103,7 @@ export interface ProcessSample {
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
   readonly cpu?: CpuTimes;
+  readonly connections?: ConnectionHealth;
 }
 
 const durationsOf = ({ bounds, series }: HistogramSnapshot, operations: readonly string[]): Durations => {

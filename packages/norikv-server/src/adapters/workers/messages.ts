@@ -18,6 +18,9 @@ export type Task = 'metrics' | 'flush';
 /** The outcome of a task in one worker. */
 export type TaskResult = { readonly metrics?: readonly MetricSnapshot[] } | { readonly error: string };
 
+/** How many more connections a worker would accept from each of the node's ports. */
+export type Room = Readonly<Record<PortName, number>>;
+
 export interface WorkerStart {
   readonly config: NodeConfig;
   readonly httpAddress: ListenAddress;
@@ -26,7 +29,8 @@ export interface WorkerStart {
 export type ToWorker =
   | ({ readonly type: 'start'; readonly version: string } & WorkerStart)
   | { readonly type: 'workers'; readonly workers: readonly WorkerInfo[] }
-  /** Comes with a socket. */
+  | { readonly type: 'ask-room' }
+  /** Comes with a socket. Node.js drops the message if the worker cannot open another file. */
   | { readonly type: 'connection'; readonly port: PortName }
   | { readonly type: 'run'; readonly id: number; readonly task: Task }
   | { readonly type: 'gathered'; readonly id: number; readonly results: ReadonlyMap<number, TaskResult> }
@@ -39,8 +43,8 @@ export type ToSupervisor =
   | { readonly type: 'report'; readonly report: WorkerReport; readonly isStarted: boolean }
   | { readonly type: 'gather'; readonly id: number; readonly task: Task }
   | { readonly type: 'result'; readonly id: number; readonly result: TaskResult }
-  /** The response to each `connection`. */
-  | { readonly type: 'adopted' }
+  /** The response to `ask-room`. Every earlier `connection` has been received or dropped by now. */
+  | { readonly type: 'room'; readonly room: Room }
   | { readonly type: 'drained' }
   /** The worker exits next. */
   | { readonly type: 'failure'; readonly code: string; readonly message: string };

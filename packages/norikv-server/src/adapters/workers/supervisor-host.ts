@@ -24,6 +24,8 @@ export interface WorkerChannel {
 /** The supervisor's clock, processes, sockets and directories: real ones in system-supervisor-host.ts. */
 export interface SupervisorHost {
   readonly clock: Clock;
+  /** The process's limit of open files. Infinite if it is unknown. */
+  readonly openFilesMax: number;
   readonly ports: {
     /** @throws ListenError */
     listen(port: PortName, address: Address, accept: (connection: AcceptedConnection) => void): Promise<ListenAddress>;

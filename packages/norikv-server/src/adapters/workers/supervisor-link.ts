@@ -123,8 +123,10 @@ export class SupervisorLink implements WorkerLink {
         this.#workers = message.workers;
         this.#heardMs = performance.now();
         return;
+      case 'ask-room':
+        void send({ type: 'room', room: { rpc: this.#local!.room('rpc'), http: this.#local!.room('http') } });
+        return;
       case 'connection':
-        void send({ type: 'adopted' });
         if (socket !== undefined) this.#local!.adopt(message.port, socket);
         return;
       case 'run':

@@ -3,10 +3,11 @@ import { spawn } from 'node:child_process';
 import { rename, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { nodeFileSystem, systemClock } from 'nori-io';
+import { nodeProcessReaders } from 'nori-observe/process';
 import { EXIT } from '../../domain/command-failure.js';
 import type { Logger } from '../../ports/logger.js';
 import { memoryEnvironment, memoryOptions } from '../process/memory-options.js';
-import { threadPoolSize } from '../process/thread-pool.js';
+import { workerPoolSize } from '../process/thread-pool.js';
 import { readIdentity } from '../storage/data-dir.js';
 import { WORKER_OPTION } from './messages.js';
 import { checkWorkerPorts, SharedPorts } from './shared-ports.js';
@@ -18,7 +19,7 @@ const spawnWorker: SupervisorHost['spawn'] = (memberId, sharers, receive) => {
   const child = spawn(process.execPath, [...options, process.argv[1]!, 'start', WORKER_OPTION, memberId], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     serialization: 'advanced',
-    env: { ...memoryEnvironment(process.env), UV_THREADPOOL_SIZE: threadPoolSize(process.env, sharers) },
+    env: { ...memoryEnvironment(process.env), UV_THREADPOOL_SIZE: workerPoolSize(process.env, sharers) },
   });
   child.on('message', receive);
   return {
@@ -39,6 +40,7 @@ const spawnWorker: SupervisorHost['spawn'] = (memberId, sharers, receive) => {
 
 export const systemSupervisorHost = (logger: Logger): SupervisorHost => ({
   clock: systemClock,
+  openFilesMax: nodeProcessReaders.openFilesMax() ?? Number.POSITIVE_INFINITY,
   ports: new SharedPorts(logger),
   checkWorkerPorts,
   spawn: spawnWorker,

@@ -7,6 +7,7 @@ import { asSentence } from '../../domain/punctuation.js';
 import { describeSkew } from '../time/clock-reporter.js';
 import { backupConditions } from './backup-checks.js';
 import type { Condition } from './condition.js';
+import { connectionConditions } from './connection-checks.js';
 import { type HealthCounters, type HealthInput, isFailure } from './health-input.js';
 import { hostMembers } from './host-status.js';
 import { integrityConditions } from './integrity-checks.js';
@@ -341,6 +342,7 @@ const CHECKS: readonly Check[] = [
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
   leadershipConditions,
+  connectionConditions,
 ];
 
 /** Runs every check. */

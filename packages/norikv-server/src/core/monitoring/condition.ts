@@ -26,6 +26,7 @@ export type ProblemCode =
   | 'DISK_STALLED'
   | 'WRITES_STALL'
   | 'PROCESS_BUSY'
+  | 'CONNECTIONS_REFUSED'
   | 'CORES_IDLE'
   | 'WORKER_AWAY'
   | 'WORKER_EXITED'

@@ -7,6 +7,7 @@ import type { PeerLag } from '../../ports/replicated-log.js';
 import type { OldestLock } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
+import type { ConnectionHealth } from './connection-checks.js';
 import type { ReplicationHealth } from './replication.js';
 
 const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
@@ -97,6 +98,7 @@ export interface HealthInput {
   readonly groupCount?: number | undefined;
   /** Undefined unless the node has a supervisor. */
   readonly workers?: readonly WorkerInfo[] | undefined;
+  readonly connections?: ConnectionHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */
   readonly oldestLock?: OldestLock | undefined;

@@ -169,6 +169,15 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     return new ClusterWatch(this.#dispatcher, checkSignal(checkCall(options, WATCH_CLUSTER).signal));
   }
 
+  /**
+   * Why no node is reachable, or undefined if one is. Every known node must have failed three attempts to connect, or
+   * have been silent for `connectTimeoutMs`. Operations still wait for a node until their deadline, so check this first
+   * if you have a fallback.
+   */
+  get connectionError(): NoriError | undefined {
+    return this.#dispatcher.link.connectionError;
+  }
+
   /** Returns counters since `connect`, and the current state of queues and connections. */
   stats(): ClientStats {
     return this.#dispatcher.stats();

@@ -7,11 +7,15 @@ import type { ResolvedOptions } from './options.js';
 import { ClusterMap, ReplacedClusterError } from './routing/cluster-map.js';
 import { Failover, type Resender } from './routing/failover.js';
 import { Routes } from './routing/routes.js';
-import { type Channel, type ChannelHost, type ChannelListener, isMismatch } from './transport/channel.js';
+import {
+  type Channel,
+  type ChannelHost,
+  type ChannelListener,
+  CONNECT_FAILURES_MAX,
+  isMismatch,
+} from './transport/channel.js';
 import { warn } from './warn.js';
 
-/** Failed attempts per endpoint after which `connect` gives up, once `connectRetryMs` has passed. */
-const CONNECT_FAILURES_MAX = 3;
 /** How long `connect` waits after the first view for endpoints that may belong to another cluster. */
 const OTHER_ENDPOINTS_MS = 250;
 
@@ -63,6 +67,18 @@ export class ClusterLink implements ChannelListener {
   get blockingError(): NoriError | undefined {
     if (this.routes.isConnected) return undefined;
     return this.routes.credentialError ?? [...this.routes.channels].map(({ lastError }) => lastError).find(isMismatch);
+  }
+
+  /** Why no node is reachable. Undefined while one is or may still be, and after `close`. */
+  get connectionError(): NoriError | undefined {
+    for (const channel of this.routes.channels) if (!channel.isDown) return undefined;
+    const channels = this.routes.all();
+    if (channels.length === 0 || channels.some(({ isDown }) => !isDown)) return undefined;
+    // Channels are opened on demand, so a node without one has not been tried.
+    for (const address of this.map.addresses()) {
+      if (this.map.has(address) && this.routes.get(address) === undefined) return undefined;
+    }
+    return this.blockingError ?? new NoriError('UNAVAILABLE', `No node is reachable (${describeChannels(channels)})`);
   }
 
   /** Connects to the endpoints. Resolves when one of them has sent a view, and no other has contradicted it. */

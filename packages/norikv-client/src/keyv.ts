@@ -1,19 +1,25 @@
-// norikv-client/keyv: NoriKV as a store for Keyv 5 and 6, and so for cache-manager, NestJS and got.
+// norikv-client/keyv: NoriKV as a store for Keyv 5 and 6, and through Keyv 5 for cache-manager, NestJS and got.
 import { createHash } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { LIMITS } from 'norikv-protocol';
-import { NoriClient } from './client.js';
-import { invalidArgument } from './common/errors.js';
+import type { NoriClient } from './client.js';
+import { errorText, invalidArgument, type NoriError } from './common/errors.js';
+import { KeyvConnection } from './keyv-connection.js';
 import type { NoriClientOptions } from './options.js';
+import { warn } from './warn.js';
 
 /** Longer namespaces are hashed, to leave room for the keys. */
 const NAMESPACE_BYTES_MAX = 256;
 /** Keyv checks the expiry that it stores in the value, so a longer TTL needs none in NoriKV. */
 const TTL_MS_MAX = 100 * 365 * 86_400_000;
+/** A failed read is only a cache miss, whereas a failed write or delete leaves an outdated value. */
+const READ_TIMEOUT_MS = 1_000;
 /** Starts a hashed name. No escaped one has it. */
 const HASHED = '%#';
 /** Braces would be a hash tag, and put all keys into one shard. UTF-8 cannot hold a lone surrogate. */
 const ESCAPED = /[%{}\p{Surrogate}]/gu;
+/** got stores a response under its method and URL, which Keyv may prefix with the namespace. */
+const GOT_KEY = /(?:^|:)[A-Z]+:https?:/;
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -38,18 +44,21 @@ const splitValue = (stored: string): [key: string, value: string] => {
 export class KeyvNori extends EventEmitter {
   /** Keyv 5 iterates only over the dialects that it lists. Of those, etcd's behaves like this store. */
   readonly opts: { readonly dialect: string } = { dialect: 'etcd' };
-  readonly #source: NoriClient | NoriClientOptions;
-  #connecting: Promise<NoriClient> | undefined;
+  readonly #connection: KeyvConnection;
+  readonly #warned = new Set<string>();
   #namespace: string | undefined;
   #wasRenamed = false;
   #isKeyv6 = false;
+  #reads = 0;
 
   /** @param source a client, which stays open, or the endpoints or options of one that connects on first use */
   constructor(source: NoriClient | NoriClientOptions | string | readonly string[]) {
     super();
     if (source === undefined || source === null) throw invalidArgument("Pass an address such as '127.0.0.1:7447'");
     const isEndpoints = typeof source === 'string' || Array.isArray(source);
-    this.#source = isEndpoints ? { endpoints: source } : (source as NoriClient | NoriClientOptions);
+    this.#connection = new KeyvConnection(
+      isEndpoints ? { endpoints: source } : (source as NoriClient | NoriClientOptions),
+    );
   }
 
   /** Set by Keyv. */
@@ -72,20 +81,36 @@ export class KeyvNori extends EventEmitter {
 
   async get<Value = string>(key: string): Promise<Value | undefined> {
     const { stored, isHashed } = this.#locate(key);
-    const found = await (await this.#client()).get(stored);
+    // Each pending read adds a millisecond, so that a large `getMany` has time to finish.
+    const timeoutMs = this.#connection.hasChosenTimeout ? undefined : READ_TIMEOUT_MS + this.#reads;
+    this.#reads++;
+    const found = await this.#connection
+      .run((client, signal) => client.get(stored, { timeoutMs, signal }))
+      .finally(() => this.#reads--);
     const value = found && utf8.decode(found.value);
     return (isHashed && value !== undefined ? splitValue(value)[1] : value) as Value | undefined;
   }
 
-  /** @param ttl in milliseconds */
+  /**
+   * A value that is too large becomes a cache miss: the key is deleted, and the result is false.
+   * @param ttl in milliseconds
+   */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') throw invalidArgument('Keyv must serialize values to strings');
     const { stored, isHashed } = this.#locate(key);
-    const client = await this.#client();
+    const text = isHashed ? `${JSON.stringify(key)}\n${value}` : value;
+    const bytes = Buffer.byteLength(text);
+    if (bytes > LIMITS.valueBytesMax) {
+      this.#warnOnce('size', `a value of ${bytes} bytes was not cached; the limit is ${LIMITS.valueBytesMax}`);
+      await this.delete(key);
+      return false;
+    }
     const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : undefined;
-    if (ttlMs !== undefined && ttlMs <= 0) await client.delete(stored);
-    else await client.put(stored, isHashed ? `${JSON.stringify(key)}\n${value}` : value, { ttlMs });
-    return true;
+    return this.#write(key, async (client, signal) => {
+      if (ttlMs !== undefined && ttlMs <= 0) await client.delete(stored, { signal });
+      else await client.put(stored, text, { ttlMs, signal });
+      return true;
+    });
   }
 
   async has(key: string): Promise<boolean> {
@@ -94,7 +119,7 @@ export class KeyvNori extends EventEmitter {
 
   async delete(key: string): Promise<boolean> {
     const { stored } = this.#locate(key);
-    return (await (await this.#client()).delete(stored)).deleted;
+    return this.#write(key, async (client, signal) => (await client.delete(stored, { signal })).deleted);
   }
 
   // The client batches concurrent calls.
@@ -107,7 +132,7 @@ export class KeyvNori extends EventEmitter {
     return Promise.all(keys.map((key) => this.has(key)));
   }
 
-  /** Resolves to `true` for each entry, which the types of Keyv 5 do not declare. */
+  /** Resolves to the result of `set` for each entry, which the types of Keyv 5 do not declare. */
   async setMany(entries: readonly { key: string; value: string; ttl?: number }[]): Promise<never> {
     return (await Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl)))) as never;
   }
@@ -124,22 +149,43 @@ export class KeyvNori extends EventEmitter {
       throw invalidArgument('Several namespaces share this store, so nothing was cleared. Give each Keyv its own');
     }
     const prefix = this.#prefix;
-    await (await this.#client()).deletePrefix(prefix);
+    await this.#connection.run((client, signal) => client.deletePrefix(prefix, { signal }));
   }
 
   async *iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
     const prefix = this.#prefix;
-    for await (const entry of (await this.#client()).scan({ prefix })) {
-      const [name, value] = [utf8.decode(entry.key).slice(prefix.length), utf8.decode(entry.value)];
-      yield (name.startsWith(HASHED) ? splitValue(value) : [unescaped(name), value]) as [string, Awaited<Value>];
+    const entries = await this.#connection.run(async (client, signal) => client.scan({ prefix, signal }));
+    try {
+      for (;;) {
+        const { done, value: entry } = await this.#connection.run(() => entries.next());
+        if (done) return;
+        const [name, value] = [utf8.decode(entry.key).slice(prefix.length), utf8.decode(entry.value)];
+        yield (name.startsWith(HASHED) ? splitValue(value) : [unescaped(name), value]) as [string, Awaited<Value>];
+      }
+    } finally {
+      await entries.return();
     }
   }
 
   /** Closes the client, unless it was passed in. */
   async disconnect(): Promise<void> {
-    const connecting = this.#connecting;
-    this.#connecting = undefined;
-    await (await connecting?.catch(() => undefined))?.close();
+    await this.#connection.close();
+  }
+
+  /** Keyv turns a rejection into an `error` event, on which got fails all its pending requests. */
+  async #write(key: string, call: (client: NoriClient, signal: AbortSignal) => Promise<boolean>): Promise<boolean> {
+    try {
+      return await this.#connection.run(call);
+    } catch (error) {
+      if (!GOT_KEY.test(key)) throw error;
+      this.#warnOnce((error as NoriError).code, `the cache of HTTP responses was not updated. ${errorText(error)}`);
+      return false;
+    }
+  }
+
+  #warnOnce(cause: string, message: string): void {
+    if (!this.#warned.has(cause)) warn(`NoriKV: ${message}`);
+    this.#warned.add(cause);
   }
 
   get #prefix(): string {
@@ -151,15 +197,5 @@ export class KeyvNori extends EventEmitter {
     const prefix = this.#prefix;
     const name = shortened(String(key).replace(ESCAPED, escapeUnit), LIMITS.keyBytesMax - Buffer.byteLength(prefix));
     return { stored: prefix + name, isHashed: name.startsWith(HASHED) };
-  }
-
-  #client(): NoriClient | Promise<NoriClient> {
-    // Not `instanceof`, because the caller may have another copy of the package.
-    if ('deletePrefix' in this.#source) return this.#source;
-    this.#connecting ??= NoriClient.connect(this.#source).catch((error: unknown) => {
-      this.#connecting = undefined;
-      throw error;
-    });
-    return this.#connecting;
   }
 }

@@ -17,6 +17,11 @@ export interface NoriClientOptions extends CredentialOptions {
   /** The timeout of one connection attempt in milliseconds, including the `token` function. Default: 3,000. */
   readonly connectTimeoutMs?: number | undefined;
   /**
+   * How long `connect` retries endpoints that have failed three times, in milliseconds and at most `timeoutMs`.
+   * Default: `timeoutMs` if that is set, and otherwise `connectTimeoutMs`.
+   */
+  readonly connectRetryMs?: number | undefined;
+  /**
    * The required cluster ID, as 32 hex digits. A cluster that `norikv restore --replace` made from it is accepted too.
    * Default: the cluster that the endpoints belong to.
    */
@@ -65,8 +70,6 @@ export type ResolvedOptions = Readonly<
     clusterId: string | undefined;
     /** Returns an empty string outside a trace. */
     traceparent: () => string;
-    /** How long `connect` retries failing endpoints. */
-    connectRetryMs: number;
     /** Opens a plaintext socket. Simulations replace it. */
     dial: typeof connect;
     /** How long a healthy node may now hold all pending operations. Default: 0. */
@@ -90,6 +93,8 @@ const NUMBERS = {
   retryBudget: [1_000, 0, COUNT_MAX],
 } as const;
 
+export const DEFAULT_CONNECT_TIMEOUT_MS: number = NUMBERS.connectTimeoutMs[0];
+
 export const DEFAULT_LIMITS = {
   pendingOperationsMax: NUMBERS.pendingOperationsMax[0],
   pendingBytesMax: NUMBERS.pendingBytesMax[0],
@@ -110,7 +115,7 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
     throw invalidArgument("Options are missing; pass { endpoints: 'host:port' }");
   }
   const { clusterId, meter, traceparent, clock = systemClock, random = systemRandom } = options;
-  checkConnectNames(options, [...OTHERS, ...Object.keys(NUMBERS)]);
+  checkConnectNames(options, [...OTHERS, 'connectRetryMs', ...Object.keys(NUMBERS)]);
   const credentials = new Credentials(options);
   if (meter !== undefined && typeof meter?.counter !== 'function') throw invalidArgument('meter must be a Meter');
   if (traceparent !== undefined && typeof traceparent !== 'function')
@@ -128,11 +133,12 @@ export const resolveOptions = (options: NoriClientOptions): ResolvedOptions => {
   if (numbers.reconnectDelayMaxMs < numbers.reconnectDelayMinMs) {
     throw invalidArgument('reconnectDelayMaxMs must not be below reconnectDelayMinMs');
   }
+  const connectRetryMs = options.connectRetryMs ?? options.timeoutMs ?? numbers.connectTimeoutMs;
   return Object.freeze({
     ...numbers,
     endpoints: credentials.endpoints,
     credentials,
-    connectRetryMs: options.timeoutMs ?? numbers.connectTimeoutMs,
+    connectRetryMs: checkInteger('connectRetryMs', connectRetryMs, 0, TIMEOUT_MAX_MS),
     clusterId: toClusterId(clusterId),
     traceparent: traceparent === undefined ? activeTraceparent : () => textOrEmpty(traceparent()),
     meter: meter ?? noopMeter,

@@ -82,11 +82,27 @@ describe.each([
     expect([distant.expiresAtMs, Math.round((soon.expiresAtMs - Date.now()) / 30_000)]).toEqual([undefined, 2]);
   });
 
+  test('replaces a value that is too large with a miss', async () => {
+    const keyv = open('large');
+    for (const value of [Buffer.alloc(800_000), 'é'.repeat(600_000)]) {
+      await keyv.set('key', 'former');
+      expect([await keyv.set('key', value), await keyv.get('key')]).toEqual([false, undefined]);
+      const entries = [value, 'small'].map((each, at) => ({ key: String(at), value: each }));
+      expect(await keyv.setMany(entries)).toEqual([false, true]);
+    }
+  });
+
   test('reports the results of deleteMany in the form of its version', async () => {
     const keyv = open('many');
     expect(await keyv.setMany([{ key: 'a', value: 1, ttl: 60_000 }])).toEqual([true]);
     expect(await keyv.deleteMany(['a', 'b'])).toEqual(version === 'Keyv 5' ? false : [true, false]);
   });
+});
+
+test('stores a value of exactly the limit, unless a hashed key is stored with it', async () => {
+  const store = new KeyvNori(client);
+  const value = 'x'.repeat(2 ** 20);
+  expect([await store.set('key', value), await store.set('k'.repeat(2000), value)]).toEqual([true, false]);
 });
 
 test('serves cache-manager from an address, and closes only a client of its own', async () => {
@@ -100,7 +116,7 @@ test('serves cache-manager from an address, and closes only a client of its own'
 test('connects once a node that was down has returned', async () => {
   const { rpc } = node;
   await node.stop();
-  const store = new KeyvNori({ endpoints: rpc, connectTimeoutMs: 100 });
+  const store = new KeyvNori({ endpoints: rpc });
   onTestFinished(() => store.disconnect());
   await expect(store.get('key')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   node = await launchNode(dir.path, ['--rpc-addr', rpc]);

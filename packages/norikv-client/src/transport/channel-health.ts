@@ -53,6 +53,11 @@ export class ChannelHealth {
     this.#clock = clock;
   }
 
+  /** How long a frozen node has been silent. 0 unless it is frozen. */
+  get silentMs(): number {
+    return this.isFrozen ? this.#quietMs : 0;
+  }
+
   /** Starts watching a new connection, or with undefined stops. Avoidance continues across connections. */
   attach(connection: Probed | undefined, handshakeMs = 0): void {
     this.#connection = connection;

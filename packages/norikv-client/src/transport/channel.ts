@@ -24,6 +24,9 @@ const EAGER_GETS = 32;
  */
 const CONNECT_GRACE_MS = 500;
 
+/** Failed attempts after which an address counts as down. A name or a load balancer may lead to several nodes. */
+export const CONNECT_FAILURES_MAX = 3;
+
 /** The gRPC status with which a draining node ends a stream. Any other status means that it rejected a frame. */
 const GRPC_UNAVAILABLE = 14;
 
@@ -99,6 +102,10 @@ export class Channel implements OperationHolder, PipelineHost {
   /** Consecutive connections that delivered no result. */
   #failures = 0;
   #connects = 0;
+  /** Attempts that have failed since a connection was last ready. */
+  #failedAttempts = 0;
+  /** When the last ready connection fell silent or ended, or else when the channel was opened. */
+  #lostAtMs: number;
   readonly #rtt = new RttEstimator();
   /** When the last result frame arrived. */
   #lastResultMs = 0;
@@ -117,6 +124,7 @@ export class Channel implements OperationHolder, PipelineHost {
     this.health = new ChannelHealth(this.clock);
     this.#host = host;
     this.#listener = listener;
+    this.#lostAtMs = host.now();
     const endGrace = (): void => {
       this.#graceTimer = undefined;
       if (this.#state !== 'ready') listener.onSlowConnect();
@@ -152,6 +160,13 @@ export class Channel implements OperationHolder, PipelineHost {
   /** Connected to a node that is not frozen. */
   get isUsable(): boolean {
     return this.#state === 'ready' && !this.health.isFrozen;
+  }
+
+  /** The node has refused several connections, or has not responded for as long as an attempt to connect may take. */
+  get isDown(): boolean {
+    const { connectTimeoutMs } = this.#host.options;
+    if (this.#state === 'ready') return this.health.silentMs >= connectTimeoutMs;
+    return this.#failedAttempts >= CONNECT_FAILURES_MAX || this.now() - this.#lostAtMs >= connectTimeoutMs;
   }
 
   /** Part of a result frame has arrived. */
@@ -411,6 +426,8 @@ export class Channel implements OperationHolder, PipelineHost {
   #down(error: Error, refused = false): void {
     if (this.#state === 'closed') return;
     const wasReady = this.#state === 'ready';
+    this.#failedAttempts = wasReady ? 0 : this.#failedAttempts + 1;
+    if (wasReady) this.#lostAtMs = this.now() - this.health.silentMs;
     const sent = this.#pipeline?.inFlight.takeAll() ?? [];
     this.#pipeline?.close();
     this.#connection?.close();

@@ -248,7 +248,10 @@ export class ServerCluster {
       if (this.#closed || this.#expectedExits.has(node) || bug !== undefined) return;
       this.#rejectBroken(new Error(`${who} exited unexpectedly: ${details}`));
     };
-    node.onWorkerExit = () => exited(`A worker of node ${number}`, node.log);
+    node.onWorkerExit = () => {
+      // The supervisor logs the reason a moment later.
+      if (!this.#expectedExits.has(node)) setTimeout(() => exited(`A worker of node ${number}`, node.log), 500);
+    };
     void node.exited.then((exit) => {
       if (this.#nodes.get(number) === node) this.#nodes.delete(number);
       exited(`Node ${number}`, textOf(exit));

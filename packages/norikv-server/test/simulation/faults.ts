@@ -5,6 +5,7 @@ import { linkBroken } from './broken-link.js';
 import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
 import { CROSS_GROUP_FAULTS } from './cross-group.js';
+import { disksFilled } from './full-disks.js';
 import { keyFilesDamaged, keyFilesTorn } from './key-files.js';
 import { consumerStalled, sweepsLate } from './lagging-watches.js';
 import { writesOvertaken } from './overtaken-writes.js';
@@ -394,6 +395,7 @@ export const FAULTS = {
   keyFilesTorn,
   ...WIPE_FAULTS,
   zoneLost,
+  disksFilled,
   ...WORKER_FAULTS,
   ...CROSS_GROUP_FAULTS,
 } satisfies Record<string, Fault>;

@@ -29,6 +29,8 @@ export interface Profile {
   readonly faults: readonly (readonly FaultName[])[];
   /** Also how long the log is kept for a node that is down. Default: 30 s. */
   readonly replaceAfterMs?: number;
+  /** Default: 0. */
+  readonly ballastBytes?: number;
   /** A node is replaced meanwhile. */
   readonly changesMembers?: boolean;
   readonly callers: Readonly<Partial<Record<Job, readonly CallerKind[]>>>;
@@ -396,6 +398,14 @@ const BASIC = {
   txnLeaders: { ...TXNS, groups: 8, variesLeaders: true },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
+  fullDisks: {
+    ...TXNS,
+    groups: 6,
+    faults: [['disksFilled']],
+    spansGroups: true,
+    variesLeaders: true,
+    ballastBytes: 1024 * 1024,
+  },
 } satisfies Record<string, Profile>;
 
 /** A profile of transactions, with keys in several groups and with further sequences of faults. */
@@ -461,10 +471,13 @@ const LEADER_SEEDS = 10_000;
 /** So many seeds before those select `workers`, or in a range with transactions the profiles that span groups. */
 const WORKER_SEEDS = 10_000;
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
+/** In a range with transactions, the thousand seeds from this offset on select `fullDisks`. */
+const FULL_DISKS_OFFSET = 60_000;
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
+  if (hasTransactions && offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) return 'fullDisks';
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
   if (late >= 0) return hasTransactions ? CROSS_ROTATION[late % CROSS_ROTATION.length]! : 'workers';

@@ -124,7 +124,7 @@ const configOf = (
     blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
     logSegmentBytes: 16 * KIB,
-    ballastBytes: 0,
+    ballastBytes: profile.ballastBytes ?? 0,
     fsync: 'batch',
     allowedHosts: [],
   };

@@ -23,6 +23,7 @@ npm run bench -- ycsb --help          YCSB on data that is larger than the cache
 npm run bench -- security --help      the cost of TLS and authorization
 npm run bench -- backup --help        backup, restore, export and import
 npm run bench -- repair --help        repair, the scrub, a lost zone and replacing a node
+npm run bench -- impaired --help      one slow disk, one missing link, and neither at full load
 npm run bench -- sdks --help          the Java and Go SDKs, and all SDKs with a frozen node
 npm run bench -- transactions --help  transactions, counters and watch
 npm run bench -- coordination --help  expiry events and locks

@@ -56,6 +56,13 @@ const REQUIRED = {
     rare: ['expiry checked', 'expired by a request', 'written before the activation', 'cursor before the activation'],
   },
   txnBrokenLink: { common: ['progress without a link'], rare: ['link broken one way'] },
+  impaired: {
+    common: [],
+    rare: [
+      ...(['progress with traffic refused', 'progress with traffic dropped', 'progress with traffic held'] as const),
+      ...(['progress with a slow disk', 'host closed'] as const),
+    ],
+  },
   txnLocks: { common: ['lock acquired', 'lock order checked'], rare: ['lock lost', 'lock not acquired'] },
   txnBackups: { common: ['restored total checked'], rare: ['expired after a restore'] },
   txnRecovery: { common: ['restored total checked'], rare: [] },

@@ -6,6 +6,7 @@ import type { Caller } from './caller.js';
 import { CORRUPTION_FAULTS } from './corruption.js';
 import { CROSS_GROUP_FAULTS } from './cross-group.js';
 import { disksFilled } from './full-disks.js';
+import { IMPAIRMENT_FAULTS } from './impaired-nodes.js';
 import { keyFilesDamaged, keyFilesTorn } from './key-files.js';
 import { consumerStalled, sweepsLate } from './lagging-watches.js';
 import { writesOvertaken } from './overtaken-writes.js';
@@ -393,6 +394,7 @@ export const FAULTS = {
   ...CORRUPTION_FAULTS,
   keyFilesDamaged,
   keyFilesTorn,
+  ...IMPAIRMENT_FAULTS,
   ...WIPE_FAULTS,
   zoneLost,
   disksFilled,

@@ -1,6 +1,7 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
 import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
+import { IMPAIRMENT_MUTANTS } from './impairment-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
 import { SCAN_MUTANTS } from './scan-mutants.js';
 import { SELF_REPAIR_MUTANTS } from './self-repair-mutants.js';
@@ -331,6 +332,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...SELF_REPAIR_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...EXPIRY_MUTANTS,
+  ...IMPAIRMENT_MUTANTS,
   ...WORKER_MUTANTS,
   ...CROSS_GROUP_MUTANTS,
 ];

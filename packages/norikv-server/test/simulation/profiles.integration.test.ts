@@ -19,7 +19,7 @@ const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skippe
 const crossGroup = seedsOf(undefined, firstSeedOf('crossMixed'), 16);
 const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRST_TXN_SEED, 16), ...crossGroup] : [];
 /** Three seeds in a row have all placements. */
-const placements = (IS_LONG ? ['leaders', 'txnLeaders'] : ['leaders']).flatMap((name) =>
+const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders', 'impaired']).flatMap((name) =>
   seedsOf([name], 1, IS_LONG ? 3 : 2),
 );
 const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...more])];

@@ -165,6 +165,15 @@ const LOCKS = {
   callers: { write: ['forwarded'], lock: ['sdk', 'sdk', 'sdk', 'sdk', 'forwarded'] },
 } satisfies Profile;
 
+const IMPAIRED = {
+  ...SLOW_TXNS,
+  groups: 6,
+  faults: [['linkLost', 'linkLost', 'linkLost', 'diskSlowed', 'diskSlowed', 'hostClosed']],
+  callers: { write: ['sdk'], transact: ['forwarded'], history: ['sdk'], follow: ['plain'] },
+  spansGroups: true,
+  variesLeaders: true,
+} satisfies Profile;
+
 const BASIC = {
   mixed: { groups: 24, faults: [MIXED, MIXED], callers: EVERYTHING },
   groupPerShard: { groups: SHARD_COUNT, faults: [MIXED, MIXED], callers: EVERYTHING },
@@ -396,6 +405,8 @@ const BASIC = {
     callers: { write: ['forwarded'], follow: ['plain'] },
   },
   txnLeaders: { ...TXNS, groups: 8, variesLeaders: true },
+  impaired: { ...IMPAIRED, nodes: [3, 3, 5] },
+  impairedWorkers: { ...IMPAIRED, hasWorkers: true },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
   fullDisks: {
@@ -470,6 +481,8 @@ const TXN_ROTATION: readonly ProfileName[] = [
 const LEADER_SEEDS = 10_000;
 /** So many seeds before those select `workers`, or in a range with transactions the profiles that span groups. */
 const WORKER_SEEDS = 10_000;
+/** In a range with transactions, so many seeds before those select the profiles with impaired nodes. */
+const IMPAIRED_SEEDS = 10_000;
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 /** In a range with transactions, the thousand seeds from this offset on select `fullDisks`. */
 const FULL_DISKS_OFFSET = 60_000;
@@ -481,6 +494,7 @@ export const profileOf = (seed: number): ProfileName => {
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
   if (late >= 0) return hasTransactions ? CROSS_ROTATION[late % CROSS_ROTATION.length]! : 'workers';
+  if (hasTransactions && late >= -IMPAIRED_SEEDS) return seed % 4 === 0 ? 'impairedWorkers' : 'impaired';
   return hasTransactions
     ? TXN_ROTATION[offset % TXN_ROTATION.length]!
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;

@@ -1,0 +1,38 @@
+// Bugs in the rule that keeps impaired nodes from leading.
+import { mutant, patch, raft } from './mutant.js';
+
+const FITNESS = 'core/placement/leader-fitness';
+const LINKS = 'core/placement/link-monitor';
+
+export const IMPAIRMENT_MUTANTS = [
+  mutant(
+    'leads-without-a-link',
+    'impaired',
+    'A node keeps its leaderships beside a missing link.',
+    patch(FITNESS, 'disk: 1, link: 2', 'disk: 1, link: 0'),
+  ),
+  mutant(
+    'leads-on-a-slow-disk',
+    'impaired',
+    'A node keeps its leaderships on a slow disk.',
+    patch(FITNESS, 'disk: 1, link: 2', 'disk: 0, link: 2'),
+  ),
+  mutant(
+    'silent-link-unnoticed',
+    'impaired',
+    'Only a closed connection makes a link suspect.',
+    patch(LINKS, 'last?.isAwaited &&', 'false &&'),
+  ),
+  mutant(
+    'late-reconnect-impairs',
+    'impaired',
+    'A peer that has reconnected to a third node first counts as a missing link.',
+    patch(LINKS, 'RECONNECT_MS = 8_000', 'RECONNECT_MS = 0'),
+  ),
+  mutant(
+    'balancer-ignores-penalties',
+    'impaired',
+    'Leaderships return to an impaired preferred leader.',
+    raft('multi/leadership/leader-transfers', 'this.penaltyOf(node) === 0 && ', ''),
+  ),
+];

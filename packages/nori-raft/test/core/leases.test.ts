@@ -94,6 +94,23 @@ test('a replica does not vote within the election timeout of hearing from the le
   expect(c.core(2).role).toBe('leader');
 });
 
+test('the heartbeats that a quiesced follower has acknowledged renew its lease promise', () => {
+  const c = cluster();
+  c.elect(1);
+  c.tick(1);
+  c.isolate(1);
+  c.nowMs += 5000;
+  c.core(3).resumeFollower(c.nowMs);
+  c.core(3).forgetLeader();
+  const winsAfter = (ms: number): boolean => {
+    c.nowMs += ms;
+    c.core(2).campaign(c.nowMs);
+    c.settle();
+    return c.core(2).role === 'leader';
+  };
+  expect([winsAfter(800), winsAfter(100)]).toEqual([false, true]);
+});
+
 test('a restarted replica does not vote for the maximum election timeout, unless it has never voted', () => {
   const c = cluster();
   c.elect(1);

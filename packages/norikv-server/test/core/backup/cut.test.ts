@@ -1,7 +1,9 @@
 // Cuts of real stores and Raft logs. The tests control how the steps travel between the nodes.
+import { Rng } from 'nori-testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/backup/cut-coordinator.js';
 import { CutParticipant, PAUSE_MS_MAX } from '../../../src/core/backup/cut-participant.js';
+import { CutReports } from '../../../src/core/backup/cut-reports.js';
 import { within } from '../../../src/core/time/waiting.js';
 import { asGroupId, type GroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
@@ -9,6 +11,7 @@ import { type CutStep, decodeCutStep } from '../../../src/domain/peer-calls/cut-
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { Cut } from '../../../src/ports/backup.js';
 import type { PeerCalls } from '../../../src/ports/peer-calls.js';
+import { NodeClock } from '../../simulation/node-clock.js';
 import { localTime } from '../local-time.js';
 import { StoreCluster } from '../store-cluster.js';
 
@@ -189,6 +192,8 @@ test.each([
   ['its last entry is not committed', () => void cluster.put(A, VALUE)],
   ['its lease has ended', () => cluster.pass(950)],
 ])('a leader without a quorum confirms nothing when %s', async (_, prepare) => {
+  await cluster.pass(300);
+  expect(cluster.node('a').log.leases()(A)).toBe(true);
   for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
   await prepare();
   await cluster.pass(1);
@@ -196,6 +201,49 @@ test.each([
   const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
   expect(ends).toHaveLength(1);
   expect(await complete(participant.run({ kind: 'resume', attempt: 'x', ends }))).toEqual([]);
+});
+
+test('a leader does not confirm an entry that its successor has replaced', async () => {
+  await cluster.pass(300);
+  const clock = new NodeClock(cluster.clock, 0);
+  const participant = new CutParticipant({ ...cluster.node('a'), clock });
+  for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
+  cluster.put(A, VALUE);
+  await cluster.pass(1);
+  const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  const confirmed = participant.run({ kind: 'resume', attempt: 'x', ends });
+  // The participant's next poll comes only after the new leader's entry.
+  clock.stop();
+  await cluster.pass(5000);
+  for (const other of ['b', 'c']) cluster.network.reconnect('a', other);
+  await cluster.pass(500);
+  expect(cluster.node('a').store.position(A).index).toBeGreaterThanOrEqual(ends[0].index);
+  clock.resume(new Rng(1));
+  expect(await complete(confirmed)).toEqual([]);
+});
+
+test('the report of the highest term counts', () => {
+  const reports = new CutReports(2);
+  for (const [nodeId, term] of Object.entries({ a: 2, b: 4, c: 3 }))
+    reports.add(nodeId, [{ group: A, term, index: 9 }]);
+  expect([...reports.byLeader().keys()]).toEqual(['b']);
+});
+
+test('a cut fails if a leader never gets its resume', async () => {
+  onStep = (_, { kind }) => (kind === 'resume' ? NEVER : undefined);
+  await expect(complete(coordinatorOn('a').cut())).rejects.toThrow('did not confirm');
+});
+
+test('a cut has a confirmed time from within its pauses', async () => {
+  let resumedMs = 0;
+  onStep = (_, { kind }) => {
+    if (kind === 'resume') resumedMs = cluster.clock.now();
+    return sleep(20);
+  };
+  expect((await complete(coordinatorOn('a').cut())).timeMs).toBeLessThan(resumedMs);
+  steps = [];
+  const time = { ...localTime(cluster.clock), isConfirmed: () => !steps.includes('pause b') };
+  await expect(complete(coordinatorOn('a', { time }).cut())).rejects.toThrow('cannot confirm its clock');
 });
 
 test('a cut is repeated when a leadership moves to a paused node', async () => {

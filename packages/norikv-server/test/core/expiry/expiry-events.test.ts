@@ -1,6 +1,7 @@
 // Expiry events of one group, on a real store with a simulated disk and clock.
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test, vi } from 'vitest';
+import { indexRangeOf } from '../../../src/adapters/storage/lsm-expiry-index.js';
 import { startOf } from '../../../src/ports/expiry-index.js';
 import { text, utf8 } from '../fixture.js';
 import {
@@ -79,6 +80,7 @@ test.each([
     { ...batchOf(), txn: { checks: [{ kind: 'absent', key: utf8('k0') }], reads: [], writes: [incrementOf('n')] } },
     ['put n=1'],
   ],
+  ['a read', { ...batchOf(), txn: { checks: [], reads: [utf8('k0')], writes: [incrementOf('n')] } }, ['put n=1']],
 ])('the event precedes %s that overtakes the sweep', async (_, command, after) => {
   await open();
   await append(putsOf(1, 5000));
@@ -155,6 +157,53 @@ test.each([
   const events = await expiries();
   expect([events.length, new Set(events).size]).toEqual([count, count]);
   for (const entry of await group.readAll(start)) expect(entry.changes.length).toBeLessThanOrEqual(perEntry);
+});
+
+test('a late or repeated sweep repeats no event, also after a restart', async () => {
+  await open();
+  const { timeMs } = await append(putsOf(1, 1000));
+  pauseSweeps();
+  const sweep = (horizonMs) =>
+    group.append([{ ...batchOf(), sweep: { keys: [utf8('k0')], horizonMs } }], 4, timeMs + 1000);
+  for (const horizonMs of [timeMs + 1000, timeMs, timeMs]) await sweep(horizonMs);
+  await flush();
+  group = await group.reopen();
+  await sweep(timeMs);
+  expect(await expiries()).toEqual(['expire k0']);
+});
+
+test('after a burst of writes, one sweep of 1,000 keys is in flight', async () => {
+  await open({ memtableBytes: 2 ** 23, logSegmentBytes: 2 ** 23 });
+  const proposals = vi.spyOn(group.fixture.store.writes, 'commitTime');
+  pauseSweeps();
+  await append(putsOf(1100, 10));
+  await group.until(() => proposals.mock.calls.length > 0);
+  await group.pass(10_000);
+  expect(proposals.mock.calls.map((call) => call.at(-1).sweep.keys.length)).toEqual([1000]);
+});
+
+test('sweeps count as late while the leader has no confirmed time', async () => {
+  const time = { now: () => DAY_MS, isConfirmed: () => true, confirming: () => undefined };
+  await open({ time });
+  await group.append([putsOf(1, DAY_MS)], 4, DAY_MS);
+  await group.pass(2000);
+  expect(group.history.areExpiriesLate(GROUP)).toBe(false);
+  time.isConfirmed = () => false;
+  expect(group.history.areExpiriesLate(GROUP)).toBe(true);
+});
+
+test('an index that loses entries, also during its build, lets no sweep pass them', async () => {
+  await open();
+  await append(putsOf(1, DAY_MS));
+  const index = storage().expiryIndex;
+  const build = () => index.build(GROUP, 0, new AbortController().signal);
+  const from = startOf(machine().timeMs);
+  const building = build();
+  index.onDiscard([indexRangeOf(GROUP)]);
+  await building;
+  expect(await index.read(GROUP, from, Infinity, 10)).toEqual({ entries: [], next: from });
+  await build();
+  expect(await indexed()).toHaveLength(1);
 });
 
 test('plain puts read nothing while other keys are due', async () => {

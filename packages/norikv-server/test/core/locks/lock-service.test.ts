@@ -10,7 +10,7 @@ import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { LockWait, Txn, TxnFailure, TxnResult, TxnSuccess } from '../../../src/domain/kv/txn.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { TxnRequest } from '../../../src/ports/kv.js';
-import { ALL_FEATURES, get, locksOf, remove, utf8 } from '../fixture.js';
+import { ALL_FEATURES, get, locksOf, put, remove, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -159,6 +159,13 @@ test('the first waiter gets a lock that expires, or that a transaction deletes',
   expect(await holder()).toBe('b');
 });
 
+test('a poll notices that a put has shortened the TTL', async () => {
+  const { join, leader, done } = await start();
+  const poll = await join('a');
+  await done(put(leader(), 'lock', 'holder', { ttlMs: 200 }));
+  expect((await done(poll())).ok).toBe(true);
+});
+
 test('a waiter that missed its response gets the same token with a new TTL, and releases by leaving', async () => {
   const { join, release, done, holder } = await start();
   const poll = await join('a');
@@ -171,6 +178,91 @@ test('a waiter that missed its response gets the same token with a new TTL, and 
   expect(after!.expiresAtMs).toBeGreaterThan(before!.expiresAtMs);
   await done(poll({ leave: true }));
   expect(await holder()).toBeUndefined();
+});
+
+test('a handover behind a release that fails creates no second holder', async () => {
+  const { cluster, join, leader, done, holder } = await start();
+  const poll = (await join('a'))();
+  const ifVersion = await done(get(leader(), 'lock'));
+  await cluster.pass(10);
+  await done(Promise.allSettled([put(leader(), 'lock', 'other'), remove(leader(), 'lock', { ifVersion })]));
+  expect([(await done(poll)).ok, await holder()]).toEqual([false, 'other']);
+});
+
+test('a former holder can neither renew nor release the key of the next one', async () => {
+  const { cluster, join, release, leader, done, holder } = await start();
+  // With its lease, the leader reads the key while the put is still in flight.
+  await cluster.pass(300);
+  const poll = await join('a');
+  poll();
+  await release();
+  void put(leader(), 'lock', 'other');
+  expect([(await done(poll())).ok, (await done(poll())).ok]).toEqual([false, false]);
+  await done(poll({ leave: true }));
+  expect(await holder()).toBe('other');
+});
+
+test("a waiter that leaves does not release the holder's lock", async () => {
+  const { join, release, done, holder } = await start();
+  (await join('a'))();
+  await release();
+  await done((await join('b'))({ leave: true }));
+  expect(await holder()).toBe('a');
+});
+
+test('the retry of a poll that has renewed the lock gets its stored result', async () => {
+  const { join, release, done } = await start();
+  const poll = await join('a');
+  poll();
+  await release();
+  const renewal = poll();
+  const result = await done(renewal);
+  expect([result.ok, await done(renewal.retry())]).toEqual([true, result]);
+});
+
+test.each([
+  ['leaves releases', undefined],
+  ['disconnects keeps', 'a'],
+])('a waiter that %s the lock of a claim in flight', async (_, expected) => {
+  const { cluster, join, release, holder } = await start();
+  const poll = await join('a', 1);
+  await release();
+  const resume = cluster.node('n1').store.writes.pause();
+  const open = poll();
+  await cluster.pass(10);
+  if (expected === undefined) poll({ leave: true });
+  else open.disconnect();
+  await cluster.pass(10);
+  resume();
+  await cluster.pass(20);
+  expect(await holder()).toBe(expected);
+});
+
+test('a new leader hands no released lock to a newcomer before earlier waiters can return', async () => {
+  const { cluster, join, release, done, holder } = await start();
+  await join('gone');
+  const earlier = await join('earlier');
+  await done(cluster.node('n1').log.transferLeaderships());
+  (await join('newcomer'))();
+  await release();
+  await done(earlier());
+  expect(await holder()).toBe('earlier');
+});
+
+test('a busy lock stays free for older SDKs after four handovers, at most every two seconds', async () => {
+  const { cluster, join, release, done, holder } = await start();
+  await cluster.pass(300);
+  const gaps: number[] = [];
+  for (let handover = 0; handover < 10; handover++) {
+    const poll = await join(`w${handover}`);
+    // Two polls take over two seconds.
+    if (handover === 0) for (let i = 0; i < 2; i++) await done(poll());
+    const open = poll();
+    await release();
+    if ((await holder()) === undefined) gaps.push(handover);
+    await done(open);
+  }
+  expect(gaps).toEqual([4]);
 });
 
 test('the retry of a tryLock that is in flight gets its result', async () => {

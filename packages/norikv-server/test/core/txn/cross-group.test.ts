@@ -1,4 +1,4 @@
-// Transactions over several Raft groups on one real store. The cluster simulation covers the faults between nodes.
+// Transactions over several Raft groups on one real store. wiring/txn-failover has the changes of leader.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { LIMITS, loadKeyHasher } from 'norikv-protocol';
@@ -20,6 +20,7 @@ import {
   scanQuery,
   text,
   utf8,
+  write as writeBatch,
 } from '../fixture.js';
 import { check, deleteOf, incrementOf, putOf, type TxnParts, touchOf, transact, txnOf, valuesOf } from '../txns.js';
 
@@ -33,6 +34,17 @@ const HOME = asGroupId(GROUPS);
 const IDENTITY = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
 
 const failure = (code: string, message = '') => ({ code, message: expect.stringContaining(message) });
+
+/** Collects the changes of the first group from now on. */
+const eventsOf = (store): string[] => {
+  const events: string[] = [];
+  store.history.listen(groupOf(A), {
+    onEntry: (_, { changes }) => events.push(...changes.map(({ kind, key }) => `${kind} ${text(key)}`)),
+    onMoved: () => {},
+    onReplaced: () => {},
+  });
+  return events;
+};
 
 const open = async (options: FixtureOptions = {}) => {
   const clock = new HeldClock();
@@ -219,6 +231,120 @@ describe('a locked key', () => {
     expect(await page).toMatchObject(failure('UNAVAILABLE', `Raft group ${HOME} has a quorum`));
   });
 
+  test('delays a reverse page that covers it, and the read barrier of a watch', async () => {
+    const { node, store, prepare, isPending } = await open();
+    const keys = keysIn(1);
+    for (const key of keys.slice(0, 2)) await put(node, key, '');
+    const { vote, end } = await prepare(keys[2], { writes: [putOf(keys[2], '')] });
+    const page = node.scan(scanQuery({ limit: 1, reverse: true }));
+    const barrier = store.history.barrier(groupOf(A), Infinity);
+    for (const read of [page, barrier]) expect(await isPending(read)).toBe(true);
+    await end(true);
+    expect(text((await page).entries[0].key)).toBe(keys[2]);
+    expect((await barrier).index).toBeGreaterThan(vote.index);
+  });
+
+  test('does not delay a scan that began before its prepare', async () => {
+    const { node, prepare, settle, isPending } = await open();
+    const { end } = await prepare(A, { writes: [putOf(A, 'early')] });
+    const scan = scanAll(node);
+    await settle();
+    await settle();
+    await prepare(B, { writes: [putOf(B, 'late')] });
+    await end(true);
+    expect(await isPending(scan)).toBe(false);
+    expect(await scan).toEqual([[A, 'early']]);
+  });
+
+  test('delays the transactions that write, check or read it, also if its part was rejected', async () => {
+    const { node, prepare, isPending } = await open();
+    const { vote, end } = await prepare(A, { checks: [check(A, 'present')] });
+    expect(vote.verdict.ok).toBe(false);
+    const writes = [putOf(keysIn(1)[1], '')];
+    const all = [{ checks: [check(A, 'absent')], writes }, { reads: [A], writes }, { writes: [deleteOf(A)] }];
+    const results = all.map((parts) => transact(node, parts));
+    for (const result of results) expect(await isPending(result)).toBe(true);
+    await end(false);
+    for (const result of results) expect((await result).ok).toBe(true);
+  });
+
+  test('delays a write that is proposed together with its prepare', async () => {
+    const { node, store, prepare, isPending } = await open();
+    await put(node, A, '1');
+    const [resume, queued] = [store.writes.pause(), vi.spyOn(store.writes, 'write')];
+    const prepared = prepare(A, { writes: [incrementOf(A)] });
+    await vi.waitUntil(() => queued.mock.calls.length > 0, { interval: 1, timeout: 60_000 });
+    const write = transact(node, { writes: [incrementOf(A)] });
+    resume();
+    expect(await isPending(write)).toBe(true);
+    await (await prepared).end(true);
+    expect(await write).toMatchObject({ writes: [{ value: 3n }] });
+  });
+
+  test('keeps the other keys of a waiting request from later prepares', async () => {
+    const { node, prepare, settle, isPending } = await open();
+    const other = keysIn(1)[1];
+    const { end } = await prepare(A, { writes: [putOf(A, '')] });
+    const write = transact(node, { writes: [putOf(A, ''), putOf(other, 'first')] });
+    await settle();
+    const later = prepare(other, { reads: [other] });
+    expect(await isPending(later)).toBe(true);
+    await end(true);
+    await write;
+    expect((await later).vote.verdict).toMatchObject({ reads: [{ value: utf8('first') }] });
+  });
+
+  test('keeps a waiting attempt from locking keys of higher groups', async () => {
+    const { node, store, prepare, pass } = await open();
+    const { end } = await prepare(A, { writes: [putOf(A, '')] });
+    const result = transact(node, { writes: [A, B, D].map((key) => putOf(key, '')) });
+    await pass(300);
+    expect(store.tableOf(groupOf(B)).hasLocks).toBe(false);
+    await end(false);
+    expect((await result).ok).toBe(true);
+  });
+
+  test('is unlocked although paced writes fill the queue', async () => {
+    const { node, store, log, prepare, isPending, held } = await open();
+    const { end } = await prepare(A, { writes: [putOf(A, '')] });
+    vi.spyOn(log, 'allowance').mockReturnValue(0);
+    const large = { kind: 'put', key: utf8(keysIn(1)[1]), value: new Uint8Array(LIMITS.valueBytesMax), ttlMs: 0 };
+    const writes = Array.from({ length: 70 }, () => writeBatch(node, [large]).catch((error) => error));
+    onTestFinished(() => store.refuseWrites(new NodeError('UNAVAILABLE', 'The test has ended.')));
+    expect(await writes.at(-1)).toMatchObject(failure('RESOURCE_EXHAUSTED', 'Too many writes'));
+    vi.spyOn(log, 'pacedRate').mockReturnValue(1000);
+    expect([await isPending(end(true)), held()]).toEqual([false, []]);
+  });
+
+  test('that came with a snapshot is unlocked by an inquiry', async () => {
+    const [source, { node, store, rebuild, pass, held }] = [await open(), await open()];
+    const group = groupOf(A);
+    await source.prepare(A, { writes: [putOf(A, '')] });
+    // Both logs now end at the same position.
+    await put(node, A, '');
+    const snapshot = source.store.snapshot(group, source.store.position(group));
+    await (await rebuild.pause(group)).replace(snapshot, await store.stage(group, snapshot.read(0)));
+    snapshot.release();
+    expect(held()).toHaveLength(1);
+    await pass(1000);
+    expect(held()).toEqual([]);
+  });
+
+  test('does not let a decision commit that has failed while it waited', async () => {
+    const { node, store, prepare, pass } = await open();
+    const { end } = await prepare(D, { reads: [D] });
+    const waiting = vi.spyOn(store, 'writeWhenUnlocked');
+    const result = transact(node, { writes: [putOf(A, ''), putOf(D, '')] }).catch((error) => error);
+    await pass(100);
+    // The log settles each proposal once, so it cannot cause this. The coordinator does not rely on that.
+    store.onRefused([waiting.mock.calls[0][1]], new NodeError('COMMIT_TIMEOUT', 'Not confirmed.'));
+    expect(await result).toMatchObject(failure('COMMIT_TIMEOUT'));
+    await pass(200);
+    await end(false);
+    await pass(200);
+    expect(await scanAll(node)).toEqual([]);
+  });
+
   test('serves its waiters in order, so that later prepares starve no write and no page of a hash tag', async () => {
     const { node, prepare, settle, isPending } = await open();
     const [one, two] = ['{k00}1', '{k00}2'];
@@ -261,14 +387,16 @@ describe('a locked key', () => {
   });
 
   test('outlives its expiry if the transaction renews it', async () => {
-    const { node, prepare, pass, isPending } = await open();
+    const { node, store, prepare, pass, isPending } = await open();
     const { term, index } = await put(node, A, 'lease', { ttlMs: 100 });
+    const events = eventsOf(store);
     const { end } = await prepare(A, { writes: [touchOf(A, 5000)] });
     await pass(300);
     const read = get(node, A);
     expect(await isPending(read)).toBe(true);
     await end(true);
     expect(await read).toEqual({ value: 'lease', term, index });
+    expect(events).toEqual([`touch ${A}`]);
   });
 
   test('gets the event of a TTL that has ended before its resolve, although other keys were swept', async () => {
@@ -276,12 +404,7 @@ describe('a locked key', () => {
     txns.close();
     const [locked, other] = keysIn(1) as [string, string];
     const { end } = await prepare(locked, { writes: [putOf(locked, '', 50)] });
-    const events: string[] = [];
-    store.history.listen(groupOf(A), {
-      onEntry: (_, { changes }) => events.push(...changes.map(({ kind, key }) => `${kind} ${text(key)}`)),
-      onMoved: () => {},
-      onReplaced: () => {},
-    });
+    const events = eventsOf(store);
     await pass(100);
     await put(node, other, '', { ttlMs: 100 });
     await pass(1500);

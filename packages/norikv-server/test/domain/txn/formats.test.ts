@@ -147,6 +147,15 @@ test('a commit applies only to the prepare that it names', () => {
   }
 });
 
+test('a home refuses a commit record beyond its bound, and stores no outcome', () => {
+  const machine = new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS);
+  for (let counter = 2; machine.txns.recordBytes < 4 * 2 ** 20; counter++) {
+    machine.txns.addRecord({ attempt: { ...OWN, counter }, prepares: new Array(15).fill(VOTE) });
+  }
+  expect(apply(machine, entryOf(OPENING.slice(1), TIME_MS)).results).toEqual(['full']);
+  expect(machine.outcomeOf(IDENTITY)).toBeUndefined();
+});
+
 test('the consistency check compares the prepared parts', () => {
   const other = prepared();
   other.txns.removePart(other.txns.oldest!);

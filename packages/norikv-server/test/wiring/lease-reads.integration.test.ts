@@ -1,0 +1,58 @@
+// Each kind of read that may use the leader's lease (docs/rules.md, 1), on real nodes in virtual time.
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { asGroupId } from '../../src/domain/cluster/groups.js';
+import { get, scanAll } from '../core/fixture.js';
+import { transact, valuesOf } from '../core/txns.js';
+import { VirtualCluster } from './virtual-cluster.js';
+import { syncedWatcher, Watcher } from './watcher.js';
+
+const GROUP = asGroupId(1);
+const IDS = ['n1', 'n2', 'n3'];
+
+const start = async () => {
+  const cluster = new VirtualCluster(3, 1);
+  onTestFinished(() => cluster.close());
+  await cluster.bootstrap();
+  await cluster.put('n1', ['k']);
+  const leads = (id) => cluster.nodes[id].parts.opened.store.leads(GROUP);
+  return { cluster, leads, leader: IDS.find(leads) };
+};
+
+test('a leader that is cut off serves reads only until its lease ends', async () => {
+  const { cluster, leader, leads } = await start();
+  const { service } = cluster.nodes[leader];
+  await syncedWatcher(cluster, leader, { keys: ['k'] });
+  await cluster.clock.advanceAsync(500);
+  const served = async () => {
+    const kinds: string[] = [];
+    const reads = { get: get(service, 'k'), scan: scanAll(service), txn: transact(service, { reads: ['k'] }) };
+    for (const [kind, read] of Object.entries(reads)) read.then(() => kinds.push(kind)).catch(() => {});
+    const watcher = new Watcher(cluster, leader, { keys: ['k'] });
+    await cluster.clock.advanceAsync(30);
+    return [...kinds.sort(), ...(watcher.isSynced ? ['watch'] : [])];
+  };
+
+  cluster.partition(
+    leader,
+    IDS.filter((id) => id !== leader),
+  );
+  expect(await served()).toEqual(['get', 'scan', 'txn', 'watch']);
+  await cluster.clock.advanceAsync(870);
+  expect([await served(), leads(leader)]).toEqual([[], true]);
+});
+
+test('a new leader serves no read before it has applied the acknowledged writes', async () => {
+  const { cluster, leader, leads } = await start();
+  const successor = IDS.find((id) => id !== leader);
+  const { service, parts } = cluster.nodes[successor];
+  const stalled = vi.spyOn(parts.opened.store, 'writable');
+  stalled.mockReturnValue(new Promise((resolve) => cluster.clock.setTimer(800, () => resolve(stalled.mockRestore()))));
+  await cluster.put(leader, ['new']);
+  cluster.nodes[leader].parts.opened.log
+    .control(GROUP)
+    .group.transferLeader(parts.opened.log.control(GROUP).group.replicaId);
+  await cluster.clock.advanceAsync(300);
+  expect(leads(successor)).toBe(true);
+  const reads = [get(service, 'new'), scanAll(service), transact(service, { reads: ['new'] }).then(valuesOf)];
+  expect(await cluster.settle(Promise.all(reads))).toMatchObject([{ value: '' }, { length: 2 }, ['']]);
+});

@@ -1,8 +1,8 @@
-// Bundles a simulator with patches applied to its source text, so that the published code contains no mutants.
+// Bundles a simulator or a test with patches applied to its source text, so that the published code has no mutants.
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { build, type Plugin } from 'esbuild';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { type BuildOptions, build, type Plugin } from 'esbuild';
 
 /** A text replacement in one source file. */
 export interface Patch {
@@ -24,7 +24,7 @@ export const patched = (text: string, patches: readonly Patch[]): string =>
     throw new Error(`${file} holds ${parts.length - 1} times, not once, what the mutant replaces:\n${find}`);
   }, text);
 
-const patching = (patches: readonly Patch[], applied: Set<string>, simulator: Simulator): Plugin => ({
+const patching = (patches: readonly Patch[], applied: Set<string>, simulator?: Simulator): Plugin => ({
   name: 'mutant',
   setup: ({ onLoad, onResolve }) => {
     if (simulator === 'world') onResolve({ filter: /^nori-observe\/time$/ }, () => ({ path: VIRTUAL_TIME }));
@@ -56,30 +56,40 @@ const VIRTUAL_TIME = join(WORKSPACE, 'packages/norikv-server/test/simulation/vir
 const REQUIRE =
   "import { createRequire as makeRequire } from 'node:module'; const require = makeRequire(import.meta.url);";
 
-/**
- * Bundles the seed worker into `outfile`, an .mjs file.
- * @throws Error when a patch does not match exactly once, or its file is not part of the simulator
- */
-export const buildSimulator = async (
-  outfile: string,
-  patches: readonly Patch[] = [],
-  simulator: Simulator = 'core',
-): Promise<void> => {
+const bundle = async (options: BuildOptions, patches: readonly Patch[], simulator?: Simulator): Promise<void> => {
   const applied = new Set<string>();
   await build({
-    entryPoints: [join(PACKAGE, 'test/mutants', WORKERS[simulator])],
-    outfile,
+    ...options,
     bundle: true,
     format: 'esm',
     platform: 'node',
     target: 'node20',
-    sourcemap: 'inline',
     logLevel: 'silent',
-    define: { 'globalThis.NORI_CHECKS': 'true' },
+    define: { ...options.define, 'globalThis.NORI_CHECKS': 'true' },
     plugins: [patching(patches, applied, simulator)],
     banner: { js: REQUIRE },
   });
   for (const { file } of patches) {
-    if (!applied.has(file)) throw new Error(`${file} is no part of the simulator: the mutant changes nothing.`);
+    if (!applied.has(file))
+      throw new Error(`${file} is no part of the ${simulator ? 'simulator' : 'test'}: the mutant changes nothing.`);
   }
+};
+
+/**
+ * Bundles the seed worker into `outfile`, an .mjs file.
+ * @throws Error when a patch does not match exactly once, or its file is not part of the simulator
+ */
+export const buildSimulator = (
+  outfile: string,
+  patches: readonly Patch[] = [],
+  simulator: Simulator = 'core',
+): Promise<void> => {
+  const entryPoints = [join(PACKAGE, 'test/mutants', WORKERS[simulator])];
+  return bundle({ entryPoints, outfile, sourcemap: 'inline' }, patches, simulator);
+};
+
+/** Like {@link buildSimulator}, for a test file. The bundle imports vitest, and finds the files beside the test. */
+export const buildTest = (outfile: string, patches: readonly Patch[], testFile: string): Promise<void> => {
+  const define = { 'import.meta.url': JSON.stringify(pathToFileURL(testFile)) };
+  return bundle({ entryPoints: [testFile], outfile, external: ['vitest'], define }, patches);
 };

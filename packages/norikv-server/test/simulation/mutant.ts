@@ -18,6 +18,28 @@ export const mutant = (id: string, profile: ProfileName, what: string, ...patche
   patches,
 });
 
+/** The tests of one file, given from the server's `test/`, whose full names contain `name`. */
+export interface DirectedTest {
+  readonly file: string;
+  readonly name: string;
+}
+
+/** A mutant that a directed test must find. It needs no seed, so changes to the simulation do not affect it. */
+export interface DirectedMutant extends Omit<WorldMutant, 'profile'> {
+  readonly test: DirectedTest;
+}
+
+export const directed = (
+  id: string,
+  test: DirectedTest,
+  what: string,
+  ...patches: readonly Patch[]
+): DirectedMutant => ({ id, test, what, patches });
+
+export const testsOf =
+  (file: string) =>
+  (name: string): DirectedTest => ({ file: `${file}.test.ts`, name });
+
 export const patch = (path: string, find: string, replace: string): Patch => ({
   file: `../norikv-server/src/${path}.ts`,
   find,

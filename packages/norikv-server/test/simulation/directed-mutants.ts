@@ -1,0 +1,223 @@
+// Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
+import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
+import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
+
+const leaseReads = testsOf('wiring/lease-reads.integration');
+const raftLeases = testsOf('../../nori-raft/test/core/leases');
+const expiries = testsOf('core/expiry/expiry-events');
+const locks = testsOf('core/locks/lock-service');
+const cuts = testsOf('core/backup/cut');
+
+const LEASE_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'shared-lease-before-applied',
+    leaseReads('a new leader serves no read'),
+    'Scans and transactions use the lease of a leader that has not applied all committed entries.',
+    raft('multi/lease/freshness', 'this.#quiescence.hasAppliedAll && latestMs', 'latestMs'),
+  ),
+  directed(
+    'quiesced-follower-votes',
+    raftLeases('a quiesced follower'),
+    'The heartbeats of a quiesced group do not renew the promise not to vote.',
+    raft('core/quiescence', 'r.guard.heardAgain(r.nowMs);', ''),
+  ),
+  directed(
+    'scan-without-a-lease',
+    leaseReads('until its lease ends'),
+    'A leader serves a scan without its lease.',
+    patch('core/scan/scan-part', 'hasLease(group)', 'store.leads(group)'),
+  ),
+  directed(
+    'watch-without-a-lease',
+    leaseReads('until its lease ends'),
+    'A leader confirms the position of a watch without its lease.',
+    patch('core/watch/change-reader', 'hasLease(group)', 'store.leads(group)'),
+  ),
+];
+
+const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'horizon-not-restored',
+    expiries('a late or repeated sweep'),
+    'A restart forgets the horizon, so events are repeated.',
+    patch('core/store/group-state-machine', 'machine.#horizonMs = from.varint();', 'from.varint();'),
+  ),
+  directed(
+    'read-without-an-event',
+    expiries('a read'),
+    'A transaction reads a key as absent before the event of its expiry.',
+    patch('core/store/entry-expiries', 'of txn.reads)', 'of [])'),
+  ),
+  directed(
+    'late-sweep-lowers-the-horizon',
+    expiries('a late or repeated sweep'),
+    'A late sweep lowers the horizon, so events are repeated.',
+    patch('core/store/entry-expiries', 'Math.max(this.horizonMs, ', 'Math.max(0, '),
+  ),
+  directed(
+    'sweep-keys-unbounded',
+    expiries('after a burst of writes'),
+    'A sweep has any number of keys.',
+    patch('core/expiry/sweeper', 'SWEEP_KEYS_MAX = 1000', 'SWEEP_KEYS_MAX = Infinity'),
+  ),
+  directed(
+    'sweeps-overlap',
+    expiries('after a burst of writes'),
+    'A leader starts a sweep while another is in flight.',
+    patch('core/expiry/sweeper', ' || this.#isSweeping || this.#isClosed', ' || this.#isClosed'),
+  ),
+  directed(
+    'sweep-passes-an-incomplete-index',
+    expiries('an index that loses entries'),
+    'An index is read beyond the time to which it is complete.',
+    patch('adapters/storage/lsm-expiry-index', 'startOf(this.completeToMs(group) + 1)', 'startOf(Infinity)'),
+  ),
+  directed(
+    'index-damaged-during-its-build',
+    expiries('an index that loses entries'),
+    'An index counts as complete although it lost entries during its build.',
+    patch('adapters/storage/lsm-expiry-index', ' && index.revision === revision', ''),
+  ),
+  directed(
+    'synced-without-a-confirmed-time',
+    expiries('no confirmed time'),
+    'A leader without a confirmed time reports its sweeps as timely.',
+    patch('core/expiry/expiries', 'this.#context.clocks.cluster.isConfirmed()', 'true'),
+  ),
+];
+
+const LOCK_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'claim-trusts-the-queue',
+    locks('no second holder'),
+    'A claim does not check the key, so an outdated queue creates a second holder.',
+    patch(
+      'core/locks/lock-key',
+      'txn === request.txn ? request :',
+      'txn === request.txn ? { ...request, txn: { ...txn, checks: [] } } :',
+    ),
+  ),
+  directed(
+    'renewal-unchecked',
+    locks('a former holder'),
+    "A former holder's poll renews the next holder's key, and gets its token.",
+    patch('core/locks/lock-key', "checks: [{ kind: 'version', key, version }]", 'checks: []'),
+  ),
+  directed(
+    'holder-by-any-token',
+    locks('a former holder'),
+    'The leader takes a former holder for the present one.',
+    patch('core/locks/lock-key', 'holder?.token.term === term && holder.token.index === index', 'holder'),
+  ),
+  directed(
+    'renewal-without-identity',
+    locks('has renewed the lock'),
+    'The result of a renewal is not stored under the sequence of its poll.',
+    patch('core/locks/lock-key', '{ txn, identity, deadlineMs', '{ txn, deadlineMs'),
+  ),
+  directed(
+    'release-unchecked',
+    locks('a former holder'),
+    "A former holder that leaves deletes the next holder's key.",
+    patch('core/locks/lock-key', '{ checks, reads: []', '{ checks: [], reads: []'),
+  ),
+  directed(
+    'any-waiter-releases',
+    locks('does not release the holder'),
+    "A waiter that leaves deletes the holder's key.",
+    patch('core/locks/lock-key', 'holder?.id !== id', 'holder === undefined'),
+  ),
+  directed(
+    'disconnect-releases-a-claim',
+    locks('a claim in flight'),
+    'The leader releases a lock whose waiter lost its connection while the claim was in flight.',
+    patch('core/locks/lock-queue', 'waiter.hasLeft ||= isFinal', 'waiter.hasLeft = true'),
+  ),
+  directed(
+    'claim-outlives-its-waiter',
+    locks('a claim in flight'),
+    'A waiter that leaves while its claim is in flight keeps the lock.',
+    patch('core/locks/lock-queue', 'if (waiter.hasLeft) this.key.releaseFor(waiter.id);', ''),
+  ),
+  directed(
+    'poll-ignores-the-key',
+    locks('a put has shortened'),
+    'A poll does not update what the queue knows of the key.',
+    patch('core/locks/lock-queue', 'this.#observe(state);', ''),
+  ),
+  directed(
+    'handover-without-grace',
+    locks('hands no released lock'),
+    'A new leader hands a released lock over before earlier waiters have returned.',
+    patch('core/locks/lock-queue', ' || this.key.leadership.graceMs > 0 ||', ' ||'),
+  ),
+  directed(
+    'no-gap-for-older-sdks',
+    locks('a busy lock stays free'),
+    'A busy lock is never free, so older SDKs never claim it.',
+    patch('core/locks/lock-queue', '? GAP_MS : 0', '? 0 : 0'),
+  ),
+  directed(
+    'gap-too-often',
+    locks('a busy lock stays free'),
+    'A busy lock stays free after every four handovers.',
+    patch('core/locks/lock-queue', 'this.#clock.monotonic() - this.#lastGapMs >= GAP_AFTER_MS', 'true'),
+  ),
+  directed(
+    'forwarder-releases',
+    locks('a claim in flight'),
+    'A forwarding node reports a lost connection as a final leave.',
+    patch('core/forwarding/forwarded-polls', 'mayReturn: true', 'mayReturn: false'),
+  ),
+];
+
+const CUT_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'cut-uncommitted',
+    cuts('its last entry is not committed'),
+    'A leader confirms a position that is not committed.',
+    patch('core/backup/cut-participant', 'current.filter((end) => this.#isApplied(end))', 'current'),
+  ),
+  directed(
+    'cut-of-a-replaced-entry',
+    cuts('its successor has replaced'),
+    'A leader confirms a position at which a later leader has committed another entry.',
+    patch('core/backup/cut-participant', 'applied?.term === term && ', ''),
+  ),
+  directed(
+    'cut-without-a-response',
+    cuts('never gets its resume'),
+    'A cut counts although a leader has not responded to its last step.',
+    patch('core/backup/cut-coordinator', "throw new NodeError('UNAVAILABLE', message, { cause });", 'return ends;'),
+  ),
+  directed(
+    'cut-dated-without-a-confirmed-time',
+    cuts('from within its pauses'),
+    'A cut is dated by a clock that has become unconfirmed during the attempt.',
+    patch('core/backup/cut-coordinator', ' && time.isConfirmed()', ''),
+  ),
+  directed(
+    'cut-dated-late',
+    cuts('from within its pauses'),
+    'A cut is dated after its pauses have ended.',
+    patch(
+      'core/backup/cut-coordinator',
+      'return { timeMs, positions: new',
+      'return { timeMs: time.now(), positions: new',
+    ),
+  ),
+  directed(
+    'cut-prefers-a-deposed-leader',
+    cuts('the highest term'),
+    'The report of a deposed leader replaces that of its successor.',
+    patch('core/backup/cut-reports', ' && end.term > knownTerm', ''),
+  ),
+];
+
+export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
+  ...LEASE_MUTANTS,
+  ...EXPIRY_MUTANTS,
+  ...LOCK_MUTANTS,
+  ...CUT_MUTANTS,
+  ...TWO_PHASE_COMMIT_MUTANTS,
+];

@@ -1,0 +1,331 @@
+// Removals of the parts of rule 18 that cross-group-mutants.ts does not cover. See directed-mutants.ts.
+import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
+
+const failover = testsOf('wiring/txn-failover.integration');
+const oneStore = testsOf('core/txn/cross-group');
+const formats = testsOf('domain/txn/formats');
+const restore = testsOf('backup/restore/prepared-txns');
+
+export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'inquiry-without-a-barrier',
+    failover('reports an acknowledged commit'),
+    'A new leader responds with abort before it has applied an acknowledged decision.',
+    patch('core/txn/coordinator', 'await store.reads.barrier(home);', ''),
+  ),
+  directed(
+    'deposed-coordinator-aborts',
+    failover('a deposed coordinator'),
+    'A deposed coordinator aborts a decision that the next leader commits.',
+    patch('core/txn/coordinator', 'asked.clear();', '{}'),
+  ),
+  directed(
+    'read-outlasts-its-term',
+    failover('lost and regained the home'),
+    'A transaction without writes reads its home after a later leader has released its locks.',
+    patch('core/txn/coordinator', 'if (!this.#isInTerm(id)) throw leaderChanged(id.home);\n    return', 'return'),
+  ),
+  directed(
+    'failed-decision-proposed-again',
+    oneStore('has failed while it waited'),
+    'A decision that has failed and met a lock commits after its attempt was aborted.',
+    patch('core/txn/coordinator', 'part.hasFailed = true;', ''),
+  ),
+  directed(
+    'concluded-before-decided',
+    oneStore('stays running until'),
+    'An attempt ends with the error of its decision, which is still in the log.',
+    patch('core/txn/coordinator', 'this.#untilDecided(id).then', 'Promise.resolve().then'),
+  ),
+  directed(
+    'failed-barrier-ends-the-attempt',
+    failover('refuses writes'),
+    'An attempt ends although the entry behind its decision has failed too.',
+    patch('core/txn/coordinator', 'if (error === undefined) return;', 'return;'),
+  ),
+  directed(
+    'stopping-coordinator-aborts',
+    failover('shuts down'),
+    'A coordinator that shuts down aborts a decision that is still in the log.',
+    patch('core/txn/coordinator', 'else if (store.isStopped) return;', ''),
+  ),
+  directed(
+    'running-attempt-aborted',
+    failover('a slow attempt'),
+    'The home responds with abort for a running attempt.',
+    patch('core/txn/coordinator', "? 'running' : 'abort'", "? 'abort' : 'abort'"),
+  ),
+  directed(
+    'inquiry-ignores-the-record',
+    failover('reports an acknowledged commit'),
+    'The home responds with abort although it has the commit record.',
+    patch('core/txn/coordinator', "if (table.hasCommitted(attempt, group, index)) return 'commit';", ''),
+  ),
+  directed(
+    'inquiry-outlasts-its-term',
+    failover('deposed during its read barrier'),
+    'A home that was deposed during its read barrier aborts the attempts of a later term.',
+    patch('core/txn/coordinator', ' || store.log.leaderTerm(home) !== term', ''),
+  ),
+  directed(
+    'waits-in-any-order',
+    oneStore('keys of higher groups'),
+    'An attempt waits for the locks of all its participants at once, which can deadlock.',
+    patch('core/txn/coordinator', 'this.#prepare(attempt, part, false)', 'this.#prepare(attempt, part, true)'),
+  ),
+  directed(
+    'prepares-not-aborted',
+    oneStore('keys of higher groups'),
+    'A rejected or duplicate attempt leaves its locks to the inquiries.',
+    patch('core/txn/coordinator', 'this.#deps.resolver.abort(group, id);', '{}'),
+  ),
+  directed(
+    'locks-not-inquired',
+    oneStore('its home has no decision'),
+    'A participant never asks about its locks.',
+    patch('core/txn/cross-group-txns', 'this.#participant.inquire(group);', ''),
+  ),
+  directed(
+    'records-not-taken-up',
+    oneStore('a restart finishes'),
+    'No leader repeats the resolves of a commit record, or forgets it.',
+    patch('core/txn/cross-group-txns', 'this.#resolver.run(group);', ''),
+  ),
+  directed(
+    'lock-expires',
+    failover('outlast lost calls'),
+    'A participant aborts a part whose home does not respond.',
+    patch(
+      'core/txn/participant',
+      '} catch {',
+      '} catch { this.resolve(group, inquiries.map((each) => ({ ...each, commits: false }))).catch(() => {});',
+    ),
+  ),
+  directed(
+    'resolve-without-the-log',
+    failover('confirms a resolve only after'),
+    'A leader confirms the resolve of a prepare that it has not applied yet.',
+    patch('core/txn/participant', 'if (part === undefined) propose();', 'if (part === undefined) resolve();'),
+  ),
+  directed(
+    'forgotten-after-a-failed-resolve',
+    failover('outlast lost calls'),
+    'A commit record is forgotten although its resolve has failed.',
+    patch('core/txn/resolver', 'this.#states.delete(record);', "this.#states.set(record, 'resolved');"),
+  ),
+  directed(
+    'rejected-part-not-locked',
+    oneStore('write, check or read it'),
+    'A rejected part locks no key.',
+    patch('core/store/entry-steps', 'this.#prepared.push(part);', 'if (outcome.verdict.ok) this.#prepared.push(part);'),
+  ),
+  directed(
+    'only-writes-locked',
+    oneStore('write, check or read it'),
+    'A part does not lock the keys that it checks or reads.',
+    patch('core/store/entry-steps', 'keys: keysOf(txn)', 'keys: keysOf({ ...txn, checks: [], reads: [] })'),
+  ),
+  directed(
+    'home-ignores-the-votes',
+    oneStore('a retry gets the original result'),
+    'The home writes its keys although a participant has rejected its part.',
+    patch('core/store/entry-steps', 'own: whole }', 'own }'),
+  ),
+  directed(
+    'aborted-part-applied',
+    oneStore('its home has no decision'),
+    'An abort applies the writes of its part.',
+    patch('core/store/entry-steps', 'if (!commits) continue;', ''),
+  ),
+  directed(
+    'resolve-of-another-prepare',
+    formats('the prepare that it names'),
+    'A commit applies to any prepare of its attempt.',
+    patch('core/store/entry-steps', 'index === part.index ||', 'true ||'),
+  ),
+  directed(
+    'parts-unbounded',
+    oneStore('beyond its bound'),
+    'A group accepts any amount of prepared parts.',
+    patch('core/store/entry-steps', 'this.#partBytes + bytes > TXN_STATE_BYTES_MAX', 'false'),
+  ),
+  directed(
+    'records-unbounded',
+    formats('beyond its bound'),
+    'A group accepts any amount of commit records.',
+    patch('core/store/entry-steps', 'this.#recordBytes + recordBytes(record) > TXN_STATE_BYTES_MAX', 'false'),
+  ),
+  directed(
+    'unlocked-key-without-event',
+    formats('the golden entries'),
+    'A key that has expired under a lock gets no event at its resolve.',
+    patch('core/store/entry-steps', 'if (!written.has(key)) yield key;', '{}'),
+  ),
+  directed(
+    'written-key-expires',
+    oneStore('outlives its expiry'),
+    'A resolve reports the expiry of a key that it writes.',
+    patch('core/store/entry-steps', 'if (commits && writes.length === keys.length) continue;', ''),
+    patch('core/store/entry-steps', 'if (!written.has(key)) yield', 'yield'),
+  ),
+  directed(
+    'record-names-any-prepare',
+    formats('the golden entries'),
+    'A commit record counts for a duplicate of its prepare.',
+    patch('domain/txn/txn-table', ' && prepare.index === index', ''),
+  ),
+  directed(
+    'decision-not-deduplicated',
+    oneStore('a retry gets the original result'),
+    'The decision of a concurrent retry is applied again.',
+    patch('core/store/group-state-machine', "identity === undefined ? 'new'", "identity === undefined || step ? 'new'"),
+  ),
+  directed(
+    'txn-write-ignores-locks',
+    oneStore('write, check or read it'),
+    'A transaction writes a locked key.',
+    patch('core/store/group-state-machine', 'txn.writes.some(hasLockedKey) || ', ''),
+  ),
+  directed(
+    'txn-check-ignores-locks',
+    oneStore('write, check or read it'),
+    'A transaction with writes checks a locked key.',
+    patch('core/store/group-state-machine', 'txn.checks.some(hasLockedKey) || ', ''),
+  ),
+  directed(
+    'logged-read-ignores-locks',
+    oneStore('write, check or read it'),
+    'A transaction with writes reads a locked key.',
+    patch('core/store/group-state-machine', ' || txn.reads.some((key) => table.isLocked(key))', ''),
+  ),
+  directed(
+    'horizon-passes-a-prepare',
+    oneStore('ended before its resolve'),
+    'A sweep raises the horizon beyond the time of a prepared part.',
+    patch('core/store/group-state-machine', 'this.txns.oldest?.timeMs ?? this.timeMs', 'this.timeMs'),
+  ),
+  directed(
+    'parts-lost-in-a-restart',
+    oneStore('a restart finishes'),
+    'A replica loads its applied state without parts and records.',
+    patch('core/store/group-state-machine', 'machine.txns = TxnTable.decode(from);', '{}'),
+  ),
+  directed(
+    'parts-not-compared',
+    formats('the consistency check'),
+    'The consistency check ignores parts and records.',
+    patch(
+      'core/store/group-state-machine',
+      'this.#encodeHorizon(to);\n    if (!this.txns.isEmpty) this.txns.encode(to);',
+      'this.#encodeHorizon(to);',
+    ),
+  ),
+  directed(
+    'snapshot-locks-not-inquired',
+    oneStore('came with a snapshot'),
+    'A replica never asks about the locks that it got from a snapshot.',
+    patch('core/store/store', 'machine?.txns.isEmpty === false', 'false'),
+  ),
+  directed(
+    'prepare-shares-its-keys',
+    oneStore('together with its prepare'),
+    'A prepare shares an entry with a write of one of its keys.',
+    patch('core/store/entry-packer', '? keysOf(txnOf(request)!) :', '? [] :'),
+  ),
+  directed(
+    'resolve-needs-an-allowance',
+    oneStore('paced writes fill the queue'),
+    'Pacing holds back a resolve.',
+    patch(
+      'core/store/entry-packer',
+      'bytes >= bytesMax && !isTimeRequest(request)',
+      'bytes >= bytesMax && (request.step || !isTimeRequest(request))',
+    ),
+  ),
+  directed(
+    'resolve-behind-paced-writes',
+    oneStore('paced writes fill the queue'),
+    'A resolve waits behind the paced writes of its group.',
+    patch('core/store/group-queues', 'if (isTimeRequest(request))', 'if (isTimeRequest(request) && !request.step)'),
+  ),
+  directed(
+    'resolve-refused-by-pacing',
+    oneStore('paced writes fill the queue'),
+    'A resolve is refused while paced writes wait.',
+    patch(
+      'core/store/proposal-queue',
+      'if (isTimeRequest(request)) return undefined;',
+      'if (isTimeRequest(request) && !request.step) return undefined;',
+    ),
+  ),
+  directed(
+    'resolve-refused-by-a-full-queue',
+    oneStore('paced writes fill the queue'),
+    'A resolve is refused while the queue is full of large writes.',
+    patch(
+      'core/store/proposal-queue',
+      'isTimeRequest(request) ? queues',
+      'isTimeRequest(request) && !request.step ? queues',
+    ),
+  ),
+  directed(
+    'resolve-not-deferred',
+    oneStore('unlocked after 5 ms'),
+    'A resolve never waits to share an entry.',
+    patch('core/store/key-waits', 'queues !== undefined && (queues.ranges.size > 0', 'true || (queues.ranges.size > 0'),
+  ),
+  directed(
+    'prepare-overtakes-a-waiter',
+    oneStore('other keys of a waiting request'),
+    'A prepare overtakes a request that waits for one of its keys.',
+    patch('core/store/key-waits', '? first !== waiter :', '? this.#places.get(first).isRunning :'),
+  ),
+  directed(
+    'prepare-overtakes-a-page',
+    oneStore('serves its waiters in order'),
+    'A prepare overtakes a waiting page of one hash tag.',
+    patch('core/store/key-waits', '!this.#followsRange(queues, waiter.keys, number)', 'true'),
+  ),
+  directed(
+    'bounded-get-ignores-locks',
+    oneStore('delays every read'),
+    'A stale get with a bound returns a locked key.',
+    patch('core/service/kv-service', ' && !store.reads.isLocked(group, key)', ''),
+  ),
+  directed(
+    'bounded-scan-ignores-locks',
+    oneStore('delays every read'),
+    'A stale scan with a bound does not wait for locks.',
+    patch('core/scan/scan-read', 'isStale && read.maxStalenessMs === 0', 'isStale'),
+  ),
+  directed(
+    'tag-page-ignores-later-locks',
+    oneStore('serves its waiters in order'),
+    'A page of one hash tag does not wait until its whole range is unlocked.',
+    patch('core/scan/scan-read', 'store.tableOf(only)?.hasLocks === true', 'false'),
+  ),
+  directed(
+    'scan-waits-for-later-locks',
+    oneStore('began before its prepare'),
+    'A scan also waits for locks that were taken after its read barrier.',
+    patch('core/scan/scan-locks', 'this.#early ??=', 'this.#early ='),
+  ),
+  directed(
+    'reverse-page-ignores-locks',
+    oneStore('delays a reverse page'),
+    'A reverse page looks for locks on the wrong side of its last key.',
+    patch('core/scan/scan-locks', 'key >= last', 'key <= last'),
+  ),
+  directed(
+    'watch-starts-before-a-resolve',
+    oneStore('delays a reverse page'),
+    "A watch's read barrier does not wait for the parts of acknowledged transactions.",
+    patch('core/history/replica-changes', 'groups.settledMachine(group)?.txns.hasLocks', 'false'),
+  ),
+  directed(
+    'restore-commits-undecided',
+    restore('whole transactions and no locks'),
+    'A restore commits a part whose home has no record.',
+    patch('backup/restore/prepared-txns', ' && this.#commits(machine.group, part)', ''),
+  ),
+];

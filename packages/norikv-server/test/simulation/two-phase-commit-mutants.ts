@@ -39,7 +39,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'failed-barrier-ends-the-attempt',
-    failover('refuses writes'),
+    failover('can log no further entry'),
     'An attempt ends although the entry behind its decision has failed too.',
     patch('core/txn/coordinator', 'if (error === undefined) return;', 'return;'),
   ),

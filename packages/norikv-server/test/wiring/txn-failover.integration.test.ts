@@ -80,6 +80,11 @@ const interceptDecision = (intercept) => {
   });
 };
 
+const refuseProposals = ({ log, store }) =>
+  vi.spyOn(log, 'propose').mockImplementation((batch) => {
+    for (const { context } of batch) store.onRefused(context, new NodeError('RESOURCE_EXHAUSTED', 'The log is busy.'));
+  });
+
 /** Returns a function that lists the aborts which coordinators have sent since, delivered or not. */
 const recordAborts = () => {
   const { mock } = vi.spyOn(LeaderCalls.prototype, 'resolve');
@@ -145,14 +150,14 @@ test('a deposed coordinator does not abort a decision that its successor commits
 });
 
 test.each([
-  ['refuses writes', (store) => store.refuseWrites(new NodeError('RESOURCE_EXHAUSTED', 'The disk is full.'))],
-  ['shuts down', (store) => store.drain()],
+  ['can log no further entry', refuseProposals],
+  ['shuts down', ({ store }) => store.drain()],
 ])('a coordinator that %s does not abort a decision that has timed out', async (_, stopWrites) => {
   const aborts = recordAborts();
   const { store } = opened(coordinator);
   interceptDecision((proposal, propose) => {
     propose([{ ...proposal, context: [] }]);
-    stopWrites(store);
+    stopWrites(opened(coordinator));
     store.onRefused(proposal.context, new NodeError('COMMIT_TIMEOUT', 'The commit was not confirmed.'));
   });
   expect(await cluster.settle(incrementBoth())).toMatchObject({ code: 'COMMIT_TIMEOUT' });

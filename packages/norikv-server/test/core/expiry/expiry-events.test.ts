@@ -163,11 +163,13 @@ test('a late or repeated sweep repeats no event, also after a restart', async ()
   await open();
   const { timeMs } = await append(putsOf(1, 1000));
   pauseSweeps();
+  await flush();
   const sweep = (horizonMs) =>
     group.append([{ ...batchOf(), sweep: { keys: [utf8('k0')], horizonMs } }], 4, timeMs + 1000);
   for (const horizonMs of [timeMs + 1000, timeMs, timeMs]) await sweep(horizonMs);
   await flush();
   group = await group.reopen();
+  expect(machine().horizonMs).toBe(timeMs + 1000);
   await sweep(timeMs);
   expect(await expiries()).toEqual(['expire k0']);
 });

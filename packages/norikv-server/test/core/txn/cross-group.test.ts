@@ -249,8 +249,7 @@ describe('a locked key', () => {
     const { end } = await prepare(A, { writes: [putOf(A, 'early')] });
     const scan = scanAll(node);
     await settle();
-    await settle();
-    await prepare(B, { writes: [putOf(B, 'late')] });
+    await prepare(A, { writes: [putOf(keysIn(1)[1], 'late')] });
     await end(true);
     expect(await isPending(scan)).toBe(false);
     expect(await scan).toEqual([[A, 'early']]);
@@ -461,7 +460,8 @@ test.each([true, false])('a restart finishes a decided transaction (flushed: %s)
   const { node, pass, held } = await open({ fs });
   expect(held()).toHaveLength(2);
   await pass(400);
-  expect([held(), valuesOf(await transact(node, { reads: [A, D] }))]).toEqual([[], ['a', 'd']]);
+  expect(held()).toEqual([]);
+  expect(valuesOf(await transact(node, { reads: [A, D] }))).toEqual(['a', 'd']);
 });
 
 test('an attempt whose proposed decision has timed out stays running until that is applied', async () => {

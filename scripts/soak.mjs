@@ -8,7 +8,7 @@
 //   npm run soak -- --random N
 //     runs the long forms of the unit and integration tests N times, each time with other seeds
 //   npm run soak -- --mutants raft|cluster|all
-//     checks that the simulations find every known bug, and records the cluster's seeds that have changed
+//     checks that the tests find every known bug, and records the cluster's seeds that have changed
 //   npm run soak -- --crashes N
 //     runs the crash, kill and model tests of the storage layers with N times the rounds of their long forms
 //   npm run soak -- --membership
@@ -78,7 +78,8 @@ const randomSteps = (times) => {
 const mutantSteps = (which) => {
   const raft = step({}, 'nori-raft/raft.mutants');
   const cluster = step({ NORI_WORLD_RECORD: 1 }, 'norikv-server/simulation/cluster.mutants');
-  const steps = new Map(Object.entries({ raft: [raft], cluster: [cluster], all: [raft, cluster] }));
+  const directed = step({}, 'norikv-server/simulation/directed.mutants');
+  const steps = new Map(Object.entries({ raft: [raft], cluster: [cluster], all: [raft, cluster, directed] }));
   return steps.get(which) ?? wrong('--mutants must be raft, cluster or all');
 };
 

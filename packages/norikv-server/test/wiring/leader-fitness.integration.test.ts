@@ -32,10 +32,10 @@ const metric = (name: string) =>
   ids.map((id) => cluster.nodes[id]!.registry!.read(name)!.series.reduce((sum, { value }) => sum + value, 0));
 const impairments = () => metric('cluster_leader_impairments_total');
 
-const start = async (size: number, leaderPlacement: string, isBlank = false) => {
+const start = async (size: number, leaderPlacement: string, isBlank = false, config = {}) => {
   cluster = new VirtualCluster(size, GROUPS);
   ids = Array.from({ length: size }, (_, i) => `n${i + 1}`);
-  await cluster.bootstrap(Object.fromEntries(ids.map((id) => [id, { config: { leaderPlacement } }])));
+  await cluster.bootstrap(Object.fromEntries(ids.map((id) => [id, { config: { ...config, leaderPlacement } }])));
   const { router } = cluster.nodes.n1!.parts!;
   keys = [...new Map(Array.from({ length: 99 }, (_, i) => [router!.groupOf(Buffer.from(`k${i}`)), `k${i}`])).values()];
   if (!isBlank)
@@ -234,4 +234,16 @@ test('an impaired node declines the leaderships that an older release returns to
   const before = terms();
   await writeFor(10_000);
   expect([ledBy('n1'), terms()]).toEqual([[], before]);
+});
+
+test('writes are not paced for a follower whose disk is slow', async () => {
+  await start(3, 'spread', false, { memtableBytes: 2 ** 26, logSegmentBytes: 2 ** 24 });
+  cluster.nodes.n1!.syncMs = 900;
+  await writeFor(30_000);
+  const large = put(keys[0]!, 'x'.repeat(500_000));
+  for (let round = 0; round < 40; round++) {
+    expect(await timed(() => write(cluster, 'n3', large))).toBeLessThan(50);
+    expect(metric('kv_pacing_peers')).toEqual([0, 0, 0]);
+    await run(100);
+  }
 });

@@ -1,0 +1,89 @@
+// Three nodes with TLS. The first has two workers and few open files, and idle connections fill all its ports.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePorts } from 'nori-testkit';
+import { NoriClient } from 'norikv-client';
+import { expect, onTestFinished, test } from 'vitest';
+import { norikv } from '../cli/norikv.js';
+import {
+  clientPortsOf,
+  FILES_MAX,
+  fill,
+  observe,
+  openFilesOf,
+  portOf,
+  SMALL_FILES,
+  WAIT,
+  WITH_FEW_FILES,
+  writeAndRead,
+} from '../end-to-end/file-limit.js';
+import { temporaryDir } from '../end-to-end/launch.js';
+import { fetchText } from '../end-to-end/worker-nodes.js';
+import { NodeProcess } from '../node-process.js';
+
+const IDS = ['n1', 'n2', 'n3'];
+
+test.skipIf(process.platform !== 'linux').each(['spread', 'gather'])(
+  'a node whose ports are all full keeps replicating, with leader-placement %s',
+  async (placement) => {
+    const dir = await temporaryDir();
+    const nodes = [];
+    onTestFinished(async () => {
+      await Promise.all(nodes.map((node) => node.stop()));
+      await dir.remove();
+    }, 60_000);
+    const certsOf = (id = '') => join(dir.path, 'certs', id);
+    for (const args of [['init'], ...IDS.map((id) => ['node', id, '127.0.0.1'])]) {
+      await norikv(['cert', ...args, '--certs-dir', certsOf()]);
+    }
+    const ports = await freePorts(12, { consecutive: true });
+    const at = (index) => `127.0.0.1:${ports[index]}`;
+    const common = [
+      ...[...SMALL_FILES, '--memory-budget', '768MiB', '--replication-groups', '4', '--leader-placement', placement],
+      ...['--tls', 'prefer', '--auth', 'off', '--join', [3, 4, 5].map(at).join(), '--expect', '3'],
+    ];
+    await Promise.all(
+      IDS.map(async (id, index) => {
+        const flags = [
+          ...common,
+          '--node-id',
+          id,
+          '--certs-dir',
+          certsOf(id),
+          '--peer-addr',
+          at(index),
+          '--gossip-addr',
+          at(3 + index),
+        ];
+        if (index === 0) flags.push('--workers', '2', '--worker-ports', `${ports[6]}-${ports[11]}`);
+        nodes[index] = await NodeProcess.start(join(dir.path, id), flags, index === 0 ? WITH_FEW_FILES : {});
+      }),
+    );
+    const [node] = nodes;
+    const ca = readFileSync(join(certsOf('n1'), 'ca.crt'));
+    const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc), tls: { ca } });
+    onTestFinished(() => client.close());
+    await writeAndRead(client, 1);
+    const { health, metric, refusals } = await observe(node);
+    const isDivided = { ready: true, activeGroups: 2, restarts: 0 };
+    await expect.poll(health, WAIT).toMatchObject({ workers: [isDivided, isDivided] });
+    const supervisorFiles = openFilesOf(node.pid);
+
+    // The peer and gossip ports of worker 0, and the own client port of worker 1.
+    const own = [{ port: ports[0] }, { port: ports[3] }, { port: ports[9], isHttp: true }];
+    const release = fill([...clientPortsOf(node, { ca }), ...own], FILES_MAX);
+    for (const port of ['rpc', 'http', 'peer', 'gossip']) await expect.poll(refusals, WAIT).toContain(`${port}-addr`);
+    // Every quorum now needs the full node.
+    await nodes[2].stop();
+    await writeAndRead(client, 16);
+    await expect.poll(() => metric('norikv_lsm_flushed_bytes_total'), WAIT).toBeGreaterThan(4 * 2 ** 20);
+    expect(node.log).not.toMatch(/EMFILE|too many files|out of open files|has exited/);
+
+    release();
+    await expect
+      .poll(() => fetchText(`http://127.0.0.1:${portOf(node.http)}/readyz`), WAIT)
+      .toMatchObject({ status: 200 });
+    await expect.poll(() => openFilesOf(node.pid), WAIT).toBeLessThanOrEqual(supervisorFiles);
+  },
+  240_000,
+);

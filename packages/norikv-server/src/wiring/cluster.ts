@@ -268,6 +268,11 @@ export class ClusterRuntime {
     return this.#isQuarantined() ? 'The node is checking its log against the leaders after a restart' : undefined;
   }
 
+  /** Like {@link refusal}, but without the moments in which the meta group changes its leader. */
+  get lastingRefusal(): string | undefined {
+    return this.#contact?.mayBeElecting && !this.#isQuarantined() ? undefined : this.refusal;
+  }
+
   /** Undefined if the node runs alone, and until it has joined. */
   get contact(): ContactMonitor | undefined {
     return this.#contact;

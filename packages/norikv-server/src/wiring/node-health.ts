@@ -257,7 +257,7 @@ export class NodeHealth {
     const { cluster, opened } = this.#deps.parts;
     const own = cluster?.fence.refusal ?? opened?.store.refusal;
     // Either fault can also cost the node its meta leader, and is the better explanation.
-    return own ?? (this.#diskOrLinkFault() === undefined ? cluster?.refusal : undefined);
+    return own ?? (this.#diskOrLinkFault() === undefined ? cluster?.lastingRefusal : undefined);
   }
 
   #diskOrLinkFault(): string | undefined {

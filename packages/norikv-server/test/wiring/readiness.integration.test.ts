@@ -221,6 +221,17 @@ test('a node that is cut off from a leader is not ready among older nodes, which
   await throughout(10_000, () => expect(ready()).toEqual(ids().filter((id) => id !== one && id !== other)));
 });
 
+test('the other nodes stay ready while the meta group replaces a crashed leader', async () => {
+  await start(3, 'spread');
+  const others = ids().filter((id) => !logOf(id).mayLead(0));
+  cluster.nodes[ids().find((id) => !others.includes(id))].kill();
+  for (let step = 0; step < 3_000; step++) {
+    await pass(1);
+    expect(ready()).toEqual(expect.arrayContaining(others));
+  }
+  expect(others.some((id) => logOf(id).mayLead(0))).toBe(true);
+});
+
 test('all nodes report the outage when only gossip works', async () => {
   await start(3, 'spread');
   drop(() => true);

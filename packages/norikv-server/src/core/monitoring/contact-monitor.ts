@@ -1,4 +1,5 @@
 import { asGroupId, type GroupId, groupIdAt, META_GROUP } from '../../domain/cluster/groups.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { ContactReport, ObservedReplica } from '../../ports/contact.js';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
@@ -74,6 +75,8 @@ export class ContactMonitor extends PeriodicTask {
   readonly #deps: ContactMonitorDependencies;
   readonly #peers = new Map<string, PeerState>();
   #round = 0;
+  /** The last round in which this node knew the leader of the meta group. */
+  #metaLedRound = Number.NEGATIVE_INFINITY;
   /** By group: the round since which the local voter has known no leader. */
   #leaderless = new Map<number, number>();
   /** By group: the round since which it has had an obstacle, and a confirmed one. */
@@ -108,6 +111,13 @@ export class ContactMonitor extends PeriodicTask {
       copies: Math.max(...this.#recent.map((round) => round.get(id)!.copies)),
     });
     return new Map(Array.from(this.#recent[0]!.keys(), (id) => [id, bestOf(id)]));
+  }
+
+  /** Whether the lack of a meta leader, if there is one, may still be an ordinary election or leadership transfer. */
+  get mayBeElecting(): boolean {
+    const { directory, isConnected } = this.#deps;
+    if (this.#round - this.#metaLedRound > LEADERLESS_ROUNDS) return false;
+    return this.#others().some((id) => hostOf(id) !== hostOf(directory.nodeId) && isConnected(id));
   }
 
   isUnresponsive(nodeId: string): boolean {
@@ -175,6 +185,7 @@ export class ContactMonitor extends PeriodicTask {
       if (replica.applyState !== 'running') continue;
       const { groupId, leaderNode, stalenessMs } = replica;
       isStale ||= stalenessMs >= STALE_MS;
+      if (groupId === META_GROUP && leaderNode !== undefined) this.#metaLedRound = this.#round;
       if (leaderNode === undefined && isVoter(replica)) {
         leaderless.set(groupId, this.#leaderless.get(groupId) ?? this.#round);
       }
@@ -238,7 +249,7 @@ export class ContactMonitor extends PeriodicTask {
     }
     this.#cutOffFrom = isCutOff ? [...members].sort() : [];
     // Before its first connections, all other members look down to a node.
-    if (members.size === 0 && followed.get(META_GROUP) !== undefined) this.#isConnecting = false;
+    if (members.size === 0 && this.#metaLedRound === this.#round) this.#isConnecting = false;
   }
 
   /** @param followed the leader that the local replica knows */

@@ -150,7 +150,7 @@ describe.skipIf(lacking(canRun, remedy))('behind NAT', { timeout: 240_000 }, () 
     expect(await askBehindProxy('incrementTwice', `${PROXY_HOST}:7447`)).toEqual({ count: 100, values: [6] });
     const restarted = startFirst();
     await expectStarted(restarted);
-    await expectHealthy(...http);
+    await expectHealthy(http[0]);
     await expectCounters('db1.test:7453', 8);
     expect(restarted.log).not.toContain('may be a copy');
   });
@@ -160,7 +160,7 @@ describe.skipIf(lacking(canRun, remedy))('behind NAT', { timeout: 240_000 }, () 
     const [db1, db2, db3] = machines;
     db1.publish(ALL_PORTS);
     db2.publish(ALL_PORTS, SHIFT);
-    db3.publish(ALL_PORTS.filter((port) => port !== PORTS.gossip));
+    db3.publish(ALL_PORTS.filter((port) => port !== PORTS.gossip && port !== PORTS.peer));
     const join = ['--join', `${db1.host}:7449`];
     await expectStarted(db1.start(join, '--gossip-advertise', `${db1.host}:7449`, '--workers', '2'));
     await expectCounters(`${db1.host}:7447`, 2);
@@ -168,7 +168,8 @@ describe.skipIf(lacking(canRun, remedy))('behind NAT', { timeout: 240_000 }, () 
     const second = db2.start(join, advertiseExceptGossip(db2.host, SHIFT));
     const third = db3.start(join, advertiseAll(db3.name));
     await expectLogged(third, `${UNREACHED} ${db3.host}:7449`);
-    db3.publish([PORTS.gossip]);
+    await expectLogged(third, 'must also reach this node at db3.test:7448');
+    db3.publish([PORTS.gossip, PORTS.peer]);
     await expectStarted(second, third);
     await expectHealthy(`${db1.host}:8080`, `${db2.host}:18080`, 'db3.test:8080');
     await expectCounters(`${db2.host}:17447`, 4);

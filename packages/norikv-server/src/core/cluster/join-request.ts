@@ -123,8 +123,12 @@ export class JoinRequest {
 
   #waitForMembers(): undefined {
     if (!this.#isLogDue(LOG_INTERVAL_MS)) return;
-    const peers = Object.fromEntries(this.#deps.directory.peerAddresses());
-    this.#deps.logger.info({ peers }, 'Waiting to join the cluster: no member responds at its peer address');
+    const { directory, logger } = this.#deps;
+    logger.info(
+      { peers: Object.fromEntries(directory.peerAddresses()) },
+      'Waiting to join the cluster: no member responds at its peer address. To respond, a member must also reach ' +
+        `this node at ${directory.descriptor.stores[0]?.peer}`,
+    );
   }
 
   #waitForId(why: string): void {

@@ -21,6 +21,7 @@ export type { PeerLag } from './multi/flow-control/peer-lag.js';
 export type { MultiRaftOptions } from './multi/multi-options.js';
 export { MultiRaft, type MultiRaftStats } from './multi/multi-raft.js';
 export type * from './multi/ports.js';
+export type { LogReservation } from './multi/ports.js';
 export type {
   Applied,
   ApplyPause,
@@ -33,5 +34,6 @@ export type {
 } from './multi/raft-group.js';
 export type { ProposalTimeline } from './multi/requests/timelines.js';
 export type { CallOptions } from './multi/requests/waiter.js';
+export type { ReplicaCopy } from './multi/snapshot/replica-copies.js';
 export { MemoryNodeNetwork, type MemoryNodeNetworkOptions } from './multi/wire/memory-node-transport.js';
 export type * from './types.js';

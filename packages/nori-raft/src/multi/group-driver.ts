@@ -565,6 +565,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     try {
       const stored = Math.min(this.machine.durableIndex(), this.#core.appliedIndex);
       const first = this.#log.firstIndex();
+      this.followers.copies.update(this.#core, first);
       if (stored < first) return;
       const { absentNodes, clock, options } = this.#host;
       const keptFrom =

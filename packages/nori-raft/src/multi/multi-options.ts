@@ -54,6 +54,11 @@ export interface MultiRaftOptions {
   /** Rate limit for all outgoing snapshots together. Default 32 MiB. */
   readonly snapshotBytesPerSecond?: number;
   /**
+   * For processes that share `snapshotBytesPerSecond`: the part that this one may use now, above 0 and at most 1. It is
+   * called only while a snapshot is sent. Default: all of it.
+   */
+  readonly snapshotRateShare?: () => number;
+  /**
    * How long logs are retained for a node that is silent or makes no progress, so that it needs no snapshots when it
    * recovers. The log's size limits (`keptBytesMax` of `WalStorage`) come first. Default 0: logs are retained only for
    * followers that respond.
@@ -103,6 +108,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     snapshotsMax: options.snapshotsMax ?? 2,
     snapshotChunkBytes: options.snapshotChunkBytes ?? 256 * 1024,
     snapshotBytesPerSecond: options.snapshotBytesPerSecond ?? 32 * MIB,
+    snapshotRateShare: options.snapshotRateShare ?? (() => 1),
     keepLogMs: options.keepLogMs ?? 0,
     transfersPerSecond: options.transfersPerSecond ?? 20,
     onUnknownGroup: options.onUnknownGroup ?? (() => {}),

@@ -20,6 +20,7 @@ import type { NodeId, RaftEvent, StoredGroup } from './ports.js';
 import { QuiescenceTable } from './quiescence/quiescence-table.js';
 import type { GroupOptions, RaftGroup } from './raft-group.js';
 import { ReadyScheduler } from './ready/ready-cycle.js';
+import type { ReplicaCopy } from './snapshot/replica-copies.js';
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.js';
 import { SnapshotSender } from './snapshot/snapshot-sender.js';
 import { SnapshotSlots } from './snapshot/snapshot-slots.js';
@@ -361,6 +362,13 @@ export class MultiRaft {
    */
   peerLag(): ReadonlyMap<NodeId, PeerLag> {
     return this.#lags.measure();
+  }
+
+  /** The replicas that receive a snapshot from this node or catch up after one. As cheap as {@link peerLag}. */
+  replicaCopies(): readonly ReplicaCopy[] {
+    const copies: ReplicaCopy[] = [];
+    for (const { followers } of this.#groups.values()) followers.addCopies(copies);
+    return copies;
   }
 
   /**

@@ -96,6 +96,13 @@ export interface RaftStorage {
    * only
    */
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void;
+  /**
+   * Exempts a group's retained entries from `index` on from the ordinary size limits, as far as the disk allows. A
+   * replica needs them after its snapshot. Infinity ends the reservation.
+   */
+  reserve?(groupId: number, index: number): void;
+  /** Undefined: the group has no reserved entry. */
+  reservation?(groupId: number): LogReservation | undefined;
   /** Age in milliseconds of the oldest write in flight; 0 if there is none. */
   stalledMs(): number;
   /**
@@ -104,6 +111,16 @@ export interface RaftStorage {
    */
   readonly refusal?: RaftError | undefined;
   close(): Promise<void>;
+}
+
+/** How much of a shared log the reserved entries of one group pin. */
+export interface LogReservation {
+  /** What all groups have written since the first reserved entry. */
+  readonly usedBytes: number;
+  /** The entries are dropped when `usedBytes` exceeds this. */
+  readonly bytesMax: number;
+  /** The position of the log's end, from which its rate of growth follows. */
+  readonly endBytes: number;
 }
 
 // Transport.

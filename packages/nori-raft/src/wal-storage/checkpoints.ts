@@ -1,5 +1,6 @@
 import type { Wal } from 'nori-wal';
 import { RaftError } from '../errors.js';
+import type { LogReservation } from '../multi/ports.js';
 import type { Entry } from '../types.js';
 import type { AppendQueue } from './append-queue.js';
 import type { GroupMemory, Step } from './group-memory.js';
@@ -17,6 +18,8 @@ const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 const KEPT_SHARE = 1 / 4;
 /** Retention also ends at this many entries, each of which takes 32 bytes of memory. */
 const KEPT_ENTRIES_MAX = 2 * 1024 * 1024;
+/** The same for reserved entries, which are counted separately. */
+const RESERVED_ENTRIES_MAX = 4 * 1024 * 1024;
 
 export interface CheckpointSource {
   readonly identity: LogIdentity;
@@ -46,6 +49,7 @@ export interface CheckpointSource {
  *
  * Entries retained only for other replicas (../multi/log/log-retention.ts), for pins or by the {@link HistoryWindow}
  * also pin the log, but they cause no carrying or flushing. When the log grows too long they are dropped, oldest first.
+ * `keptBytesMax` does not apply to *reserved* entries, whose loss would waste a snapshot.
  */
 export class Checkpoints {
   readonly #source: CheckpointSource;
@@ -145,7 +149,20 @@ export class Checkpoints {
   /** Drops all entries retained only for other replicas and readers. */
   dropKept(): void {
     this.#history.dropThrough(this.#span);
-    for (const group of this.#source.groups.values()) if (group.makeRoom(this.#span)) this.review();
+    for (const group of this.#source.groups.values()) {
+      group.reservedFrom = Number.POSITIVE_INFINITY;
+      if (group.makeRoom(this.#span)) this.review();
+    }
+  }
+
+  reservation({ reservedSpan }: GroupMemory): LogReservation | undefined {
+    if (reservedSpan === undefined) return undefined;
+    const { wal, groups } = this.#source;
+    const usedBytes = wal.end - (this.#positionOf(reservedSpan) ?? wal.start);
+    let entries = 0;
+    for (const group of groups.values()) entries += group.reservedCount;
+    const bytesAtEntryLimit = (Math.max(1, usedBytes) * RESERVED_ENTRIES_MAX) / entries;
+    return { usedBytes, bytesMax: Math.min(this.#spaceBytes * KEPT_SHARE, bytesAtEntryLimit), endBytes: wal.end };
   }
 
   /** Writes a final checkpoint if anything has changed, and waits for all writes. Never rejects. */
@@ -243,8 +260,14 @@ export class Checkpoints {
   #makeRoom(): void {
     const { wal, options, groups } = this.#source;
     const bytesMax = Math.min(options.keptBytesMax, this.#spaceBytes * KEPT_SHARE);
-    for (const { span, position } of this.#spans) {
-      if (wal.end - position <= bytesMax && this.#entryCount <= KEPT_ENTRIES_MAX) break;
+    for (const group of groups.values()) {
+      const reserved = this.reservation(group);
+      if (reserved && reserved.usedBytes > reserved.bytesMax) group.reservedFrom = Number.POSITIVE_INFINITY;
+    }
+    // A reservation can leave thousands of spans beyond the limit. Dropping through the last one covers them all.
+    const lastBeyond = this.#spans.findLastIndex(({ position }) => wal.end - position > bytesMax);
+    for (const { span, position } of this.#spans.slice(Math.max(0, lastBeyond))) {
+      if (wal.end - position <= bytesMax && this.#unreservedCount <= KEPT_ENTRIES_MAX) break;
       this.#history.dropThrough(span);
       for (const group of groups.values()) group.makeRoom(span);
     }
@@ -256,9 +279,9 @@ export class Checkpoints {
     );
   }
 
-  get #entryCount(): number {
+  get #unreservedCount(): number {
     let count = 0;
-    for (const group of this.#source.groups.values()) count += group.entryCount;
+    for (const group of this.#source.groups.values()) count += group.entryCount - group.reservedCount;
     return count;
   }
 

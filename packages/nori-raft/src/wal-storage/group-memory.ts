@@ -50,6 +50,8 @@ export class GroupMemory implements GroupLog {
   #commit: number;
   /** The number of the last write that included this group, to detect duplicates within one write. */
   lastWrite = 0;
+  /** See {@link RaftStorage.reserve}. */
+  reservedFrom: number = Number.POSITIVE_INFINITY;
   #startTerm: number;
   #startIndex: number;
   #stored: StoredEntries;
@@ -175,10 +177,23 @@ export class GroupMemory implements GroupLog {
 
   /** The span of the oldest entry that this replica needs after a restart, if any. */
   get neededSpan(): number | undefined {
-    if (this.#storedTo >= this.lastIndex()) return undefined;
+    return this.#spanOf(this.#storedTo + 1);
+  }
+
+  /** The span of the oldest reserved entry, if any. */
+  get reservedSpan(): number | undefined {
+    return this.#spanOf(this.reservedFrom);
+  }
+
+  get reservedCount(): number {
+    return Math.max(0, Math.min(this.entryCount, this.lastIndex() + 1 - this.reservedFrom));
+  }
+
+  #spanOf(index: number): number | undefined {
+    if (index > this.lastIndex()) return undefined;
     const spanStarts = this.#spanStarts;
     let at = 0;
-    while (at + 2 < spanStarts.length && spanStarts[at + 2]! <= this.#storedTo + 1) at += 2;
+    while (at + 2 < spanStarts.length && spanStarts[at + 2]! <= index) at += 2;
     return spanStarts[at + 1];
   }
 
@@ -254,9 +269,9 @@ export class GroupMemory implements GroupLog {
     return this.#drop(Math.min(index, wantedFrom - 1));
   }
 
-  /** Drops the entries through `span` that this replica does not need. Returns whether any were dropped. */
+  /** Drops the entries through `span` that are neither needed nor reserved. Returns whether any were dropped. */
   makeRoom(span: number): boolean {
-    return this.#drop(Math.min(this.firstIndexFrom(span + 1) - 1, this.#spareTo));
+    return this.#drop(Math.min(this.firstIndexFrom(span + 1) - 1, this.#spareTo, this.reservedFrom - 1));
   }
 
   /**

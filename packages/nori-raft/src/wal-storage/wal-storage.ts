@@ -2,7 +2,7 @@ import { readLog, Wal, WalError } from 'nori-wal';
 import { NO_ENTRIES } from '../core/message.js';
 import { payloadBytes } from '../entry-size.js';
 import { RaftError } from '../errors.js';
-import type { GroupLog, GroupWrite, NewGroup, RaftStorage, StoredGroup } from '../multi/ports.js';
+import type { GroupLog, GroupWrite, LogReservation, NewGroup, RaftStorage, StoredGroup } from '../multi/ports.js';
 import type { Entry } from '../types.js';
 import { AppendQueue, finalError } from './append-queue.js';
 import { Checkpoints } from './checkpoints.js';
@@ -280,6 +280,17 @@ export class WalStorage implements RaftStorage {
     const group = this.#group(groupId);
     const keptFrom = Math.min(wantedFrom, group.firstIndexFrom(this.#checkpoints.historyFrom));
     if (group.compact(index, keptFrom, storedTo)) this.#checkpoints.review();
+  }
+
+  /** See {@link RaftStorage.reserve}. Reserved entries may pin a quarter of the disk space available to the log. */
+  reserve(groupId: number, index: number): void {
+    const group = this.#groups.get(groupId);
+    if (group) group.reservedFrom = index;
+  }
+
+  reservation(groupId: number): LogReservation | undefined {
+    const group = this.#groups.get(groupId);
+    return group && this.#checkpoints.reservation(group);
   }
 
   /** Drops all entries retained only for other replicas, for pins and as history. Call it when the disk is full. */

@@ -191,6 +191,8 @@ export class MultiCluster {
   readonly config;
   /** The log retention limit of nodes opened from now on. */
   keptBytesMax: number | undefined;
+  /** Of each frame, one way. */
+  latencyMs = 0.1;
 
   private constructor(
     size: number,
@@ -198,7 +200,7 @@ export class MultiCluster {
     seed: number,
   ) {
     this.rng = new Rng(seed);
-    this.network = new MemoryNodeNetwork({ schedule: (deliver) => this.clock.setTimer(0.1, deliver) });
+    this.network = new MemoryNodeNetwork({ schedule: (deliver) => this.clock.setTimer(this.latencyMs, deliver) });
     const ids = Array.from({ length: size }, (_, i) => i + 1);
     this.peers = new Map(ids.map((id) => [id, `n${id}`]));
     this.config = { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };

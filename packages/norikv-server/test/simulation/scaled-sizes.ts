@@ -29,6 +29,7 @@ export const sizePatches = (): Patch[] => [
     find: 'snapshotChunkBytes ?? 256 * 1024',
     replace: 'snapshotChunkBytes ?? MIB / 4',
   },
+  { file: 'src/wal-storage/options.ts', find: 'options.keptBytesMax ??', replace: 'globalThis.NORI_KEPT_BYTES ??' },
   ...DIRECTORIES.flatMap((directory) =>
     readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })
       .map((name) => directory + name.replaceAll('\\', '/'))

@@ -5,6 +5,7 @@ import type { RaftCore } from '../../core/raft-core.js';
 import type { GroupHost } from '../group-host.js';
 import type { GroupLog, NodeId, StateMachine } from '../ports.js';
 import type { QuiescibleCore } from '../quiescence/quiescible-core.js';
+import { ReplicaCopies, type ReplicaCopy } from '../snapshot/replica-copies.js';
 import type { DebtVisitor } from './peer-lag.js';
 import type { WindowUser } from './send-windows.js';
 
@@ -31,11 +32,10 @@ export interface FollowedGroup {
  * decides whether to send entries, wait, or send a snapshot instead.
  */
 export class Followers implements FlowControl, WindowUser {
+  readonly copies: ReplicaCopies;
   readonly #host: GroupHost<never>;
   readonly #group: FollowedGroup;
   readonly #log: GroupLog;
-  /** Acknowledged bytes of the latest snapshot, by replica. */
-  #snapshotOffsets: Map<number, number> | undefined;
   /**
    * A *shortcut* is a snapshot that is sent although the log has what the follower lacks. By replica: since when it has
    * waited for one, or `spent` if it has had its chance and replays the log until it has caught up.
@@ -48,6 +48,7 @@ export class Followers implements FlowControl, WindowUser {
     this.#host = host;
     this.#group = group;
     this.#log = log;
+    this.copies = new ReplicaCopies(host, group.groupId);
   }
 
   get #core(): RaftCore {
@@ -91,7 +92,11 @@ export class Followers implements FlowControl, WindowUser {
     const node = this.#group.nodeOf(follower.id);
     if (node === undefined) return;
     this.#host.windows.acknowledged(node, bytes);
-    if (!follower.learner) this.#host.lags.acknowledged(node, bytes);
+    if (this.#countsAsLag(follower)) this.#host.lags.acknowledged(node, bytes);
+  }
+
+  #countsAsLag({ id, learner }: FollowerProgress): boolean {
+    return !learner || this.copies.needsPacing(id);
   }
 
   resume(replicaId: number): void {
@@ -119,14 +124,13 @@ export class Followers implements FlowControl, WindowUser {
   }
 
   snapshotStarted(replicaId: number, node: NodeId): void {
-    this.#snapshotOffsets?.delete(replicaId);
+    this.copies.snapshotStarted(replicaId, this.#log.firstIndex());
     this.#host.windows.snapshotStarted(node);
   }
 
   /** A replica has acknowledged `bytes` more of its snapshot, which makes `offset` in total. */
   snapshotAcknowledged(replicaId: number, node: NodeId, offset: number, bytes: number): void {
-    this.#snapshotOffsets ??= new Map();
-    this.#snapshotOffsets.set(replicaId, offset);
+    this.copies.snapshotAcknowledged(replicaId, offset);
     const { clock, lags } = this.#host;
     lags.snapshotProgressed(node, clock.nowMs());
     if (this.#core.progress.some(({ id, learner }) => id === replicaId && !learner)) lags.acknowledged(node, bytes);
@@ -139,12 +143,20 @@ export class Followers implements FlowControl, WindowUser {
     this.#shortcuts.set(replicaId, 'spent');
   }
 
-  /** Visits each voting follower, if this replica is the leader. */
+  addCopies(copies: ReplicaCopy[]): void {
+    if (this.#group.failure !== undefined) return;
+    for (const follower of this.#core.progress) {
+      const node = this.copies.has(follower.id) ? this.#group.nodeOf(follower.id) : undefined;
+      if (node !== undefined) copies.push(this.copies.describe(follower, node, this.#snapshotBytes));
+    }
+  }
+
+  /** Visits each follower that counts for `PeerLag`, if this replica is the leader. */
   forEachDebt(visit: DebtVisitor): void {
     const group = this.#group;
     if (group.failure !== undefined) return;
     for (const follower of this.#core.progress) {
-      if (follower.id === group.replicaId || follower.learner) continue;
+      if (follower.id === group.replicaId || !this.#countsAsLag(follower)) continue;
       const node = group.nodeOf(follower.id);
       // A lost replica's debt would never be paid, and must not count against its successor's node.
       if (node === undefined || (!isResponding(follower) && group.isSuperseded(follower.id))) continue;
@@ -157,7 +169,7 @@ export class Followers implements FlowControl, WindowUser {
     const { commitIndex } = this.#core;
     if (match >= commitIndex) return 0;
     if (state === 'snapshot') {
-      const remainingBytes = Math.max(0, this.#snapshotBytes - (this.#snapshotOffsets?.get(id) ?? 0));
+      const remainingBytes = Math.max(0, this.#snapshotBytes - this.copies.offsetOf(id));
       return remainingBytes + this.#logBytes(next, commitIndex);
     }
     // The snapshot that it waits for will include everything that is applied by then.

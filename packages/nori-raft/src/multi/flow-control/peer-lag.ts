@@ -1,6 +1,9 @@
 import type { NodeId } from '../ports.js';
 
-/** How far one node is behind. Only its voting replicas count, and byte counts are estimates. */
+/**
+ * How far one node is behind. Its voters count, and the learners that replay the log too slowly to catch up. Byte
+ * counts are estimates.
+ */
 export interface PeerLag {
   /**
    * Bytes of committed entries that the peer lacks. For a group that needs a snapshot: the remaining bytes of the
@@ -9,7 +12,7 @@ export interface PeerLag {
   readonly debtBytes: number;
   /** Bytes of entries and snapshots that the peer has acknowledged since this node was opened. Never decreases. */
   readonly acknowledgedBytes: number;
-  /** The groups that this node leads and that have a voter on the peer. */
+  /** The groups that this node leads and that have such a replica on the peer. */
   readonly groups: readonly number[];
 }
 

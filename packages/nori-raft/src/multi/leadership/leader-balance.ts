@@ -45,6 +45,8 @@ export class LeaderBalance {
       if (preferred === undefined || preferred.learner || transferee !== 0) continue;
       // The next leader would have to restart the snapshot transfer.
       if (progress.some(({ state }) => state === 'snapshot')) continue;
+      // It may also lack the log that follows a snapshot.
+      if (group.followers.copies.needsLogThrough(group.machine.durableIndex())) continue;
       if (preferred.state !== 'replicate') group.preferredSinceMs = undefined;
       else group.preferredSinceMs ??= nowMs;
       // A restarted replica cannot be elected before then, and the transfer would block proposals for nothing.

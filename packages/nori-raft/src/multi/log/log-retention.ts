@@ -5,7 +5,7 @@ import type { NodeId } from '../ports.js';
 import type { AbsentNodes } from './absent-nodes.js';
 
 /** Progress is awaited for `keepLogMs`, but for at least this many election timeouts: installing takes time. */
-const STALL_TIMEOUTS_MIN = 20;
+export const STALL_TIMEOUTS_MIN = 20;
 
 interface RetainingGroup {
   nodeOf(replicaId: number): NodeId | undefined;

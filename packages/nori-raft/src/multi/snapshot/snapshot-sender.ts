@@ -5,11 +5,16 @@ import type { NodeId, SnapshotSource } from '../ports.js';
 import { encodeSnapshotChunk } from '../wire/frame-encoder.js';
 import type { SnapshotAck, SnapshotHead } from '../wire/frame-format.js';
 import type { OpenedSnapshot, SnapshotEnd, SnapshotSlot } from './snapshot-slots.js';
+import { SnapshotWindow } from './snapshot-window.js';
 
-/** Chunks in flight per transfer. */
+/** Chunks that a transfer may always have in flight. */
 const WINDOW_CHUNKS = 4;
+/** More are sent only while all transfers together have less in flight: half of the TCP transport's queue. */
+const INFLIGHT_BYTES_MAX = 32 * 1024 * 1024;
 /** Chunks that may be sent back to back after a pause. */
 const BURST_CHUNKS = 2;
+/** At a high rate, what it allows in this time instead. Timers are late on a busy event loop. */
+const BURST_MS = 30;
 /** Election timeouts without an acknowledgement until a transfer resumes at the receiver's offset, or is aborted. */
 const RESUME_TIMEOUTS = 2;
 const GIVE_UP_TIMEOUTS = 20;
@@ -24,6 +29,7 @@ interface Stream {
   readonly term: number;
   readonly head: SnapshotHead;
   readonly source: SnapshotSource;
+  readonly window: SnapshotWindow;
   /** Bytes that the receiver has acknowledged. */
   acked: number;
   sent: number;
@@ -38,28 +44,33 @@ interface Stream {
 }
 
 /**
- * Sends snapshots in chunks. Each transfer has a small window and all share a rate limit, so that they do not delay
+ * Sends snapshots in chunks. Each transfer has its own window and all share a rate limit, so that they do not delay
  * appends. A transfer whose acknowledgements stop resumes at the receiver's offset. One that makes no progress is
  * aborted, and the core retries.
  */
 export class SnapshotSender {
   readonly #options: ResolvedMultiOptions;
   readonly #streams = new Map<number, Stream>();
-  /** At a low rate, at most what one stream may send per election timeout. Otherwise it would appear stalled. */
-  readonly #chunkBytes: number;
   #nextId: number;
   #nowMs = 0;
-  /** Token bucket of bytes. Negative after an overshoot. */
+  /** Token bucket of bytes. Negative while chunks wait for their turn. */
   #budgetBytes = 0;
   #budgetAtMs: number;
 
   constructor(options: ResolvedMultiOptions) {
     this.#options = options;
-    const { snapshotBytesPerSecond, snapshotsMax, snapshotChunkBytes, electionTimeoutMs } = options;
-    const bytes = (snapshotBytesPerSecond * electionTimeoutMs) / 1000 / snapshotsMax;
-    this.#chunkBytes = Math.min(snapshotChunkBytes, Math.ceil(bytes));
     this.#nextId = Math.floor(options.random() * 2 ** 40) + 1;
     this.#budgetAtMs = options.clock.monotonic();
+  }
+
+  get #bytesPerSecond(): number {
+    return this.#options.snapshotBytesPerSecond * this.#options.snapshotRateShare();
+  }
+
+  /** At a low rate, at most what one stream may send per election timeout. Otherwise it would appear stalled. */
+  get #chunkBytes(): number {
+    const { snapshotsMax, snapshotChunkBytes, electionTimeoutMs } = this.#options;
+    return Math.min(snapshotChunkBytes, Math.ceil((this.#bytesPerSecond * electionTimeoutMs) / 1000 / snapshotsMax));
   }
 
   /** Takes ownership of the source and its slot. */
@@ -75,6 +86,7 @@ export class SnapshotSender {
       term: message.term,
       head: { term, index, config },
       source,
+      window: new SnapshotWindow(),
       acked: 0,
       sent: 0,
       isWhole: false,
@@ -106,6 +118,7 @@ export class SnapshotSender {
     } else if (ack.offset > stream.acked && ack.offset <= stream.sent) {
       stream.group.followers.snapshotAcknowledged(stream.to, from, ack.offset, ack.offset - stream.acked);
       stream.acked = ack.offset;
+      stream.window.acknowledged(ack.offset, this.#options.clock.monotonic());
       stream.ackedAtMs = this.#nowMs;
       stream.source.passed?.(ack.offset);
       stream.wake?.();
@@ -153,11 +166,14 @@ export class SnapshotSender {
     try {
       stream.sent = stream.acked;
       stream.isWhole = false;
+      stream.window.reset();
       for await (const bytes of stream.source.read(stream.acked)) {
-        for (let at = 0; at < bytes.length; at += this.#chunkBytes) {
-          await this.#untilMaySend(stream, isActive);
+        for (let at = 0; at < bytes.length; ) {
+          const chunk = bytes.subarray(at, at + this.#chunkBytes);
+          await this.#untilMaySend(stream, chunk.length, isActive);
           if (!isActive()) return;
-          this.#sendChunk(stream, bytes.subarray(at, at + this.#chunkBytes), false);
+          this.#sendChunk(stream, chunk, false);
+          at += chunk.length;
         }
       }
       if (isActive()) this.#sendChunk(stream, new Uint8Array(0), true);
@@ -166,35 +182,44 @@ export class SnapshotSender {
     }
   }
 
-  async #untilMaySend(stream: Stream, isActive: () => boolean): Promise<void> {
-    const windowBytes = WINDOW_CHUNKS * this.#chunkBytes;
-    while (isActive()) {
-      const isFull = stream.sent - stream.acked >= windowBytes;
-      const pauseMs = isFull ? 0 : this.#pauseMs();
-      if (!isFull && pauseMs === 0) return;
-      await new Promise<void>((resolve) => {
-        stream.wake = resolve;
-        if (!isFull) this.#options.clock.setTimer(pauseMs, resolve, { unref: true });
-      });
-      stream.wake = undefined;
-    }
+  async #untilMaySend(stream: Stream, bytes: number, isActive: () => boolean): Promise<void> {
+    const woken = (): Promise<void> => new Promise((resolve) => (stream.wake = resolve));
+    while (isActive() && this.#isWindowFull(stream)) await woken();
+    if (!isActive()) return;
+    let pauseMs = this.#pauseMs();
+    // Paying before the pause makes the transfers take turns. Otherwise one could starve until it is aborted.
+    this.#budgetBytes -= bytes;
+    if (pauseMs === 0) return;
+    const endPause = (): void => {
+      pauseMs = 0;
+      stream.wake?.();
+    };
+    this.#options.clock.setTimer(pauseMs, endPause, { unref: true });
+    while (isActive() && pauseMs > 0) await woken();
+  }
+
+  #isWindowFull({ sent, acked, window }: Stream): boolean {
+    if (sent - acked < WINDOW_CHUNKS * this.#chunkBytes) return false;
+    let totalBytes = 0;
+    for (const stream of this.#streams.values()) totalBytes += stream.sent - stream.acked;
+    return sent - acked >= window.bytes || totalBytes >= INFLIGHT_BYTES_MAX;
   }
 
   /** The delay needed to stay within the rate. Chunks are paced one by one, because appends queue behind a burst. */
   #pauseMs(): number {
-    const { clock, snapshotBytesPerSecond } = this.#options;
-    const nowMs = clock.monotonic();
-    const earned = ((nowMs - this.#budgetAtMs) * snapshotBytesPerSecond) / 1000;
-    this.#budgetBytes = Math.min(this.#budgetBytes + earned, BURST_CHUNKS * this.#chunkBytes);
+    const nowMs = this.#options.clock.monotonic();
+    const bytesPerMs = this.#bytesPerSecond / 1000;
+    const burstBytes = Math.max(BURST_CHUNKS * this.#chunkBytes, BURST_MS * bytesPerMs);
+    this.#budgetBytes = Math.min(this.#budgetBytes + (nowMs - this.#budgetAtMs) * bytesPerMs, burstBytes);
     this.#budgetAtMs = nowMs;
-    return this.#budgetBytes > 0 ? 0 : Math.max(1, (-this.#budgetBytes * 1000) / snapshotBytesPerSecond);
+    return this.#budgetBytes > 0 ? 0 : Math.max(1, -this.#budgetBytes / bytesPerMs);
   }
 
   #sendChunk(stream: Stream, bytes: Uint8Array, last: boolean): void {
     const { id: streamId, group, to, term, head: snapshot, sent: offset } = stream;
-    this.#budgetBytes -= bytes.length;
     stream.sent += bytes.length;
     stream.isWhole = last;
+    stream.window.sent(stream.sent, bytes.length, this.#options.clock.monotonic());
     const { groupId, replicaId: from } = group;
     const frame = encodeSnapshotChunk({ groupId, from, to, term, snapshot, streamId, offset, last, bytes });
     // A lost frame is resent when the acknowledgements stop.

@@ -14,12 +14,16 @@ const (
 	// watchWindowBytes bounds what the client buffers for a stalled consumer. gRPC replenishes the connection's window
 	// on receipt, so such a stream does not block the others.
 	watchWindowBytes = 512 << 10
+	// One connection to each node has windows that fill a long link. It takes few watches, which bounds their memory.
+	wideWindowBytes          = 4 << 20
+	watchesPerWideConnection = 16
 )
 
 // watchPool holds the connections for the watches on one node. They are separate from the pipeline's, so that watches
 // neither use up its streams nor count as responses to operations. At most one stays open without a watch.
 type watchPool struct {
-	mu          sync.Mutex
+	mu sync.Mutex
+	// connections starts with the wide one, which stays open.
 	connections []*watchConnection
 	closed      bool
 }
@@ -27,8 +31,16 @@ type watchPool struct {
 type watchConnection struct {
 	*grpc.ClientConn
 	watches int
+	isWide  bool
 	// received counts the bytes read from the connection.
 	received *atomic.Int64
+}
+
+func (c *watchConnection) hasRoom() bool {
+	if c.isWide {
+		return c.watches < watchesPerWideConnection
+	}
+	return c.watches < watchesPerConnection
 }
 
 // acquire reserves a stream on a connection to the node of p.
@@ -39,17 +51,21 @@ func (pool *watchPool) acquire(p *pipeline) (*watchConnection, *Error) {
 		return nil, errClosed
 	}
 	for _, connection := range pool.connections {
-		if connection.watches < watchesPerConnection {
+		if connection.hasRoom() {
 			connection.watches++
 			return connection, nil
 		}
 	}
+	isWide, window := len(pool.connections) == 0, int32(watchWindowBytes)
+	if isWide {
+		window = wideWindowBytes
+	}
 	received := new(atomic.Int64)
-	dialed, err := p.newConnection(newHandshaker(p.client.security.trust, received), watchWindowBytes)
+	dialed, err := p.newConnection(newHandshaker(p.client.security.trust, received), window)
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
-	connection := &watchConnection{dialed, 1, received}
+	connection := &watchConnection{dialed, 1, isWide, received}
 	pool.connections = append(pool.connections, connection)
 	return connection, nil
 }
@@ -57,7 +73,7 @@ func (pool *watchPool) acquire(p *pipeline) (*watchConnection, *Error) {
 func (pool *watchPool) release(connection *watchConnection) {
 	pool.mu.Lock()
 	connection.watches--
-	isSurplus := connection.watches == 0 && len(pool.connections) > 1
+	isSurplus := connection.watches == 0 && !connection.isWide
 	if isSurplus {
 		pool.connections = slices.DeleteFunc(pool.connections, func(c *watchConnection) bool { return c == connection })
 	}

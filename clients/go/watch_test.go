@@ -206,8 +206,17 @@ func TestWatchIsNotSentToAForeignNode(t *testing.T) {
 }
 
 func TestStalledWatchIsBoundedAndBlocksNothingElse(t *testing.T) {
+	stallWatch(t, 0, wideWindowBytes)
+	stallWatch(t, watchesPerWideConnection, watchWindowBytes)
+}
+
+func stallWatch(t *testing.T, earlierWatches, window int) {
 	simulate(t, oneNode, func(w *network) {
 		db := w.connect()
+		for range earlierWatches {
+			w.watch(w.Context(), db, anyKey)
+			w.nextWatch()
+		}
 		w.watch(w.Context(), db, anyKey)
 		stalled := w.nextWatch()
 		response := parsed(new(norikvpb.WatchResponse), `kinds: "\1" keys: "k" terms: 1 indexes: 1`)
@@ -222,7 +231,8 @@ func TestStalledWatchIsBoundedAndBlocksNothingElse(t *testing.T) {
 		w.nextWatch().send(`cursor: "c"`)
 		w.wantBatch(steps, WatchBatch{Cursor: "c"})
 		w.servePuts(db, 1)
-		if bytes := int(sent.Load()) * len(response.Values[0]); bytes > 2*watchWindowBytes {
+		synctest.Wait()
+		if bytes := int(sent.Load()) * len(response.Values[0]); bytes < window/2 || bytes > 2*window {
 			w.Errorf("the node has sent %d bytes", bytes)
 		}
 	})

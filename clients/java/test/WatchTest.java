@@ -213,12 +213,14 @@ final class WatchTest {
       Watcher stalled = open(db);
       Feed feed = node.nextFeed();
       var large = Feed.response("a", 1).setValues(0, ByteString.copyFrom(new byte[1 << 20])).build();
-      for (int i = 0; i < 4; i++) feed.stream().onNext(large);
+      for (int i = 0; i < 3; i++) feed.stream().onNext(large);
+      eventually("the window takes several MiB", () -> feed.stream().isReady());
+      for (int i = 0; i < 7; i++) feed.stream().onNext(large);
       eventually("the first batch arrives", () -> !stalled.isDrained());
       node.onFeed = each -> each.send("b");
       for (Watcher watcher : Stream.generate(() -> open(db)).limit(300).toList()) expect(watcher, "b", true);
       check(!feed.stream().isReady(), "the node feels the backpressure");
-      for (int i = 0; i < 4; i++) expect(stalled, "a", true, Kind.PUT);
+      for (int i = 0; i < 10; i++) expect(stalled, "a", true, Kind.PUT);
     }
   }
 

@@ -62,16 +62,17 @@ class WatchesTest(unittest.TestCase):
     def test_a_stalled_consumer_holds_back_only_its_own_stream(self) -> None:
         (stalled, flooded), (other, served) = self.open(), self.open()
         self.assertEqual(flooded.peer, served.peer)
-        for number in range(40):
+        for number in range(80):
             flooded.put(str(number), b"x" * 200_000)
         for number in range(40):
             served.put(str(number), b"x" * 200_000)
             self.assertEqual(next(other).cursor, str(number))
-        self.assertLess(flooded.sent, 20)
-        self.assertEqual([next(stalled).cursor for _ in range(40)], [str(number) for number in range(40)])
+        eventually(lambda: flooded.sent >= 20)
+        self.assertLess(flooded.sent, 50)
+        self.assertEqual([next(stalled).cursor for _ in range(80)], [str(number) for number in range(80)])
 
     def test_a_full_connection_is_joined_by_another(self) -> None:
-        with mock.patch("norikv._watch_streams._STREAMS_MAX", 2):
+        with mock.patch.multiple("norikv._watch_streams", _WIDE_STREAMS_MAX=1, _STREAMS_MAX=2):
             opened = [self.open() for _ in range(5)]
         self.assertEqual(len({served.peer for _, served in opened}), 3)
 

@@ -25,6 +25,9 @@ _STREAMS_MAX = 250
 """A node allows 256 on a connection."""
 _WINDOW_BYTES = 256 * 1024
 """What gRPC buffers for a stream that is not being read. It reopens the connection's window regardless."""
+_WIDE_WINDOW_BYTES = 4 * 1024 * 1024
+"""One connection to each node has windows that fill a long link. It takes few streams, which bounds their memory."""
+_WIDE_STREAMS_MAX = 16
 _IDLE_TIME = 5.0
 _CONNECT_WAIT = 1.0
 _FINAL_STATUSES = ("INVALID_ARGUMENT", "PERMISSION_DENIED", "UNAUTHENTICATED", "UNIMPLEMENTED")
@@ -103,9 +106,12 @@ class WatchStreams:
             preparation.waiters.pop()()
 
     def open(self, address: str, request: bytes, preparation: Preparation, wake: Callable[[], None]) -> "WatchStream":
-        link = next((link for link in self.links if link.address == address and link.has_room()), None)
+        usable = [link for link in self.links if link.address == address and not link.is_retired]
+        wide = [link for link in usable if link.is_wide]
+        link = next((link for link in wide + usable if link.has_room()), None) if wide else None
         if link is None:
-            link = _Link(self._scheduler, self.links, address, self._transport.channel(address, _WINDOW_BYTES))
+            channel = self._transport.channel(address, _WINDOW_BYTES if wide else _WIDE_WINDOW_BYTES)
+            link = _Link(self._scheduler, self.links, address, channel, is_wide=not wide)
             self._process.fit_thread_pool()
             self._scheduler.add(link)
         metadata = (*preparation.metadata, ("norikv-cluster-id", self.cluster_id))
@@ -120,10 +126,11 @@ class WatchStreams:
 class _Link(Task):
     """One connection. It closes when it has had no stream for a while."""
 
-    def __init__(self, scheduler: Scheduler, links: "list[_Link]", address: str, channel: Any) -> None:
+    def __init__(self, scheduler: Scheduler, links: "list[_Link]", address: str, channel: Any, is_wide: bool) -> None:
         super().__init__(scheduler)
         self.address = address
         self.channel = channel
+        self.is_wide = is_wide
         self.streams: set[WatchStream] = set()
         self.is_retired = False
         """It takes no more streams. A new channel has the current CA, and none of gRPC's long backoff."""
@@ -131,7 +138,7 @@ class _Link(Task):
         links.append(self)
 
     def has_room(self) -> bool:
-        return not self.is_retired and len(self.streams) < _STREAMS_MAX
+        return len(self.streams) < (_WIDE_STREAMS_MAX if self.is_wide else _STREAMS_MAX)
 
     def run(self) -> Steps:
         while self.streams or not self.is_retired:

@@ -6,6 +6,8 @@ import { Connection } from './connection.js';
 
 /** What a stalled consumer lets the node send ahead. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
+/** One connection to each node has windows that fill a long link. It takes few streams, which bounds their memory. */
+const WIDE = { windowBytes: 4 * 1024 * 1024, streamsMax: 16 };
 /** A node allows 256 streams per connection, and a proxy may allow fewer. The cluster watch needs one. */
 const STREAMS_MAX = 256;
 const STREAMS_RESERVED = 2;
@@ -17,6 +19,7 @@ export class WatchConnection {
   /** Resolves when streams can be opened, and rejects if the connection fails first. */
   readonly ready: Promise<void>;
   readonly #address: string;
+  readonly #isWide: boolean;
   readonly #clock: ClientClock;
   readonly #onClose: () => void;
   readonly #streams = new Set<ClientHttp2Stream>();
@@ -27,8 +30,9 @@ export class WatchConnection {
   #idleTimer: ClientTimer | undefined;
 
   /** @param failures how many connections to the address have failed in a row */
-  constructor(address: string, options: ResolvedOptions, failures: number, onClose: () => void) {
+  constructor(address: string, options: ResolvedOptions, failures: number, isWide: boolean, onClose: () => void) {
     this.#address = address;
+    this.#isWide = isWide;
     this.#clock = options.clock;
     this.#onClose = onClose;
     this.ready = new Promise((resolve, reject) => {
@@ -41,7 +45,10 @@ export class WatchConnection {
           onReady: (session) => {
             this.#session = session;
             const allowed = Math.min(STREAMS_MAX, session.remoteSettings.maxConcurrentStreams ?? STREAMS_MAX);
-            this.#streamsMax = Math.max(1, allowed - STREAMS_RESERVED);
+            this.#streamsMax = Math.min(
+              Math.max(1, allowed - STREAMS_RESERVED),
+              isWide ? WIDE.streamsMax : STREAMS_MAX,
+            );
             this.#closeIfUnused();
             resolve();
           },
@@ -53,11 +60,16 @@ export class WatchConnection {
           },
         },
         failures,
-        STREAM_WINDOW_BYTES,
+        isWide ? WIDE.windowBytes : STREAM_WINDOW_BYTES,
       );
     });
     // The constructor of a connection throws if the token must not be sent to the address.
     this.ready.catch(() => this.close());
+  }
+
+  /** False once it is retired, so that another connection takes its place. */
+  get isWide(): boolean {
+    return this.#isWide && !this.#isRetired;
   }
 
   get hasRoom(): boolean {
@@ -144,9 +156,12 @@ export class WatchConnections {
   }
 
   #withRoom(address: string): WatchConnection {
-    for (const [connection, at] of this.#connections) if (at === address && connection.hasRoom) return connection;
+    const open = [...this.#connections].flatMap(([connection, at]) => (at === address ? [connection] : []));
+    const wide = open.find(({ isWide }) => isWide);
+    const found = wide && [wide, ...open].find(({ hasRoom }) => hasRoom);
+    if (found !== undefined) return found;
     const failures = this.#failures.get(address) ?? 0;
-    const connection = new WatchConnection(address, this.#options, failures, () =>
+    const connection = new WatchConnection(address, this.#options, failures, wide === undefined, () =>
       this.#connections.delete(connection),
     );
     this.#connections.set(connection, address);

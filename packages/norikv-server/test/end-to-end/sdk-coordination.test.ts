@@ -155,7 +155,7 @@ describe.each(['node', 'web'])('the %s client', (kind) => {
     const key = at('large');
     const [stalled, other] = [db.watch({ key }), db.watch({ key })];
     await Promise.all([stalled.next(), other.next()]);
-    const sizes = [300_000, 300_001, 300_002, 300_003];
+    const sizes = Array.from({ length: 6 }, (_, i) => 1_000_000 + i);
     for (const size of sizes) {
       await db.put(key, new Uint8Array(size));
       expect((await read(other, 1)).changes[0]!.value).toHaveLength(size);

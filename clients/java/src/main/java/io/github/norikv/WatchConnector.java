@@ -25,6 +25,9 @@ final class WatchConnector {
   private static final long STARTING_TIME = 1_000 * Time.MS;
   /** What a stalled watch buffers at most. */
   private static final int WINDOW_BYTES = 256 << 10;
+  /** One channel to each node has windows that fill a long link. It takes few calls, which bounds their memory. */
+  private static final int WIDE_WINDOW_BYTES = 4 << 20;
+  private static final int WIDE_CALLS_MAX = 16;
 
   /** A connection for watches. It is closed with its last call. */
   static final class Channel {
@@ -32,11 +35,13 @@ final class WatchConnector {
     final ManagedChannel grpc;
     /** Takes no more calls. */
     boolean isRetired;
+    private final boolean isWide;
     private int calls;
 
-    private Channel(Node node, ManagedChannel grpc) {
+    private Channel(Node node, ManagedChannel grpc, boolean isWide) {
       this.node = node;
       this.grpc = grpc;
+      this.isWide = isWide;
     }
   }
 
@@ -147,12 +152,15 @@ final class WatchConnector {
   }
 
   private Channel channelTo(Node node, ChannelCredentials credentials) {
-    for (Channel channel : channels) {
-      if (channel.node == node && !channel.isRetired && channel.calls < CALLS_MAX) return channel;
+    List<Channel> open = channels.stream().filter(each -> each.node == node && !each.isRetired).toList();
+    boolean needsWide = open.isEmpty() || !open.get(0).isWide;
+    for (Channel channel : open) {
+      if (!needsWide && channel.calls < (channel.isWide ? WIDE_CALLS_MAX : CALLS_MAX)) return channel;
     }
+    int window = needsWide ? WIDE_WINDOW_BYTES : WINDOW_BYTES;
     String authority = dispatcher.security.authority(node.endpoint);
-    var channel = new Channel(node, dispatcher.loop.newChannel(node.address, authority, credentials, WINDOW_BYTES));
-    channels.add(channel);
+    var channel = new Channel(node, dispatcher.loop.newChannel(node.address, authority, credentials, window), needsWide);
+    channels.add(needsWide ? 0 : channels.size(), channel);
     return channel;
   }
 }

@@ -75,7 +75,7 @@ export const serveWatches = ({
   const service = new WatchService({
     router,
     clusterId: hexToBytes(cluster.clusterId),
-    client: new ReplicaClient({ server, peers: cluster.peers, routes }),
+    client: new ReplicaClient({ server, clock, peers: cluster.peers, routes }),
     routes,
     operations: forwarder,
     features,

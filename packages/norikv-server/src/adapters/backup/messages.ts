@@ -26,10 +26,9 @@ export type BackupCall = <M extends BackupMethod>(
 
 /**
  * The most data that one read asks a replica for. A relayed response shares a connection with Raft and with large
- * forwarded requests, which wait while it is sent. It also leaves room for one more entry of the largest size, 6 MiB,
- * within the 8 MiB of a peer frame and of an RPC response.
+ * forwarded requests, which wait while it is sent. A backup requests this much only over a long link.
  */
-export const READ_BYTES_MAX = 1024 * 1024;
+export const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 /** How long a node may work on each method. A hold flushes memtables, and a snapshot read may first write a table. */
 export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {

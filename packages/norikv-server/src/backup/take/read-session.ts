@@ -4,6 +4,7 @@ import { abortable, sleep, within } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { toHex } from '../../domain/codec/hex.js';
 import { NodeError } from '../../domain/node-error.js';
+import { ReadWindow } from '../../domain/read-window.js';
 import {
   type BackupNode,
   type BackupSource,
@@ -28,6 +29,9 @@ export const COURTESY_MS = 2000;
 const READS_PER_SECOND = 32;
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
+/** Over a long link, reads grow to this size, or to what the rate limit allows in `ROUND_TRIP_MS_MAX`. */
+const DISTANT_READ_BYTES_MAX = 4 * 1024 * 1024;
+const ROUND_TRIP_MS_MAX = 250;
 /** Unused time that the throttle makes up for. It absorbs late timers without allowing a burst. */
 const CREDIT_MS = 50;
 /** Roughly what an entry's position and length add to its data. */
@@ -37,6 +41,11 @@ const PERMANENT_CODES = new Set(['UNAUTHENTICATED', 'PERMISSION_DENIED', 'INVALI
 /** Whether a failure of the cluster may pass. Refused credentials and invalid requests do not. */
 export const isTransient = (error: unknown): error is NodeError =>
   error instanceof NodeError && !PERMANENT_CODES.has(error.code);
+
+const sizeOfSlices = (slices: readonly LogSlice[]): number =>
+  slices
+    .flatMap((slice) => (slice.kind === 'entries' ? slice.entries : []))
+    .reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, 0);
 
 export interface ReadSessionOptions {
   readonly source: BackupSource;
@@ -58,7 +67,7 @@ export interface ReadSessionOptions {
 export class ReadSession {
   readonly #options: ReadSessionOptions;
   readonly #id: string;
-  readonly #readBytes: number;
+  readonly #windows = new Map<string, ReadWindow>();
   readonly #yield: LatencyYield | undefined;
   /** The nodes that may have holds. */
   readonly #nodes = new Set<string>();
@@ -71,8 +80,6 @@ export class ReadSession {
   constructor(options: ReadSessionOptions) {
     this.#options = options;
     this.#id = toHex(options.randomBytes(16));
-    const share = Math.floor((options.bytesPerSecond || Number.POSITIVE_INFINITY) / READS_PER_SECOND);
-    this.#readBytes = Math.min(READ_BYTES_MAX, Math.max(READ_BYTES_MIN, share));
     this.#yield = options.yieldsToClients ? new LatencyYield(options.source, options.clock) : undefined;
     this.#dueMs = options.clock.monotonic();
     setMaxListeners(0, this.#stop.signal);
@@ -88,19 +95,45 @@ export class ReadSession {
     });
   }
 
-  async readLogs(nodeId: string, ranges: readonly LogRange[]): Promise<readonly LogSlice[]> {
-    const slices = await this.#call(nodeId, (node) => node.readLogs(this.#id, ranges, this.#readBytes));
-    const entries = slices.flatMap((slice) => (slice.kind === 'entries' ? slice.entries : []));
-    await this.#throttle(entries.reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, 0));
-    return slices;
+  readLogs(nodeId: string, ranges: readonly LogRange[]): Promise<readonly LogSlice[]> {
+    return this.#read(nodeId, (node, bytesMax) => node.readLogs(this.#id, ranges, bytesMax), sizeOfSlices);
   }
 
-  async readSnapshot(nodeId: string, read: Omit<SnapshotRead, 'bytesMax'>): Promise<Uint8Array | undefined> {
-    const bytes = await this.#call(nodeId, (node) =>
-      node.readSnapshot(this.#id, { ...read, bytesMax: this.#readBytes }),
+  readSnapshot(nodeId: string, read: Omit<SnapshotRead, 'bytesMax'>): Promise<Uint8Array | undefined> {
+    return this.#read(
+      nodeId,
+      (node, bytesMax) => node.readSnapshot(this.#id, { ...read, bytesMax }),
+      (bytes) => bytes?.length ?? 0,
+      this.#yield,
     );
-    await this.#throttle(bytes?.length ?? 0, this.#yield?.shareFor(this.#nodes));
-    return bytes;
+  }
+
+  /** A node serves a snapshot or log in order, so a long link is filled with larger reads instead of more. */
+  async #read<T>(
+    nodeId: string,
+    read: (node: BackupNode, bytesMax: number) => Promise<T>,
+    sizeOf: (response: T) => number,
+    latencyYield?: LatencyYield,
+  ): Promise<T> {
+    const { clock } = this.#options;
+    const window = this.#windows.get(nodeId) ?? this.#newWindow();
+    this.#windows.set(nodeId, window);
+    const startMs = clock.monotonic();
+    const response = await this.#call(nodeId, (node) => read(node, window.bytes));
+    const elapsedMs = clock.monotonic() - startMs;
+    const bytes = sizeOf(response);
+    const pauseMs = this.#pauseMs(bytes, elapsedMs, latencyYield?.shareFor(this.#nodes));
+    window.record(elapsedMs, 2 * bytes >= window.bytes && pauseMs < 1);
+    if (pauseMs >= 1) await sleep(clock, pauseMs, this.#stop.signal);
+    return response;
+  }
+
+  #newWindow(): ReadWindow {
+    const rate = this.#options.bytesPerSecond || Number.POSITIVE_INFINITY;
+    return new ReadWindow(
+      Math.min(READ_BYTES_MAX, Math.max(READ_BYTES_MIN, Math.floor(rate / READS_PER_SECOND))),
+      Math.min(DISTANT_READ_BYTES_MAX, Math.floor((rate * ROUND_TRIP_MS_MAX) / 1000)),
+    );
   }
 
   /** Never fails: the snapshots are also closed with the session. */
@@ -165,12 +198,13 @@ export class ReadSession {
   }
 
   /** Concurrent readers share one schedule, which spaces their reads evenly. */
-  async #throttle(bytes: number, share = 1): Promise<void> {
+  #pauseMs(bytes: number, elapsedMs: number, share = 1): number {
     const { clock, bytesPerSecond, onBytes } = this.#options;
     onBytes?.(bytes);
-    if (!bytesPerSecond) return;
+    if (!bytesPerSecond) return 0;
+    const creditMs = CREDIT_MS + Math.min(elapsedMs, ROUND_TRIP_MS_MAX);
     const nowMs = clock.monotonic();
-    this.#dueMs = Math.max(this.#dueMs, nowMs - CREDIT_MS) + (1000 * bytes) / (share * bytesPerSecond);
-    if (this.#dueMs - nowMs >= 1) await sleep(clock, this.#dueMs - nowMs, this.#stop.signal);
+    this.#dueMs = Math.max(this.#dueMs, nowMs - creditMs) + (1000 * bytes) / (share * bytesPerSecond);
+    return this.#dueMs - nowMs;
   }
 }

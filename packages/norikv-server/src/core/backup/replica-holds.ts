@@ -28,7 +28,7 @@ import { HoldSessions } from './hold-sessions.js';
 const SESSION_LENGTH_MAX = 128;
 
 /** A response has at most this much, or a single entry of up to 6 MiB. Either fits in a peer frame of 8 MiB. */
-const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 /** What an entry counts besides its data. */
 const ENTRY_OVERHEAD_BYTES = 16;
 /** Snapshots that are being read, over all sessions. Each has about 16 MiB of temporary tables. */

@@ -1,4 +1,5 @@
 // The calls that a node makes to repair a replica: finding a source, and reading its snapshot.
+import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import {
@@ -10,6 +11,7 @@ import {
   type RepairRefusal,
   type RepairStep,
 } from '../../domain/peer-calls/repair-step.js';
+import { ReadWindow } from '../../domain/read-window.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import { abortable } from '../time/waiting.js';
 
@@ -17,7 +19,8 @@ const PROBE_TIMEOUT_MS = 1_000;
 const OPEN_TIMEOUT_MS = 5_000;
 /** The first read waits for a flush on the source, and every read for its rate limit. */
 const READ_TIMEOUT_MS = 30_000;
-const READS_IN_FLIGHT = 4;
+/** At the maximum, the repairs of one node stay below what the source's transport holds for it. */
+const READS_IN_FLIGHT = { min: 4, max: 12 };
 /** Nodes respond at different moments, so healthy replicas of a busy group differ by some entries. */
 const LAG_ENTRIES_MAX = 1_000;
 
@@ -51,10 +54,12 @@ export class RepairClient {
   readonly #calls: PeerCalls | undefined;
   readonly #group: GroupId;
   readonly #signal: AbortSignal;
+  readonly #clock: Clock;
   /** Failed copies, by source. */
   readonly #failures = new Map<string, number>();
 
-  constructor(calls: PeerCalls | undefined, group: GroupId, signal: AbortSignal) {
+  constructor(calls: PeerCalls | undefined, group: GroupId, signal: AbortSignal, clock: Clock) {
+    this.#clock = clock;
     this.#calls = calls;
     this.#group = group;
     this.#signal = signal;
@@ -110,10 +115,14 @@ export class RepairClient {
   /** Keeps several reads in flight. The source serves them in order, and refuses those beyond the end. */
   async *#read(nodeId: string, session: number): AsyncGenerator<Uint8Array> {
     const reads: Promise<Uint8Array>[] = [];
+    const window = new ReadWindow(READS_IN_FLIGHT.min * REPAIR_READ_BYTES, READS_IN_FLIGHT.max * REPAIR_READ_BYTES);
     for (let offset = 0; ; ) {
-      for (; reads.length < READS_IN_FLIGHT; offset += REPAIR_READ_BYTES) {
+      for (; reads.length * REPAIR_READ_BYTES < window.bytes; offset += REPAIR_READ_BYTES) {
+        const sentMs = this.#clock.monotonic();
+        // The source's rate limit never delays the first read, whose time therefore says nothing.
+        const mayGrow = offset > 0;
         const read = this.#call(nodeId, { kind: 'read', session, offset }, READ_TIMEOUT_MS);
-        read.catch(() => {});
+        read.then(() => window.record(this.#clock.monotonic() - sentMs, mayGrow)).catch(() => {});
         reads.push(read);
       }
       const chunk = await reads.shift()!;

@@ -65,7 +65,7 @@ export class RepairJob implements Damage {
     this.group = group;
     this.replicaId = replicaId;
     this.startedMs = deps.clock.monotonic();
-    this.#client = new RepairClient(deps.calls, group, this.#abort.signal);
+    this.#client = new RepairClient(deps.calls, group, this.#abort.signal, deps.clock);
     this.#state = this.#candidates().length === 0 ? 'no_copy' : 'repairing';
   }
 

@@ -14,7 +14,7 @@ import type { WatchGate } from './relayed-meta.js';
 
 /** Limits on what a caller may request. */
 const WAIT_MS_MAX = 10_000;
-const BYTES_MAX = 1024 * 1024;
+const BYTES_MAX = 4 * 1024 * 1024;
 const BARRIER_TIMEOUT_MS = 1_000;
 /** The log is read in slices of this size, each in its own event loop iteration. */
 const SLICE_BYTES = 128 * 1024;

@@ -270,7 +270,8 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const confirmedMs = groups.map(({ group, confirm }) =>
       confirm ? sentMs : tail.leaders.confirmedMs(group, nodeId),
     );
-    const read = client.read(nodeId, { waitMs: 0, bytesMax: budget.bytesMax, ranges, expiries: this.expiries, groups });
+    const request = { waitMs: 0, bytesMax: budget.bytesMax, ranges, expiries: this.expiries, groups };
+    const read = client.read(nodeId, request, readsChanges && budget.isAmple);
     const results = await read.catch(() => []);
     const byGroup = new Map(results.map((result) => [result.group, result]));
     const failed: CatchUp[] = [];

@@ -1,3 +1,4 @@
+import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
@@ -8,6 +9,7 @@ import {
   type GroupChanges,
   type ReadRequest,
 } from '../../domain/peer-calls/read-changes.js';
+import { ReadWindow } from '../../domain/read-window.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD } from '../../ports/peer-calls.js';
 import type { ChangeServer } from './change-server.js';
@@ -18,9 +20,15 @@ const READ_TIMEOUT_MS = 10_000;
 const TIMEOUT_MS = 2_000;
 /** Reads in flight to one node. Their responses stay well below what the peer transport holds for all calls. */
 const READS_MAX = 16;
+/** Over a long link, so many reads from one node may exceed their ordinary size, up to `WINDOW_BYTES.max`. */
+const LARGE_READS_MAX = 3;
+const WINDOW_BYTES = { min: 512 * 1024, max: 4 * 1024 * 1024 };
+
+const newWindow = (): ReadWindow => new ReadWindow(WINDOW_BYTES.min, WINDOW_BYTES.max);
 
 export interface ReplicaClientDependencies {
   readonly server: Pick<ChangeServer, 'locate' | 'pin' | 'read'>;
+  readonly clock: Clock;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
   /** Undefined: there are no other nodes. */
   readonly routes: Pick<PeerRoutes, 'call' | 'probe'> | undefined;
@@ -38,6 +46,8 @@ export class ReplicaClient {
   readonly nodeId: string;
   /** By node, so that a frozen one delays no read from the others. */
   readonly #queues = new Map<string, { readonly waiting: Set<QueuedReader>; running: number }>();
+  /** By node. An idle long poll takes long, which must not shrink the window of the other reads. */
+  readonly #links = new Map<string, { readonly polls: ReadWindow; readonly reads: ReadWindow; largeReads: number }>();
   #rotation = 0;
 
   constructor(deps: ReplicaClientDependencies) {
@@ -60,14 +70,42 @@ export class ReplicaClient {
     else await this.#call(nodeId, request, TIMEOUT_MS);
   }
 
-  async read(nodeId: string, read: Omit<ReadRequest, 'step' | 'caller'>): Promise<readonly GroupChanges[]> {
+  /** @param mayGrow whether the caller has room for more than `read.bytesMax` */
+  async read(
+    nodeId: string,
+    read: Omit<ReadRequest, 'step' | 'caller'>,
+    mayGrow = false,
+  ): Promise<readonly GroupChanges[]> {
     // The callee serves the groups in order until the response is full, so each must get its turn at the front.
     this.#rotation = (Math.imul(this.#rotation, 1_664_525) + 1_013_904_223) >>> 0;
     const first = Math.floor((this.#rotation / 2 ** 32) * read.groups.length);
     const groups = [...read.groups.slice(first), ...read.groups.slice(0, first)];
     const request: ReadRequest = { ...read, step: 'read', caller: this.nodeId, groups };
     if (nodeId === this.nodeId) return this.#deps.server.read(request);
+    if (mayGrow) return decodeGroupChanges(await this.#readWindow(nodeId, request));
     return decodeGroupChanges(await this.#call(nodeId, request, READ_TIMEOUT_MS));
+  }
+
+  /** A read starts where the previous one has ended, so only larger reads can fill a long link. */
+  async #readWindow(nodeId: string, request: ReadRequest): Promise<Uint8Array> {
+    const { clock } = this.#deps;
+    const link = this.#links.get(nodeId) ?? { polls: newWindow(), reads: newWindow(), largeReads: 0 };
+    this.#links.set(nodeId, link);
+    const window = request.waitMs > 0 ? link.polls : link.reads;
+    const isLarge = window.bytes > Math.max(request.bytesMax, WINDOW_BYTES.min) && link.largeReads < LARGE_READS_MAX;
+    const bytesMax = isLarge ? window.bytes : request.bytesMax;
+    const startMs = clock.monotonic();
+    let isFull = false;
+    if (isLarge) link.largeReads++;
+    try {
+      const response = await this.#call(nodeId, { ...request, bytesMax }, READ_TIMEOUT_MS);
+      // The limit counts an upper bound of the encoded size, and entries are never split.
+      isFull = 4 * response.length >= bytesMax;
+      return response;
+    } finally {
+      if (isLarge) link.largeReads--;
+      window.record(clock.monotonic() - startMs, isFull);
+    }
   }
 
   /** Calls the reader once few enough reads from that node are in flight. Readers take turns in FIFO order. */

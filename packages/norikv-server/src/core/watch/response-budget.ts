@@ -34,6 +34,11 @@ export class ResponseBudget {
     this.#clock = clock;
   }
 
+  /** Whether reads over a long link may exceed `bytesMax`. */
+  get isAmple(): boolean {
+    return this.#heldBytes < SCARCE_BYTES / 2;
+  }
+
   get isScarce(): boolean {
     return this.#heldBytes >= SCARCE_BYTES;
   }

@@ -50,12 +50,13 @@ test('tells empty results from refusals, and an empty fence from none', async ()
   expect(setFence.mock.calls).toEqual([[{ lost: [] }], [undefined]]);
 });
 
-test('a full read followed by the largest entry fits a peer frame and an RPC response', async () => {
+test.each([256, 6 * MIB])('a full read of entries of %i bytes fits a peer frame and an RPC response', async (size) => {
   const handler = serving({
     async readLogs(_session, _ranges, bytesMax) {
       expect(bytesMax).toBe(READ_BYTES_MAX);
-      const small = Array.from({ length: bytesMax / 256 }, () => ({ ...LAST, data: new Uint8Array(256) }));
-      return [{ kind: 'entries', entries: [...small, { ...LAST, data: new Uint8Array(6 * MIB) }] }];
+      // Only the first entry of a response may exceed the limit.
+      const entries = new Array(Math.ceil(bytesMax / size)).fill({ ...LAST, data: new Uint8Array(size) });
+      return [{ kind: 'entries', entries }];
     },
   });
   let responseBytes = 0;
@@ -65,7 +66,7 @@ test('a full read followed by the largest entry fits a peer frame and an RPC res
     return response;
   });
   await member.readLogs('s', [RANGE], 64 * MIB);
-  expect(responseBytes).toBeGreaterThan(7 * MIB);
+  expect(responseBytes).toBeGreaterThan(READ_BYTES_MAX);
   expect(responseBytes).toBeLessThan(Math.min(8 * MIB - 32, 2 * LIMITS.responseBytesMax));
 });
 

@@ -18,6 +18,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
     throw new NodeError('UNAVAILABLE', 'No response.');
   };
   const client = new ReplicaClient({
+    clock,
     server: {
       locate: async (groups) => groups,
       pin: () => {},

@@ -19,7 +19,12 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     allowsTimedCursors: () => true,
     router: new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, 4)),
     clusterId: new Uint8Array(16),
-    client: new ReplicaClient({ server, peers: { nodeId: 'n1', hostsOf: () => [] }, routes: undefined }),
+    client: new ReplicaClient({
+      clock: new VirtualClock(),
+      server,
+      peers: { nodeId: 'n1', hostsOf: () => [] },
+      routes: undefined,
+    }),
     routes: undefined,
     confirmUsers: unused,
     hasOutdatedUsers: () => false,

@@ -200,7 +200,9 @@ type StatusResponse struct {
 	// describe the whole node.
 	Worker *uint32 `protobuf:"varint,17,opt,name=worker,proto3,oneof" json:"worker,omitempty"`
 	// By ascending number. Empty if the node is a single process.
-	Workers       []*WorkerStatus `protobuf:"bytes,18,rep,name=workers,proto3" json:"workers,omitempty"`
+	Workers []*WorkerStatus `protobuf:"bytes,18,rep,name=workers,proto3" json:"workers,omitempty"`
+	// For each worker that is running, or for the single process. Empty from older nodes.
+	VotingShards  []*VotingShards `protobuf:"bytes,19,rep,name=voting_shards,json=votingShards,proto3" json:"voting_shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -361,6 +363,67 @@ func (x *StatusResponse) GetWorkers() []*WorkerStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetVotingShards() []*VotingShards {
+	if x != nil {
+		return x.VotingShards
+	}
+	return nil
+}
+
+// The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
+type VotingShards struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Worker uint32                 `protobuf:"varint,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	// Ascending pairs of a range's first shard and the shard after its last.
+	Bounds        []uint32 `protobuf:"varint,2,rep,packed,name=bounds,proto3" json:"bounds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VotingShards) Reset() {
+	*x = VotingShards{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VotingShards) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VotingShards) ProtoMessage() {}
+
+func (x *VotingShards) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VotingShards.ProtoReflect.Descriptor instead.
+func (*VotingShards) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VotingShards) GetWorker() uint32 {
+	if x != nil {
+		return x.Worker
+	}
+	return 0
+}
+
+func (x *VotingShards) GetBounds() []uint32 {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
 // One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
 type WorkerStatus struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -385,7 +448,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +460,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +473,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WorkerStatus) GetNumber() uint32 {
@@ -501,7 +564,7 @@ type FeatureLevelStatus struct {
 
 func (x *FeatureLevelStatus) Reset() {
 	*x = FeatureLevelStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +576,7 @@ func (x *FeatureLevelStatus) String() string {
 func (*FeatureLevelStatus) ProtoMessage() {}
 
 func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +589,7 @@ func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
 func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FeatureLevelStatus) GetCurrent() uint32 {
@@ -580,7 +643,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +655,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +668,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Problem) GetCode() string {
@@ -664,7 +727,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +739,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +752,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -765,7 +828,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +840,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +853,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -815,7 +878,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +890,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +903,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 type FlushResponse struct {
@@ -851,7 +914,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +926,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +939,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 type DecommissionRequest struct {
@@ -890,7 +953,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +965,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +978,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -944,7 +1007,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1019,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1032,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -1000,7 +1063,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1075,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1088,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -1063,7 +1126,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1138,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1151,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -1157,7 +1220,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1232,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1245,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -1205,7 +1268,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1280,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1293,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1267,7 +1330,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1342,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1355,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1342,7 +1405,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1417,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1430,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1424,7 +1487,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xb8\x05\n" +
+	"\rStatusRequest\"\xf6\x05\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1447,9 +1510,13 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x04zone\x18\x0f \x01(\tR\x04zone\x12B\n" +
 	"\rfeature_level\x18\x10 \x01(\v2\x1d.norikv.v1.FeatureLevelStatusR\ffeatureLevel\x12\x1b\n" +
 	"\x06worker\x18\x11 \x01(\rH\x01R\x06worker\x88\x01\x01\x121\n" +
-	"\aworkers\x18\x12 \x03(\v2\x17.norikv.v1.WorkerStatusR\aworkersB\x11\n" +
+	"\aworkers\x18\x12 \x03(\v2\x17.norikv.v1.WorkerStatusR\aworkers\x12<\n" +
+	"\rvoting_shards\x18\x13 \x03(\v2\x17.norikv.v1.VotingShardsR\fvotingShardsB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
-	"\a_worker\"\x90\x02\n" +
+	"\a_worker\">\n" +
+	"\fVotingShards\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\rR\x06worker\x12\x16\n" +
+	"\x06bounds\x18\x02 \x03(\rR\x06bounds\"\x90\x02\n" +
 	"\fWorkerStatus\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -1562,53 +1629,55 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
 	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*WorkerStatus)(nil),         // 4: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 5: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 6: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 7: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 8: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 9: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 10: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 11: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 12: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 13: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 14: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 15: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 16: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 17: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 18: norikv.v1.ReplicaCheck
+	(*VotingShards)(nil),         // 4: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),         // 5: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 6: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 7: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 8: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 9: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 10: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 11: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 12: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 13: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 14: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 15: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 16: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 17: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 18: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 19: norikv.v1.ReplicaCheck
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	7,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	8,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	6,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	5,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	4,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	15, // 5: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	16, // 6: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	17, // 7: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 8: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	18, // 9: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 10: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 11: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	9,  // 12: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	11, // 13: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	13, // 14: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 15: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	10, // 16: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	12, // 17: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	14, // 18: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	8,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	9,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	7,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	6,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	5,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	4,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	16, // 6: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	17, // 7: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	18, // 8: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 9: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	19, // 10: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 11: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	2,  // 12: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	10, // 13: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	12, // 14: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	14, // 15: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	3,  // 16: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	11, // 17: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	13, // 18: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	15, // 19: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -1617,8 +1686,8 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[5].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[12].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[6].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[13].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
@@ -1629,7 +1698,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -969,8 +969,8 @@ type ReadLogsRequest struct {
 	Target  *BackupTarget            `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
 	Session string                   `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
 	Ranges  []*ReadLogsRequest_Range `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 1 MiB
-	// count as 1 MiB.
+	// About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 4 MiB
+	// count as 4 MiB. On older nodes that limit is 1 MiB.
 	BytesMax      uint32 `protobuf:"varint,4,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1087,7 +1087,7 @@ type ReadSnapshotRequest struct {
 	// As returned by HoldReplicas.
 	Position *LogPosition `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	Offset   uint64       `protobuf:"varint,5,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Values above 1 MiB count as 1 MiB.
+	// Values above 4 MiB count as 4 MiB. On older nodes that limit is 1 MiB.
 	BytesMax      uint32 `protobuf:"varint,6,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -16,6 +16,7 @@ import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
 import { shown } from './config/text.js';
 import { BackupService } from './core/backup/backup-service.js';
+import { RateShares } from './core/cluster/rate-shares.js';
 import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from './core/forwarding/request-forwarder.js';
 import { LockService } from './core/locks/lock-service.js';
@@ -29,6 +30,7 @@ import { Router } from './core/service/router.js';
 import { clockReporter } from './core/time/clock-reporter.js';
 import { ClusterClock } from './core/time/cluster-clock.js';
 import { UserService } from './core/users/user-service.js';
+import { workerNumberOf } from './domain/cluster/hosts.js';
 import { toHex } from './domain/codec/hex.js';
 import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { asStartupError, type StartupError } from './domain/startup-error.js';
@@ -42,6 +44,7 @@ import { serveIntegrity } from './wiring/integrity.js';
 import { loadSource } from './wiring/leader-placement.js';
 import { NodeHealth, type StartedParts } from './wiring/node-health.js';
 import type { NodeHost } from './wiring/node-host.js';
+import { servePacing } from './wiring/pacing.js';
 import { NodeSecurity } from './wiring/security.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
@@ -184,6 +187,7 @@ class NodeLifecycle {
   #stopProcessMetrics: (() => void) | undefined;
   readonly #parts: StartedParts = {};
   readonly #health: NodeHealth;
+  readonly #rateShares: RateShares;
   #stopping: Promise<void> | undefined;
   #fail!: (error: Error) => void;
   readonly #failed = new Promise<Error>((resolve) => {
@@ -237,6 +241,7 @@ class NodeLifecycle {
     this.#forwarder = new RequestForwarder(this.#service, this.#clock, this.#meter);
     this.#users = new UserService(this.#clock, () => this.#nowMs());
     this.#backup = new BackupService(nodeId);
+    this.#rateShares = new RateShares(this.#clock, workerNumberOf(nodeId), () => host.link?.workers());
     this.#health = new NodeHealth({
       config,
       version: VERSION,
@@ -299,6 +304,7 @@ class NodeLifecycle {
     await this.#health.join.during(cluster.start(opened.log, load, onViewChange, signal));
     reportFullDisks(opened, cluster, clock);
     await time.synchronize();
+    servePacing(nodeId, opened.log, cluster);
     await this.#serveIntegrity(dataDir, opened, cluster);
     await this.#serveBackups(dataDir, opened, cluster);
     await this.#serve(opened, cluster);
@@ -420,7 +426,7 @@ class NodeLifecycle {
     this.#listeners = listeners;
     await listeners.listen();
     link?.attach({
-      report: () => this.#health.workerReport(),
+      report: () => ({ ...this.#health.workerReport(), sending: this.#rateShares.sending }),
       metrics: () => this.#registry.snapshot(),
       flush: () => this.#service.flush(),
       room: (port) => this.#host.connectionRoom?.(port) ?? Number.POSITIVE_INFINITY,
@@ -469,6 +475,7 @@ class NodeLifecycle {
       logSegmentBytes,
       historyBytes: this.#config.historyBytes,
       snapshotBytesPerSecond: this.#config.snapshotBytesPerSecond,
+      snapshotRateShare: () => this.#rateShares.use('snapshot'),
       anchorsPath: dirs.timeAnchors,
       ballastPath: dirs.ballast,
       ballastBytes,
@@ -514,6 +521,7 @@ class NodeLifecycle {
       config: this.#config,
       opened,
       cluster,
+      rateShare: () => this.#rateShares.use('repair'),
       checkFile: new AtomicFile(this.#fs, (await dataDir.store()).lastCheck),
       clock: this.#clock,
       nowMs: () => this.#nowMs(),

@@ -12,7 +12,7 @@ import type { SessionOptions } from './session.js';
 
 /** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
-  const groups = replicasByShard(view).map((replicas) => ({ shards: 1, replicas }));
+  const groups = replicasByShard(view).map((replicas, firstShard) => ({ shards: 1, firstShard, replicas }));
   return stopObstacles({ nodes: view.nodes, groups }, statuses, nodeId);
 };
 
@@ -33,8 +33,10 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
       if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
       const { nodeId: host, workers, problems } = status;
       found.responding.push(endpoint);
-      if (workers.length === 0) found.statuses.set(host, status);
-      for (const { number, ready } of workers) found.statuses.set(memberIdOf(host, number), { ready, problems });
+      for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
+        const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
+        found.statuses.set(memberIdOf(host, number), { ready, problems, votingShards });
+      }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
       if (isCredentialFailure(error)) found.causes.push(`${endpoint}: ${asSentence(error.message)}`);

@@ -441,7 +441,7 @@ export const SETTINGS: readonly Setting[] = [
     placeholder: 'N',
     description:
       'Number of Raft groups; fixed at bootstrap, and must be the same on all initial members. ' +
-      'auto is 24, or their number times workers if that is more',
+      'auto is three for each of their workers, from 24 to 72',
   },
   {
     key: 'metric-names',

@@ -22,6 +22,7 @@ const AUTO_PLAN = { bytes: 1024 * MIB, cores: 2 };
 /** `auto` leaves room for a cluster of this many nodes, or of as many as the settings name. */
 const AUTO_HOSTS_MIN = 3;
 const GROUPS_MIN = 24;
+const GROUPS_PER_WORKER = 3;
 
 /** The number of workers that `cores` cores can keep busy. */
 export const workersForCores = (cores: number): number => Math.max(1, Math.floor(cores / AUTO_PLAN.cores));
@@ -29,8 +30,12 @@ export const workersForCores = (cores: number): number => Math.max(1, Math.floor
 /** The number of nodes that bootstrap the cluster. */
 export const initialHosts = ({ expect, initialMembers = [] }: SeedSettings): number => initialMembers.length || expect;
 
-/** One group for each worker to lead. */
-export const defaultGroups = (hosts: number, workers: number): number => Math.max(GROUPS_MIN, hosts * workers);
+/**
+ * Several groups for each worker to lead, so that leaders stay balanced as the cluster grows. Initial members accept
+ * another's default only up to `MEMBERS_MAX`.
+ */
+export const defaultGroups = (hosts: number, workers: number): number =>
+  Math.max(GROUPS_MIN, Math.min(MEMBERS_MAX, GROUPS_PER_WORKER * hosts * workers));
 
 export const autoWorkers = (
   config: SeedSettings & Pick<NodeConfig, 'workerPorts' | 'workerPortsAdvertise'>,
@@ -186,7 +191,6 @@ export const workerConfig = (config: NodeConfig, placement: WorkerPlacement): No
     pageCacheBytes: pageCacheBytesOf(memory, { ...machine, usableBytes: share(machine.usableBytes) }),
     ballastBytes: share(config.ballastBytes),
     historyBytes: share(config.historyBytes),
-    snapshotBytesPerSecond: share(config.snapshotBytesPerSecond),
     scrubBytesPerSecond: share(config.scrubBytesPerSecond),
   };
   if (number === 0) return own;

@@ -99,6 +99,8 @@ export interface NodeStatus {
   readonly reasons: readonly string[];
   /** The problems of the node and its cluster, most severe first. */
   readonly problems: readonly Problem[];
+  /** See `NodeReport.votingShards`. */
+  readonly votingShards?: readonly number[] | undefined;
   readonly clusterId: Uint8Array;
   readonly shardCount: number;
   /** Shards in the groups that `activeGroups` counts. A counted shard may itself hold no key. */

@@ -123,6 +123,11 @@ export interface NodeReport {
   readonly problems: readonly Problem[];
   readonly storage: StorageStats;
   readonly log: { readonly segments: number; readonly bytes: number };
+  /**
+   * The shards in whose groups the member votes, as ascending pairs of a range's first shard and the shard after its
+   * last. Older nodes do not send it.
+   */
+  readonly votingShards?: readonly number[] | undefined;
   /** The gossip state of each other member, by node ID. */
   readonly sees: Readonly<Record<string, string>>;
   /** The most written shards. */

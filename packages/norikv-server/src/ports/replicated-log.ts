@@ -124,6 +124,14 @@ export interface PeerLag {
   readonly isDisconnected?: boolean;
 }
 
+/** A replica whose snapshot takes so long that the sender's disk is short of space for the log. */
+export interface TroubledCopy {
+  readonly nodeId: string;
+  readonly group: GroupId;
+  /** The snapshots that were wasted so far. 0: writes are paced to avoid that. */
+  readonly overruns: number;
+}
+
 /** What the log recovered at startup. */
 export interface ReplayReport {
   /** Groups that have a replica here. */

@@ -15,11 +15,14 @@ export interface WorkerAdmission {
 
 /** The part of a `NodeStatus` that differs between workers. */
 export interface WorkerStatus
-  extends Pick<NodeReport, 'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log'> {
+  extends Pick<NodeReport, 'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards'> {
   readonly activeShards: number;
   readonly activeGroups: number;
   readonly lastBackupMs?: number | undefined;
 }
+
+/** A kind of transfer with one rate limit for the whole node. */
+export type Transfer = 'snapshot' | 'repair';
 
 /** What a worker tells its supervisor, at each change of its readiness and about once a second. */
 export interface WorkerReport {
@@ -30,6 +33,8 @@ export interface WorkerReport {
   readonly gossipAddress: string;
   /** The number of data groups that it leads. */
   readonly leads: number;
+  /** The rate limits that it is using. */
+  readonly sending?: readonly Transfer[];
   /** Only from the main worker, once the meta group has registered its start. */
   readonly admission: WorkerAdmission | undefined;
 }

@@ -207,7 +207,9 @@ export class Supervisor {
     // Only a main worker that belongs to a cluster is known to hold the directory's lock.
     if (!this.#isStopping && report?.gossipAddress) this.#reconcileFurther(report.gossipAddress, report.admission);
     const workers = this.#describe();
-    const essence = JSON.stringify(workers.map((worker) => [worker.state, worker.isNeeded, isWorkerReady(worker)]));
+    const essence = JSON.stringify(
+      workers.map((worker) => [worker.state, worker.isNeeded, isWorkerReady(worker), worker.report?.sending]),
+    );
     if (isPeriodic || essence !== this.#broadcastEssence) {
       // Messages for a frozen worker would pile up.
       for (const process of this.#processes) if (!process.isSilent) process.send({ type: 'workers', workers });

@@ -22,6 +22,8 @@ export interface IntegrityDependencies {
   readonly cluster: ClusterRuntime;
   /** Holds the verdicts of the consistency check. */
   readonly checkFile: MetaFile;
+  /** This worker's current part of the rate limit for repairs. */
+  readonly rateShare: () => number;
   readonly clock: Clock;
   /** The cluster's time, or the node's own while that is unknown. */
   readonly nowMs: () => number;

@@ -17,6 +17,7 @@ import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
 import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
+import { shardBounds } from '../core/monitoring/stop-safety.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { Router } from '../core/service/router.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
@@ -145,6 +146,7 @@ export class NodeHealth {
       replaceAfterMs: config.replaceAfterMs,
       replication: replicationHealth(view, this.watcher.groupsOf(view)),
       lags: opened?.log.peerLag() ?? [],
+      troubledCopies: opened?.log.troubledCopies(),
       clock: time.status,
       fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
@@ -183,9 +185,11 @@ export class NodeHealth {
   report(sinceMs: number): NodeReport {
     const { monitor, nowMs, parts, readiness, registry } = this.#deps;
     const certificate = parts.security?.credentials.certificate;
-    const report = monitor.report(this.status(), this.view(), nowMs(), sinceMs);
+    const status = this.status();
+    const report = monitor.report(status, this.view(), nowMs(), sinceMs);
     return {
       ...report,
+      votingShards: status.votingShards,
       ...readiness(),
       ...(parts.security === undefined ? {} : { security: parts.security.modes }),
       ...(parts.integrity === undefined ? {} : { integrity: parts.integrity.status() }),
@@ -230,6 +234,7 @@ export class NodeHealth {
       ready: reason === undefined,
       reasons: reason === undefined ? [] : [reason],
       problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
+      votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.votesIn(group)),
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,

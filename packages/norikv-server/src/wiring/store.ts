@@ -39,6 +39,7 @@ export interface StoreSettings {
   readonly historyBytes?: number | undefined;
   /** Rate limit for all Raft snapshots that this node sends. Default: 32 MiB. */
   readonly snapshotBytesPerSecond?: number | undefined;
+  readonly snapshotRateShare?: () => number;
   readonly anchorsPath: string;
   readonly ballastPath: string;
   /** 0: none. */
@@ -123,6 +124,7 @@ export const openStore = async (
     logger,
     pacingFloorPercent: settings.pacingFloorPercent,
     snapshotBytesPerSecond: settings.snapshotBytesPerSecond,
+    snapshotRateShare: settings.snapshotRateShare,
     meta: cluster.meta,
     onLeadersChanged: cluster.onLeadersChanged,
     keepLogMs: cluster.keepLogMs,

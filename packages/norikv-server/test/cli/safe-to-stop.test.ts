@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { ClusterViewSchema, ProblemSchema } from 'norikv-protocol';
 import { expect, test } from 'vitest';
 import { obstaclesToStop } from '../../src/cli/safe-to-stop.js';
+import { shardBounds } from '../../src/core/monitoring/stop-safety.js';
 
 const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'];
 /** One shard on n1, n2 and n3, and one on n3, n4 and n5. */
@@ -62,4 +63,22 @@ test('a view that names the meta voters blocks exactly those whose stop would co
   const statuses = new Map(IDS.map((id) => [id, id === 'n1' ? undefined : READY]));
   expect(obstaclesToStop(view, statuses, 'n4')).toEqual(['The meta group could lose its majority: n1 is not ready.']);
   expect(obstaclesToStop(view, statuses, 'n5')).toEqual([]);
+});
+
+test.each([
+  ['does not respond', undefined],
+  ['is not ready', { ready: false, problems: [{ code: 'REPLICA_BEHIND', message: 'Behind.' }] }],
+  ['has not reported its learners yet', READY],
+])('the only voter of a group is not safe to stop while it %s', (_, n1) => {
+  const learners = { n2: { ...READY, votingShards: [] }, n3: { ...READY, votingShards: [1, 2] } };
+  expect(safeNodes({ n1, ...learners })).not.toContain('n1');
+});
+
+test('a learner blocks only the voters of its group', () => {
+  expect(safeNodes({ n3: { ...READY, votingShards: [0, 1] } })).toEqual(['n1', 'n2', 'n3']);
+  expect(safeNodes({ n3: { ...READY, votingShards: [0, 2] } })).toEqual(IDS);
+});
+
+test('adjacent groups form one range of shards', () => {
+  expect(shardBounds(Uint16Array.of(1, 1, 2, 3, 3, 4), (group) => group !== 3)).toEqual([0, 3, 5, 6]);
 });

@@ -98,10 +98,11 @@ test.each(['9000-9011', '"9000 - 9011"', '9000–9011', '９０００-９０１�
   },
 );
 
-test('by default every worker of the initial members can lead a group', async () => {
+test('by default every worker of the initial members can lead three groups, from 24 to 72 in all', async () => {
   const groupsOf = async (flags) => (await load(flags)).config.replicationGroups;
-  expect(await groupsOf({ workers: 8, ...hosts(3) })).toBe(24);
-  expect(await groupsOf({ workers: 12, ...hosts(3) })).toBe(36);
+  expect(await groupsOf({ workers: 2, ...hosts(3) })).toBe(24);
+  expect(await groupsOf({ workers: 4, ...hosts(3) })).toBe(36);
+  expect(await groupsOf({ workers: 12, ...hosts(3) })).toBe(72);
   expect(await groupsOf({ workers: 12, ...hosts(3), 'replication-groups': 6 })).toBe(6);
 });
 
@@ -109,7 +110,7 @@ test("the workers together stay within the node's budgets", async () => {
   const flags = { workers: 4, 'memory-budget': '4GiB', 'block-cache-mb': 400, 'snapshot-mb-per-s': 100 };
   expect(await workerOf(2, flags)).toMatchObject({
     ...{ memoryBudgetBytes: 992 * MIB, blockCacheBytes: 100 * MIB },
-    ...{ snapshotBytesPerSecond: 25 * MIB, historyBytes: 64 * MIB, ballastBytes: 16 * MIB },
+    ...{ snapshotBytesPerSecond: 100 * MIB, historyBytes: 64 * MIB, ballastBytes: 16 * MIB },
   });
 });
 

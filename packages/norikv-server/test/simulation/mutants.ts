@@ -266,6 +266,36 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
+    'log-limit-during-snapshot',
+    'largeMove',
+    'The ordinary limit of the log also applies during a snapshot.',
+    raft('wal-storage/group-memory', ', this.reservedFrom - 1)', ')'),
+  ),
+  mutant(
+    'no-pacing-for-a-snapshot',
+    'pacedMoveGathered',
+    'Writes are not slowed when the log outgrows the disk during a snapshot.',
+    patch('adapters/raft/raft-log', 'if (Number.isFinite(limit))', 'if (false)'),
+  ),
+  mutant(
+    'only-the-sender-paces',
+    'pacedMove',
+    "The other leaders keep filling the log of a snapshot's sender.",
+    patch('adapters/raft/raft-log', 'this.onWriteLimit(limit);', ''),
+  ),
+  mutant(
+    'write-limit-never-ends',
+    'pacedMove',
+    'A leader keeps to a write limit that its peer no longer requests.',
+    patch('adapters/raft/peer-pace', 'nowMs + REQUEST_MS', 'Infinity'),
+  ),
+  mutant(
+    'pacing-counts-only-voters',
+    'slowLearner',
+    'Writes are not slowed for a learner that falls further behind.',
+    raft('multi/flow-control/followers', ' || this.copies.needsPacing(id)', ''),
+  ),
+  mutant(
     'skewed-node-campaigns',
     'wrongClocks',
     'A node with a wrong clock campaigns although another voter could lead.',

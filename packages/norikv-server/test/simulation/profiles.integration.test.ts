@@ -12,6 +12,7 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['txnBackups', 'txnRecovery', 'txnBrokenLink', 'txnLag', 'txnLocksUpgrade', 'txnLeaders'] as const),
   ...(['crossRetries', 'crossPerShard', 'crossShortHistory', 'crossWorkers', 'crossCorruption'] as const),
   ...(['crossOneGroup', 'crossClocks', 'crossMoves', 'crossUpgrade', 'crossWipes', 'crossRecovery'] as const),
+  ...(['largeMove', 'pacedMoveGathered', 'pacedReturn', 'slowLearner', 'hopelessMove'] as const),
   ...(['crossLocks', 'crossBackups'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
@@ -22,6 +23,7 @@ const more = IS_LONG ? [...seedsOf(undefined, 1, 50), ...seedsOf(undefined, FIRS
 const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders', 'impaired']).flatMap((name) =>
   seedsOf([name], 1, IS_LONG ? 3 : 2),
 );
-const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...more])];
+const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
+const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...copies, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

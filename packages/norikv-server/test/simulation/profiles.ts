@@ -1,5 +1,6 @@
 // Scenario profiles. A seed selects one, and the profile concentrates on a few faults and workloads: a bug that needs
 // three particular things at once is found in a few seeds of its profile, and almost never in a uniform mix.
+import type { NodeConfig } from '../../src/config/node-config.js';
 import { SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { CallerKind } from './caller.js';
 import type { FaultName } from './faults.js';
@@ -31,6 +32,9 @@ export interface Profile {
   readonly replaceAfterMs?: number;
   /** Default: 0. */
   readonly ballastBytes?: number;
+  /** Replaces the default of `WalStorage`. */
+  readonly keptBytesMax?: number;
+  readonly settings?: Partial<NodeConfig>;
   /** A node is replaced meanwhile. */
   readonly changesMembers?: boolean;
   readonly callers: Readonly<Partial<Record<Job, readonly CallerKind[]>>>;
@@ -426,6 +430,25 @@ const across = (profile: Profile, ...faults: readonly (readonly FaultName[])[]):
   spansGroups: true,
 });
 
+const largeCopy = (scenario: Scenario, leaderPlacement: 'spread' | 'gather', pacingFloorPercent = 25): Profile => ({
+  faults: [],
+  callers: { write: ['forwarded'] },
+  scenario,
+  groups: 6,
+  keptBytesMax: 96 * 1024,
+  settings: { leaderPlacement, pacingFloorPercent, snapshotBytesPerSecond: 20 * 1024 },
+});
+
+const LARGE_COPIES = {
+  largeMove: largeCopy('moved', 'spread'),
+  largeMoveGathered: largeCopy('moved', 'gather'),
+  pacedMove: largeCopy('movedOnSmallDisk', 'spread'),
+  pacedMoveGathered: largeCopy('movedOnSmallDisk', 'gather'),
+  pacedReturn: largeCopy('returnedOnSmallDisk', 'spread'),
+  slowLearner: largeCopy('slowLearner', 'spread'),
+  hopelessMove: largeCopy('hopeless', 'spread', 75),
+};
+
 const CROSS_GROUP = {
   crossMixed: across(BASIC.txnMixed),
   crossSteps: across({ ...TXNS, groups: 8, faults: [] }, ['stepInterrupted'], ['decisionsDelayed']),
@@ -445,7 +468,7 @@ const CROSS_GROUP = {
   crossLocks: across({ ...LOCKS, groups: 8 }),
 } satisfies Record<string, Profile>;
 
-export const PROFILES = { ...BASIC, ...CROSS_GROUP };
+export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...LARGE_COPIES };
 
 export type ProfileName = keyof typeof PROFILES;
 
@@ -483,6 +506,9 @@ const LEADER_SEEDS = 10_000;
 const WORKER_SEEDS = 10_000;
 /** In a range with transactions, so many seeds before those select the profiles with impaired nodes. */
 const IMPAIRED_SEEDS = 10_000;
+/** The last of the seeds for `workers` select the profiles that copy a large replica. */
+const COPY_SEEDS = 1_000;
+const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 /** In a range with transactions, the thousand seeds from this offset on select `fullDisks`. */
 const FULL_DISKS_OFFSET = 60_000;
@@ -493,6 +519,7 @@ export const profileOf = (seed: number): ProfileName => {
   if (hasTransactions && offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) return 'fullDisks';
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
+  if (!hasTransactions && late >= WORKER_SEEDS - COPY_SEEDS) return COPY_ROTATION[late % COPY_ROTATION.length]!;
   if (late >= 0) return hasTransactions ? CROSS_ROTATION[late % CROSS_ROTATION.length]! : 'workers';
   if (hasTransactions && late >= -IMPAIRED_SEEDS) return seed % 4 === 0 ? 'impairedWorkers' : 'impaired';
   return hasTransactions

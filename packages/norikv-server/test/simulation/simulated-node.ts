@@ -120,6 +120,7 @@ const configOf = (
     replaceAfterMs: profile.replaceAfterMs ?? 30_000,
     replicationGroups: groups,
     leaderPlacement,
+    ...profile.settings,
     memtableBytes: profile.hasSmallTables ? 16 * KIB : 64 * KIB,
     blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
@@ -303,6 +304,10 @@ export class SimulatedNode {
       (error: Error) => this.#fail(current, error),
     );
     await Promise.race([serving, current.ended]);
+  }
+
+  troubledCopies() {
+    return this.#current?.parts?.opened?.log.troubledCopies() ?? [];
   }
 
   #newProcess(): NodeProcess {

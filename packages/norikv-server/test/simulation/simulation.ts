@@ -128,6 +128,7 @@ export class Simulation {
     const founders = Array.from({ length: plan.nodes }, (_, i) => `n${i + 1}`);
     const sizeDivisor = this.profile.scenario === undefined ? 1 : SIZE_DIVISOR;
     divideSizes(sizeDivisor);
+    Object.assign(globalThis, { NORI_KEPT_BYTES: this.profile.keptBytesMax });
     useSmallTables(this.profile);
     this.rng = new Rng(plan.seed);
     this.selfRepair = this.profile.repairsItself ? new SelfRepair(this, this.rng.fork()) : undefined;

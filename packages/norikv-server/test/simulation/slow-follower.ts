@@ -1,6 +1,7 @@
 // Scenarios in which one node takes entries more slowly than the majority commits them, and their oracles.
 // All sizes here, and the size limits of the nodes, are 1/128 of real ones: a link of 16 KiB/s stands for 2 MiB/s.
 import type { Rng } from 'nori-testkit';
+import { LARGE_COPY_SCENARIOS } from './large-copies.js';
 import { ReceivedEntries } from './received-entries.js';
 import type { Version } from './requesters.js';
 import type { SimulatedNode } from './simulated-node.js';
@@ -51,19 +52,19 @@ class Load {
   }
 
   /** Writes each key once, and so to every group. */
-  async fill(): Promise<void> {
+  async fill(keys = this.keys): Promise<void> {
     const caller = this.#sim.newCaller('forwarded');
-    for (const key of this.keys) await caller.sendUntilDone(this.#put(key));
+    for (const key of keys) await caller.sendUntilDone(this.#put(key));
   }
 
-  start(bytesPerSecond: number): void {
+  start(bytesPerSecond: number, keys = this.keys): void {
     const sim = this.#sim;
     const intervalMs = (1000 * WRITERS * VALUE_BYTES) / bytesPerSecond;
     const write = async (): Promise<void> => {
       const caller = sim.newCaller('plain');
       while (!this.#isStopped) {
         const interval = sim.pause(intervalMs * (0.5 + this.#rng.next()));
-        const request = this.#put(this.#rng.pick(this.keys));
+        const request = this.#put(this.#rng.pick(keys));
         const result = await caller.send(request);
         const atMs = sim.clock.monotonic();
         if (result.kind === 'written') this.acknowledged.push({ key: request.key, version: result.version, atMs });
@@ -174,6 +175,8 @@ class Stage {
 }
 
 export const SCENARIOS = {
+  ...LARGE_COPY_SCENARIOS,
+
   /** The load is far above what the link carries, even at the floor of write pacing. The link stays slow afterwards. */
   overloaded: async (stage: Stage, rng: Rng): Promise<void> => {
     const linkRate = rng.range(6, 10) * KIB;

@@ -1,4 +1,4 @@
-import { type GroupWrite, type NewGroup, RaftError, type RaftStorage } from 'nori-raft';
+import { type GroupWrite, type LogReservation, type NewGroup, RaftError, type RaftStorage } from 'nori-raft';
 import type { WalStorage } from 'nori-raft/wal-storage';
 import type { Ballast } from '../storage/ballast.js';
 
@@ -129,6 +129,15 @@ export class BallastedStorage implements RaftStorage {
 
   compact(groupId: number, index: number, wantedFrom?: number, storedTo?: number): void {
     this.#wal.compact(groupId, index, wantedFrom, storedTo);
+  }
+
+  reserve(groupId: number, index: number): void {
+    // A full disk has no room for it.
+    this.#wal.reserve(groupId, this.#refusal === undefined ? index : Number.POSITIVE_INFINITY);
+  }
+
+  reservation(groupId: number): LogReservation | undefined {
+    return this.#wal.reservation(groupId);
   }
 
   stalledMs(): number {

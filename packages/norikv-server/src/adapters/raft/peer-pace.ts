@@ -8,6 +8,8 @@
 //   at floor   the debt has not shrunk during one trend window: rate = floor
 //   abandoned  nor during a window at the floor: unpaced, with occasional retries if the peer is faster than the floor
 //
+// A peer may also request a limit, when its disk is short of space for its log (copy-pace.ts).
+//
 // The floor is a share of the write rate before pacing began. Rates are bytes per second.
 
 const MIB = 1024 * 1024;
@@ -42,6 +44,8 @@ const TREND_WINDOW_MS = 10_000;
 const WINDOWS_TO_RECOVER = 3;
 const RETRY_DELAY_MIN_MS = 30_000;
 const RETRY_DELAY_MAX_MS = 600_000;
+/** A requested limit ends unless the peer repeats it within this time. */
+const REQUEST_MS = 3_000;
 /** Time constant of the moving averages. */
 const SMOOTHING_MS = 1_500;
 
@@ -78,6 +82,7 @@ export class PeerPace {
   #heldMs = 0;
   #window: PeerSample | undefined;
   #shrinkingWindows = 0;
+  #request: { readonly rate: number; readonly untilMs: number } | undefined;
   #retryAtMs = 0;
   #retryDelayMs = RETRY_DELAY_MIN_MS;
 
@@ -90,8 +95,26 @@ export class PeerPace {
 
   /** The permitted write rate; Infinity when writes are not paced. */
   get rate(): number {
-    if (!this.#isPaced || this.#floorShare >= 1 || this.isExempt) return Number.POSITIVE_INFINITY;
-    return this.#isAtFloor ? this.#floorRate : Math.max(this.#floorRate, this.#earnedRate);
+    const requested = this.#request?.rate ?? Number.POSITIVE_INFINITY;
+    if (!this.isPaced) return Math.max(this.#floorRate, requested);
+    return this.#isAtFloor ? this.#floorRate : Math.max(this.#floorRate, Math.min(requested, this.#earnedRate));
+  }
+
+  /** Whether writes are paced because of the peer's debt. */
+  get isPaced(): boolean {
+    return this.#isPaced && this.#floorShare < 1 && !this.isExempt;
+  }
+
+  requestLimit(rate: number, nowMs: number): void {
+    if (this.#floorShare >= 1 || !(rate >= 0)) return;
+    this.#setFloor(this.#writtenRate);
+    this.#request = { rate, untilMs: nowMs + REQUEST_MS };
+  }
+
+  /** Does nothing while writes are paced, so that the floor is never a share of a paced rate. */
+  #setFloor(writtenRate: number): void {
+    if (this.#isPaced || this.#request !== undefined) return;
+    this.#floorRate = Math.max(FLOOR_RATE_MIN, this.#floorShare * writtenRate);
   }
 
   /** Its debt did not shrink even at the floor. */
@@ -118,6 +141,7 @@ export class PeerPace {
 
   update(sample: PeerSample): void {
     const { nowMs, elapsedMs, debtBytes, acknowledgedBytes } = sample;
+    if (this.#request !== undefined && nowMs >= this.#request.untilMs) this.#request = undefined;
     // A peer that froze during this interval has acknowledged something too, but it was not behind before.
     const isCatchingUp = this.#isFarBehind && acknowledgedBytes > 0;
     const weight = 1 - Math.exp(-elapsedMs / SMOOTHING_MS);
@@ -139,10 +163,10 @@ export class PeerPace {
     if (this.#isPaced) {
       this.#isPaced = silentMs < SILENT_MS && (isOutpaced || nowMs - this.#heldMs < UNUSED_MS);
     } else if (isCatchingUp && isOutpaced && this.#mayStart(nowMs)) {
+      // The average is too low if the load has only just begun.
+      this.#setFloor(Math.max(this.#writtenRate, writtenRate));
       this.#isPaced = true;
       this.#heldMs = nowMs;
-      // The average is too low if the load has only just begun.
-      this.#floorRate = Math.max(FLOOR_RATE_MIN, this.#floorShare * Math.max(this.#writtenRate, writtenRate));
       if (this.#isAbandoned) this.#window = sample;
     }
     this.#followTrend(sample);

@@ -1,3 +1,4 @@
+import type { Clock } from 'nori-io';
 import { type ConfChange, RaftError, type RaftGroup } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -5,6 +6,8 @@ import type { GroupControl } from '../../ports/group-control.js';
 
 /** Entries that a replica may lack and still count as caught up. */
 const LAG_MAX = 64;
+/** A learner may instead lag by this time. On a long link, a busy group always has more entries in flight. */
+const ROUND_MS = 1_000;
 
 /** {@link GroupControl} for a group of nori-raft. */
 export class RaftGroupControl implements GroupControl {
@@ -12,9 +15,13 @@ export class RaftGroupControl implements GroupControl {
   /** Replicas that were offered the leadership in the current round. */
   readonly #triedTargets = new Set<number>();
   readonly #isDamaged: () => boolean;
+  readonly #clock: Clock;
+  /** The end of the log at a recent time. */
+  #round = { lastIndex: 0, startMs: Number.NEGATIVE_INFINITY };
 
-  constructor(group: RaftGroup, isDamaged: () => boolean) {
+  constructor(group: RaftGroup, clock: Clock, isDamaged: () => boolean) {
     this.group = group;
+    this.#clock = clock;
     this.#isDamaged = isDamaged;
   }
 
@@ -38,7 +45,10 @@ export class RaftGroupControl implements GroupControl {
     const { progress, lastIndex } = this.group.status();
     const replica = progress.find(({ id }) => id === replicaId);
     // In any other state the replica may have no data at all, which a short log would make look like a small lag.
-    return replica?.state === 'replicate' && replica.recentActive && replica.match + LAG_MAX >= lastIndex;
+    if (replica?.state !== 'replicate' || !replica.recentActive) return false;
+    const nowMs = this.#clock.monotonic();
+    if (nowMs - this.#round.startMs > ROUND_MS) this.#round = { lastIndex, startMs: nowMs };
+    return replica.match + LAG_MAX >= lastIndex || (replica.learner && replica.match >= this.#round.lastIndex);
   }
 
   add(replicaIds: readonly number[], as: 'learner' | 'voter'): Promise<void> {

@@ -18,10 +18,12 @@ import type {
   ReplicatedLog,
   ReplicatedStateMachine,
   StoreStateMachine,
+  TroubledCopy,
 } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import type { BallastedStorage } from './ballasted-storage.js';
 import { CatchUpMonitor } from './catch-up-monitor.js';
+import { CopyPace } from './copy-pace.js';
 import { InFlightBudget } from './in-flight-budget.js';
 import { LeaderWaiters } from './leader-waiters.js';
 import { MissingVoters } from './missing-voters.js';
@@ -65,6 +67,8 @@ export interface RaftLogDependencies {
   readonly pacingFloorPercent?: number | undefined;
   /** Rate limit for all outgoing snapshots together. Default: nori-raft's. */
   readonly snapshotBytesPerSecond?: number | undefined;
+  /** This worker's current part of that rate. Default: all of it. */
+  readonly snapshotRateShare?: (() => number) | undefined;
   /** How long the log is retained for unreachable nodes. Default: not at all. */
   readonly keepLogMs?: number | undefined;
   /** The state machine of the meta group. Default: the node has none. */
@@ -101,6 +105,8 @@ export class RaftLog implements ReplicatedLog {
     replicaOf: (group) => this.#multi?.group(group),
     stateIndex: (group) => this.machineOf(group).position(group)?.index ?? 0,
   });
+  /** Called about twice a second while the other leaders should limit their writes to this node's groups. */
+  onWriteLimit: (bytesPerSecond: number) => void = () => {};
   readonly #deps: RaftLogDependencies;
   readonly #leaderWaiters: LeaderWaiters;
   readonly #creating = new Map<GroupId, Promise<void>>();
@@ -117,6 +123,7 @@ export class RaftLog implements ReplicatedLog {
   readonly #metaSnapshots: Counter;
   readonly #budget = new InFlightBudget();
   readonly #pacer: WritePacer;
+  readonly #copyPace: CopyPace;
   readonly #missingVoters = new MissingVoters();
   #catchUp!: CatchUpMonitor;
   #sampleTimer: TimerHandle | undefined;
@@ -137,6 +144,7 @@ export class RaftLog implements ReplicatedLog {
     this.#leaderWaiters = new LeaderWaiters(deps.clock);
     const { clock, meter, logger, pacingFloorPercent: floorPercent = PACING_FLOOR_PERCENT } = deps;
     this.#pacer = new WritePacer({ clock, meter, logger, floorPercent, onCredit: () => this.#wakeHeldWrites() });
+    this.#copyPace = new CopyPace(floorPercent / 100);
     const reads = (by: 'lease' | 'quorum') =>
       deps.meter.counter(
         'raft_reads_total',
@@ -173,6 +181,7 @@ export class RaftLog implements ReplicatedLog {
       heartbeatMs: HEARTBEAT_MS,
       snapshotsMax: SNAPSHOTS_MAX,
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
+      ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),
       entryBytesMax: ENTRY_BYTES_MAX,
       keepLogMs,
       meter: this.#deps.meter,
@@ -350,7 +359,7 @@ export class RaftLog implements ReplicatedLog {
     if (replica === undefined) return undefined;
     let control = this.#controls.get(group);
     if (control?.group !== replica) {
-      control = new RaftGroupControl(replica, () => this.rebuild.isDamaged(group));
+      control = new RaftGroupControl(replica, this.#deps.clock, () => this.rebuild.isDamaged(group));
       this.#controls.set(group, control);
     }
     return control;
@@ -513,12 +522,50 @@ export class RaftLog implements ReplicatedLog {
     this.#leaderWaiters.settleAll();
   }
 
+  /** See {@link WritePacer.requestLimit}. */
+  limitWrites(nodeId: string, bytesPerSecond: number): void {
+    this.#pacer.requestLimit(nodeId, bytesPerSecond);
+  }
+
+  #samplePacing(): void {
+    const { nodeId, clock } = this.#deps;
+    this.#copyPace.update(this.#multi.replicaCopies(), clock.monotonic());
+    const { limit } = this.#copyPace;
+    if (Number.isFinite(limit)) {
+      this.limitWrites(nodeId, limit);
+      this.onWriteLimit(limit);
+    }
+    // This node's own account has no debt, and only enforces that limit.
+    const groups: number[] = [];
+    for (const { groupId } of this.#multi.groups) if (this.#led[groupId] === 1) groups.push(groupId);
+    this.#pacer.sample(new Map(this.#multi.peerLag()).set(nodeId, { debtBytes: 0, acknowledgedBytes: 0, groups }));
+  }
+
+  /** The nodes whose snapshots need more log than this node's disk allows. */
+  troubledCopies(): readonly TroubledCopy[] {
+    if (!this.#open) return [];
+    return this.#multi
+      .replicaCopies()
+      .filter(({ node, overruns }) => overruns > 0 || node === this.#copyPace.pacedFor)
+      .map(({ node, groupId, overruns }) => ({ nodeId: node, group: asGroupId(groupId), overruns }));
+  }
+
+  /** Whether the replica that the placement assigns to this node is a voter, as far as it knows. */
+  votesIn(group: GroupId): boolean {
+    const assigned = this.#open ? this.#deps.placement.replicaOf(group) : undefined;
+    if (assigned === undefined) return false;
+    const replica = this.#multi.group(group);
+    // An initial voter is created on first use.
+    if (replica?.replicaId !== assigned.replicaId) return assigned.bootstrap;
+    return replica.config.voters.includes(replica.replicaId);
+  }
+
   #scheduleSample(): void {
     if (!this.#open) return;
     const { clock } = this.#deps;
     const sample = (): void => {
       this.#catchUp.sample(this.#multi.groups, clock.monotonic());
-      this.#pacer.sample(this.#multi.peerLag());
+      this.#samplePacing();
       this.#scheduleSample();
     };
     this.#sampleTimer = clock.setTimer(SAMPLE_INTERVAL_MS, sample, { unref: true });

@@ -94,11 +94,16 @@ export class WritePacer {
     this.#exempt = nodeIds;
   }
 
+  /** Limits the writes to a node's groups for a few seconds, from the next sample on. */
+  requestLimit(nodeId: string, bytesPerSecond: number): void {
+    this.#accounts.get(nodeId)?.pace.requestLimit(bytesPerSecond, this.#options.clock.monotonic());
+  }
+
   /** The pacing state of a peer as of the last sample. */
   stateOf(nodeId: string): Omit<PeerLag, 'nodeId' | 'bytes'> {
     const pace = this.#accounts.get(nodeId)?.pace;
     return {
-      isPaced: pace !== undefined && Number.isFinite(pace.rate),
+      isPaced: pace?.isPaced ?? false,
       isAbandoned: pace?.isAbandoned ?? false,
       isStalled: pace?.isStalled ?? false,
     };
@@ -154,7 +159,7 @@ export class WritePacer {
         isPaced ? `Pacing writes until node ${nodeId} catches up` : `Stopped pacing for node ${nodeId}`,
       );
     }
-    if (!isPaced) account.creditBytes = 0;
+    if (!Number.isFinite(account.pace.rate)) account.creditBytes = 0;
     else for (const group of groups) this.#pace(asGroupId(group), account);
   }
 

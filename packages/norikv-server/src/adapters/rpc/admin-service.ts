@@ -13,7 +13,7 @@ import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
-import type { KvNode } from '../../ports/kv.js';
+import type { KvNode, NodeStatus } from '../../ports/kv.js';
 import type { Readiness } from '../requests/readiness.js';
 import { toInteger } from './request-fields.js';
 
@@ -53,6 +53,7 @@ export const adminService = (
       uptimeMs: BigInt(Math.floor(status.uptimeMs)),
       ready: readiness.nodeVerdict().ready,
       ...(status.worker !== undefined && { worker: status.worker, workers: workerSummaries(status) }),
+      votingShards: votingShardsOf(status),
       clusterId: status.clusterId,
       shardCount: status.shardCount,
       activeShards: status.activeShards,
@@ -132,3 +133,8 @@ const checkResponseOf = (event: CheckEvent): MessageInitShape<typeof CheckRespon
   const value = { group, verdict: GROUP_VERDICTS[event.verdict], index: BigInt(event.index), replicas };
   return { event: { case: 'result', value } };
 };
+
+const votingShardsOf = (own: Pick<NodeStatus, 'workers' | 'votingShards'>): { worker: number; bounds: number[] }[] =>
+  (own.workers ?? [{ number: 0, report: { status: own } }]).flatMap(({ number, report }) =>
+    report?.status.votingShards === undefined ? [] : { worker: number, bounds: [...report.status.votingShards] },
+  );

@@ -152,7 +152,13 @@ export class SupervisorLink implements WorkerLink {
   #report(): void {
     const report = this.#local!.report();
     const [atMs, isStarted] = [performance.now(), this.#isStarted];
-    const essence = JSON.stringify([isStarted, report.status.ready, report.gossipAddress, report.admission]);
+    const essence = JSON.stringify([
+      isStarted,
+      report.status.ready,
+      report.gossipAddress,
+      report.admission,
+      report.sending,
+    ]);
     if (essence === this.#reported.essence && atMs - this.#reported.atMs < REPORT_INTERVAL_MS) return;
     this.#reported = { atMs, essence };
     void send({ type: 'report', report, isStarted });

@@ -36,6 +36,8 @@ export interface RepairSourceDependencies {
   readonly isSuspect: (group: GroupId) => boolean;
   /** The rate limit for all sessions together. */
   readonly bytesPerSecond: number;
+  /** This worker's current part of it. Default: all of it. */
+  readonly rateShare?: () => number;
   readonly clock: Clock;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
@@ -148,10 +150,10 @@ export class RepairSource {
   }
 
   async #pace(bytes: number): Promise<void> {
-    const { clock, bytesPerSecond } = this.#deps;
+    const { clock, bytesPerSecond, rateShare } = this.#deps;
     const nowMs = clock.monotonic();
     const waitMs = Math.max(0, this.#nextSendMs - nowMs);
-    this.#nextSendMs = nowMs + waitMs + (1000 * bytes) / bytesPerSecond;
+    this.#nextSendMs = nowMs + waitMs + (1000 * bytes) / (bytesPerSecond * (rateShare?.() ?? 1));
     if (waitMs > 0) await sleep(clock, waitMs);
   }
 }

@@ -157,6 +157,24 @@ const votersMissing: Check = (now) =>
       advice: 'Do not stop a node until the new nodes have received their replicas.',
     }));
 
+const copiesTroubled: Check = (now) =>
+  (now.troubledCopies ?? [])
+    .filter(({ nodeId }) => isAlive(now, nodeId))
+    .map(({ nodeId, group, overruns }) => ({
+      code: 'REPLICA_BEHIND',
+      subject: `${nodeId} ${overruns > 0 ? 'in a snapshot loop' : 'with a paced snapshot'}`,
+      isCritical: false,
+      message:
+        overruns > 0
+          ? `${nameOf(nodeId)} needs another snapshot of Raft group ${group}: the log of this node has outgrown ` +
+            `its limit during ${count(overruns, 'transfer')}.`
+          : `${nameOf(nodeId)} is receiving a snapshot. Writes are throttled, so that the log of this node stays ` +
+            'within its limit meanwhile.',
+      advice:
+        'On the sending node, raise snapshot-mb-per-s or free disk space: its log may use a quarter of the free space.' +
+        (overruns > 0 ? ' Otherwise reduce the writes, or lower pacing-floor-percent on all nodes.' : ''),
+    }));
+
 const writesRefused: Check = ({ refusals, isFenced }) =>
   refusals.map((reason) => ({
     code: 'WRITES_REFUSED',
@@ -339,6 +357,7 @@ const zonesAtRisk: Check = ({ nodes, replication }) => zoneConditions(hostMember
 const CHECKS: readonly Check[] = [
   ...[nodesDown, peersUnreachable, noLeader, writesRefused, underReplicatedGroups, replicasBehind, votersMissing],
   ...[networkConditions, diskStalled],
+  copiesTroubled,
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
   leadershipConditions,

@@ -162,8 +162,9 @@ export class ClusterWatcher implements ClusterWatch {
       if (known === undefined || nowMs - known.respondedMs > CURRENT_MS) return new Map();
       reports.set(nodeId, known.report);
     }
-    const groups = this.groupsOf(cluster).map(({ shards, replicas }) => ({
+    const groups = this.groupsOf(cluster).map(({ shards, firstShard, replicas }) => ({
       shards,
+      firstShard,
       replicas: replicas.map((position) => nodes[position]?.nodeId ?? ''),
     }));
     // The node is starting, and does not know the placement yet.

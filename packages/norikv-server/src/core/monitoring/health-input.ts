@@ -3,7 +3,7 @@ import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { FitnessStatus } from '../../ports/leader-fitness.js';
 import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
-import type { PeerLag } from '../../ports/replicated-log.js';
+import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { OldestLock } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
@@ -73,6 +73,7 @@ export interface HealthInput {
   readonly replication: ReplicationHealth;
   /** Of the peers in the groups that this node leads. */
   readonly lags: readonly PeerLag[];
+  readonly troubledCopies?: readonly TroubledCopy[] | undefined;
   readonly clock: ClockStatus;
   readonly fitness?: FitnessStatus | undefined;
   /** Why the node is not ready, unless it is only starting or catching up. */

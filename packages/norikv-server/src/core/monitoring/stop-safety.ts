@@ -1,6 +1,7 @@
 // Decides whether every Raft group keeps a caught-up majority without one node, for the CLI and the dashboard.
+import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
 import { hostOf, onHostOf } from '../../domain/cluster/hosts.js';
-import type { ClusterMember, Problem } from '../../ports/monitoring.js';
+import type { ClusterMember, NodeReport, Problem } from '../../ports/monitoring.js';
 import { withNodeId } from './merge.js';
 
 /** Each leading worker reports each lagging one. */
@@ -9,10 +10,14 @@ const REPORTS_MAX = 2;
 interface Placement {
   readonly nodes: readonly Pick<ClusterMember, 'nodeId' | 'metaVoter'>[];
   /** `replicas` has node IDs. */
-  readonly groups: readonly { readonly shards: number; readonly replicas: readonly string[] }[];
+  readonly groups: readonly {
+    readonly shards: number;
+    readonly firstShard: number;
+    readonly replicas: readonly string[];
+  }[];
 }
 
-export interface MemberStatus {
+export interface MemberStatus extends Pick<NodeReport, 'votingShards'> {
   readonly ready: boolean;
   readonly problems: readonly Pick<Problem, 'code' | 'message'>[];
 }
@@ -20,13 +25,32 @@ export interface MemberStatus {
 /** The status of each member; undefined if it did not respond. */
 export type MemberStatuses = ReadonlyMap<string, MemberStatus | undefined>;
 
+/** The shards of the selected groups, in the form of `NodeReport.votingShards`. */
+export const shardBounds = (groupOfShard: Readonly<Uint16Array>, isSelected: (group: GroupId) => boolean): number[] => {
+  const bounds: number[] = [];
+  for (let shard = 0; shard <= groupOfShard.length; shard++) {
+    const group = groupOfShard[shard];
+    if (shard > 0 && group === groupOfShard[shard - 1]) continue;
+    const isInside = bounds.length % 2 === 1;
+    if (isInside !== (group !== undefined && isSelected(asGroupId(group)))) bounds.push(shard);
+  }
+  return bounds;
+};
+
+/** Whether a member reports that it does not vote for a shard. A node is ready while it receives replicas. */
+const isLearner = (status: MemberStatus | undefined, shard: number): boolean =>
+  status?.votingShards !== undefined && status.votingShards.findLastIndex((bound) => bound <= shard) % 2 !== 0;
+
 /** Why stopping the node with all its workers would make data unavailable, as sentences. Empty: it is safe to stop. */
 export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId: string): string[] => {
   const isReady = (id: string): boolean => statuses.get(id)?.ready === true;
   const stops = (id: string): boolean => hostOf(id) === nodeId;
+  const losesMajority = (ids: readonly string[]): boolean =>
+    ids.some(stops) && 2 * ids.filter((id) => !stops(id) && isReady(id)).length <= ids.length;
+  // A learner may have been promoted without knowing it yet, so the majority must hold with and without learners.
   const atRisk = view.groups.filter(
-    ({ replicas }) =>
-      replicas.some(stops) && 2 * replicas.filter((id) => !stops(id) && isReady(id)).length <= replicas.length,
+    ({ replicas, firstShard }) =>
+      losesMajority(replicas) || losesMajority(replicas.filter((id) => !isLearner(statuses.get(id), firstShard))),
   );
   const obstacles: string[] = [];
   if (atRisk.length > 0) {
@@ -37,6 +61,10 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
       if (stops(id) || isReady(id)) continue;
       const isSilent = onHostOf(id, statuses.keys()).every((each) => statuses.get(each) === undefined);
       obstacles.push(`Node ${hostOf(id)} ${isSilent ? 'does not respond' : 'is not ready'}.`);
+    }
+    for (const { replicas, firstShard } of atRisk) {
+      const learners = replicas.filter((id) => !stops(id) && isReady(id) && isLearner(statuses.get(id), firstShard));
+      for (const id of learners) obstacles.push(`Node ${hostOf(id)} is not yet a voter in all its Raft groups.`);
     }
     return [...new Set(obstacles)];
   }

@@ -1,5 +1,13 @@
 // Every call between nodes, one row each. docs/formats/peer-call.md has their bytes, and explains how to add one.
-import { Backup, ContactService, PlacementService, Relay, SpaceService, TransactionsService } from 'norikv-protocol';
+import {
+  Backup,
+  ContactService,
+  PacingService,
+  PlacementService,
+  Relay,
+  SpaceService,
+  TransactionsService,
+} from 'norikv-protocol';
 import { isForwardedRead } from './forwarded-operation.js';
 
 export interface PeerCall {
@@ -54,6 +62,8 @@ export const PEER_CALLS = {
   contact: { method: 20, isRead: true, service: ContactService },
   /** Whether the caller's disk is full. */
   space: { method: 22, service: SpaceService },
+  /** A limit on writes, from a node whose log would otherwise outgrow its disk during a snapshot. */
+  pacing: { method: 23, service: PacingService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

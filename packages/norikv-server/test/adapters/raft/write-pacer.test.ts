@@ -198,3 +198,19 @@ test('an exempt peer slows no write, but is abandoned if it keeps falling behind
   model.pacer.exempt([]);
   expect(Math.min(...model.run(40))).toBeLessThan(20);
 });
+
+test.each([
+  [25, 20, 20],
+  [25, 0, 10],
+  [25, Number.NaN, 40],
+  [100, 1, 40],
+])('at a floor of %s percent, a requested limit of %s admits %s until it expires', (floor, limit, rate) => {
+  const model = new Model(floor);
+  model.run(10);
+  for (let second = 0; second < 10; second++) {
+    model.pacer.requestLimit('peer', limit * MIB);
+    model.run(1);
+  }
+  const rates = model.run(5).map(Math.round);
+  expect([rates[0], rates[4]]).toEqual([rate, 40]);
+});

@@ -222,3 +222,18 @@ test("a cluster-wide list names the node in each of a node's own problems", () =
   const named = merged.map(({ message }) => /\b[Nn]ode (n\d)\b/.exec(message)?.[1]).sort();
   expect(named).toEqual([...problems.map(() => 'n1'), ...problems.map(() => 'n2')]);
 });
+
+test('a paced or repeated snapshot is reported with its remedy', () => {
+  for (const [overruns, text] of [
+    [0, 'Writes are throttled'],
+    [2, 'another snapshot of Raft group 7'],
+  ]) {
+    expect(diagnose(20, () => ({ troubledCopies: [{ nodeId: 'n3', group: 7, overruns }] }))).toMatchObject([
+      {
+        code: 'REPLICA_BEHIND',
+        message: expect.stringContaining(text),
+        advice: expect.stringContaining('snapshot-mb-per-s'),
+      },
+    ]);
+  }
+});

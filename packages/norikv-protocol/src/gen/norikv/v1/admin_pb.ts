@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IoMECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiuAEKDFdvcmtlclN0YXR1cxIOCgZudW1iZXIYASABKA0SDQoFc3RhdGUYAiABKAkSDQoFcmVhZHkYAyABKAgSDwoHc3VycGx1cxgEIAEoCBIOCgZkZXRhaWwYBSABKAkSCwoDcGlkGAYgASgNEhAKCHJlc3RhcnRzGAcgASgNEg8KB2FkZHJlc3MYCCABKAkSFQoNYWN0aXZlX2dyb3VwcxgJIAEoDRISCgpsZWRfZ3JvdXBzGAogASgNInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0IrMECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXMSLgoNdm90aW5nX3NoYXJkcxgTIAMoCzIXLm5vcmlrdi52MS5Wb3RpbmdTaGFyZHNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiLgoMVm90aW5nU2hhcmRzEg4KBndvcmtlchgBIAEoDRIOCgZib3VuZHMYAiADKA0iuAEKDFdvcmtlclN0YXR1cxIOCgZudW1iZXIYASABKA0SDQoFc3RhdGUYAiABKAkSDQoFcmVhZHkYAyABKAgSDwoHc3VycGx1cxgEIAEoCBIOCgZkZXRhaWwYBSABKAkSCwoDcGlkGAYgASgNEhAKCHJlc3RhcnRzGAcgASgNEg8KB2FkZHJlc3MYCCABKAkSFQoNYWN0aXZlX2dyb3VwcxgJIAEoDRISCgpsZWRfZ3JvdXBzGAogASgNInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -141,6 +141,13 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: repeated norikv.v1.WorkerStatus workers = 18;
    */
   workers: WorkerStatus[];
+
+  /**
+   * For each worker that is running, or for the single process. Empty from older nodes.
+   *
+   * @generated from field: repeated norikv.v1.VotingShards voting_shards = 19;
+   */
+  votingShards: VotingShards[];
 };
 
 /**
@@ -149,6 +156,32 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 1);
+
+/**
+ * The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
+ *
+ * @generated from message norikv.v1.VotingShards
+ */
+export type VotingShards = Message<"norikv.v1.VotingShards"> & {
+  /**
+   * @generated from field: uint32 worker = 1;
+   */
+  worker: number;
+
+  /**
+   * Ascending pairs of a range's first shard and the shard after its last.
+   *
+   * @generated from field: repeated uint32 bounds = 2;
+   */
+  bounds: number[];
+};
+
+/**
+ * Describes the message norikv.v1.VotingShards.
+ * Use `create(VotingShardsSchema)` to create a new message.
+ */
+export const VotingShardsSchema: GenMessage<VotingShards> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 2);
 
 /**
  * One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
@@ -222,7 +255,7 @@ export type WorkerStatus = Message<"norikv.v1.WorkerStatus"> & {
  * Use `create(WorkerStatusSchema)` to create a new message.
  */
 export const WorkerStatusSchema: GenMessage<WorkerStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 2);
+  messageDesc(file_norikv_v1_admin, 3);
 
 /**
  * @generated from message norikv.v1.FeatureLevelStatus
@@ -269,7 +302,7 @@ export type FeatureLevelStatus = Message<"norikv.v1.FeatureLevelStatus"> & {
  * Use `create(FeatureLevelStatusSchema)` to create a new message.
  */
 export const FeatureLevelStatusSchema: GenMessage<FeatureLevelStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 3);
+  messageDesc(file_norikv_v1_admin, 4);
 
 /**
  * @generated from message norikv.v1.Problem
@@ -312,7 +345,7 @@ export type Problem = Message<"norikv.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 4);
+  messageDesc(file_norikv_v1_admin, 5);
 
 /**
  * @generated from message norikv.v1.StorageStatus
@@ -377,7 +410,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
  * Use `create(StorageStatusSchema)` to create a new message.
  */
 export const StorageStatusSchema: GenMessage<StorageStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 5);
+  messageDesc(file_norikv_v1_admin, 6);
 
 /**
  * @generated from message norikv.v1.LogStatus
@@ -399,7 +432,7 @@ export type LogStatus = Message<"norikv.v1.LogStatus"> & {
  * Use `create(LogStatusSchema)` to create a new message.
  */
 export const LogStatusSchema: GenMessage<LogStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 6);
+  messageDesc(file_norikv_v1_admin, 7);
 
 /**
  * @generated from message norikv.v1.FlushRequest
@@ -412,7 +445,7 @@ export type FlushRequest = Message<"norikv.v1.FlushRequest"> & {
  * Use `create(FlushRequestSchema)` to create a new message.
  */
 export const FlushRequestSchema: GenMessage<FlushRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 7);
+  messageDesc(file_norikv_v1_admin, 8);
 
 /**
  * @generated from message norikv.v1.FlushResponse
@@ -425,7 +458,7 @@ export type FlushResponse = Message<"norikv.v1.FlushResponse"> & {
  * Use `create(FlushResponseSchema)` to create a new message.
  */
 export const FlushResponseSchema: GenMessage<FlushResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 8);
+  messageDesc(file_norikv_v1_admin, 9);
 
 /**
  * @generated from message norikv.v1.DecommissionRequest
@@ -449,7 +482,7 @@ export type DecommissionRequest = Message<"norikv.v1.DecommissionRequest"> & {
  * Use `create(DecommissionRequestSchema)` to create a new message.
  */
 export const DecommissionRequestSchema: GenMessage<DecommissionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 9);
+  messageDesc(file_norikv_v1_admin, 10);
 
 /**
  * @generated from message norikv.v1.DecommissionResponse
@@ -475,7 +508,7 @@ export type DecommissionResponse = Message<"norikv.v1.DecommissionResponse"> & {
  * Use `create(DecommissionResponseSchema)` to create a new message.
  */
 export const DecommissionResponseSchema: GenMessage<DecommissionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 10);
+  messageDesc(file_norikv_v1_admin, 11);
 
 /**
  * @generated from message norikv.v1.CheckRequest
@@ -508,7 +541,7 @@ export type CheckRequest = Message<"norikv.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 11);
+  messageDesc(file_norikv_v1_admin, 12);
 
 /**
  * @generated from message norikv.v1.CheckResponse
@@ -543,7 +576,7 @@ export type CheckResponse = Message<"norikv.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 12);
+  messageDesc(file_norikv_v1_admin, 13);
 
 /**
  * @generated from message norikv.v1.CheckPlan
@@ -562,7 +595,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
  * Use `create(CheckPlanSchema)` to create a new message.
  */
 export const CheckPlanSchema: GenMessage<CheckPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 13);
+  messageDesc(file_norikv_v1_admin, 14);
 
 /**
  * @generated from message norikv.v1.CheckProgress
@@ -593,7 +626,7 @@ export type CheckProgress = Message<"norikv.v1.CheckProgress"> & {
  * Use `create(CheckProgressSchema)` to create a new message.
  */
 export const CheckProgressSchema: GenMessage<CheckProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 14);
+  messageDesc(file_norikv_v1_admin, 15);
 
 /**
  * @generated from message norikv.v1.GroupCheck
@@ -627,7 +660,7 @@ export type GroupCheck = Message<"norikv.v1.GroupCheck"> & {
  * Use `create(GroupCheckSchema)` to create a new message.
  */
 export const GroupCheckSchema: GenMessage<GroupCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 15);
+  messageDesc(file_norikv_v1_admin, 16);
 
 /**
  * @generated from message norikv.v1.ReplicaCheck
@@ -682,7 +715,7 @@ export type ReplicaCheck = Message<"norikv.v1.ReplicaCheck"> & {
  * Use `create(ReplicaCheckSchema)` to create a new message.
  */
 export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 16);
+  messageDesc(file_norikv_v1_admin, 17);
 
 /**
  * @generated from enum norikv.v1.GroupVerdict

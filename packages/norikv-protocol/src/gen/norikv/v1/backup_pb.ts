@@ -706,8 +706,8 @@ export type ReadLogsRequest = Message<"norikv.v1.ReadLogsRequest"> & {
   ranges: ReadLogsRequest_Range[];
 
   /**
-   * About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 1 MiB
-   * count as 1 MiB.
+   * About this much entry data is returned, and at least one entry, so a response can reach 8 MiB. Values above 4 MiB
+   * count as 4 MiB. On older nodes that limit is 1 MiB.
    *
    * @generated from field: uint32 bytes_max = 4;
    */
@@ -856,7 +856,7 @@ export type ReadSnapshotRequest = Message<"norikv.v1.ReadSnapshotRequest"> & {
   offset: bigint;
 
   /**
-   * Values above 1 MiB count as 1 MiB.
+   * Values above 4 MiB count as 4 MiB. On older nodes that limit is 1 MiB.
    *
    * @generated from field: uint32 bytes_max = 6;
    */

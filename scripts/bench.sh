@@ -6,7 +6,7 @@ sh scripts/build.sh --no-declarations
 
 case "${1-}" in
   publish | ycsb | security | backup | repair | sdks | transactions | coordination | writes | workers | duel | \
-    impaired | alternate | raft-duel)
+    impaired | long-link | alternate | raft-duel)
     command=$1
     shift
     exec node "bench/src/$command.mjs" "$@"

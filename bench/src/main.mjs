@@ -24,6 +24,7 @@ npm run bench -- security --help      the cost of TLS and authorization
 npm run bench -- backup --help        backup, restore, export and import
 npm run bench -- repair --help        repair, the scrub, a lost zone and replacing a node
 npm run bench -- impaired --help      one slow disk, one missing link, and neither at full load
+npm run bench -- long-link --help     a snapshot, a backup and a watch at a round trip of 60 ms
 npm run bench -- sdks --help          the Java and Go SDKs, and all SDKs with a frozen node
 npm run bench -- transactions --help  transactions, counters and watch
 npm run bench -- coordination --help  expiry events and locks

@@ -29,6 +29,8 @@ const HEAD_BYTES_MAX = 4096;
 export class FaultLink {
   /** Added latency per chunk. */
   delayMs = 0;
+  /** Bytes that each direction of a connection holds. With a delay, it limits the throughput like a TCP window. */
+  windowBytes: number = QUEUE_BYTES_MAX;
   /** Probability that a chunk is lost. A loss resets the connection, as persistent loss does in TCP. */
   lossRate = 0;
   readonly random: () => number;
@@ -203,7 +205,7 @@ class Pipe {
       this.#queuedBytes -= bytes.length;
       this.#to.write(bytes);
     }
-    if (this.#queuedBytes >= QUEUE_BYTES_MAX) this.from.pause();
+    if (this.#queuedBytes >= this.#link.windowBytes) this.from.pause();
     else this.from.resume();
   }
 

@@ -20,6 +20,7 @@ const OTHERS: ReadonlySet<string> = new Set([
   ...['enable-feature', 'exemplar-storage', 'rule_files', 'scrape_configs', 'OTEL_TRACES_EXPORTER'],
   'OTEL_BSP_MAX_EXPORT_BATCH_SIZE',
   // systemd.
+  'no-block',
   'MemoryMax',
   // Other databases.
   ...['approximateSize', 'dupSort', 'estimateCount', 'getAsync'],

@@ -57,6 +57,9 @@ test('a pause of the whole machine costs no worker and no connection', async () 
   const before = node.connect(2);
   node.pauseMachine(60 * MINUTE);
   const after = node.connect(2);
+  await node.pass(100);
+  // Without connections, the supervisor's next check comes before it hears from a worker.
+  node.pauseMachine(60 * MINUTE);
   await node.pass(5000);
   expect([node.starts(), node.log, servers([...before, ...after])]).toEqual([[1, 1], [], [0, 1, 0, 1]]);
 });

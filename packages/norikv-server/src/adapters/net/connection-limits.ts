@@ -12,7 +12,7 @@ import type { PortName } from './tls-reporter.js';
 
 /** The limit of open files can be changed while the process runs, and so can the number of peers. */
 const REFRESH_MS = 1_000;
-/** The share of the connections that each port leaves to the other, so that probes pass while the client port is full. */
+/** The share of the connections that each port leaves to the other, so that a full client port blocks no probe. */
 const KEPT_SHARE = 1 / 8;
 /** A node that takes no connection could not even say why. */
 const CONNECTIONS_MIN = 8;

@@ -56,7 +56,7 @@ export const nodePoolVariables = (env: Environment, isSupervisor: boolean, nodes
   return { UV_THREADPOOL_SIZE: isSupervisor ? String(THREADS_MIN) : size, [NODE_THREADS]: size };
 };
 
-/** The value of UV_THREADPOOL_SIZE for each worker, given the supervisor's environment. The user's size is not divided. */
+/** The pool size of each worker, given the supervisor's environment. The user's size is not divided. */
 export const workerPoolSize = (env: Environment, workers: number, limit = threadLimit()): string => {
   const [given, ofNode] = [givenSize(env), env[NODE_THREADS]];
   if (given !== undefined && ofNode === undefined) return given;

@@ -5,11 +5,14 @@
 #   sh scripts/golden.sh COMMIT packages/nori-lsm/test v1-in-use
 #   sh scripts/golden.sh COMMIT packages/norikv-server/test/end-to-end level-1
 #   sh scripts/golden.sh d8ed619 packages/norikv-server/test/end-to-end level-3-d8ed619
+#   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/end-to-end level-9 level-10
+#   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/backup/repository backups-1-level-10
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu
 cd "$(dirname "$0")/.."
-commit=$1 tests=$2 name=$3
+commit=$1 tests=$2
+shift 2
 here=$PWD
 folder=$(mktemp -d)
 trap 'cd "$here" && git worktree remove --force "$folder/norikv"; rm -rf "$folder"' EXIT
@@ -17,10 +20,14 @@ git worktree add --quiet --detach "$folder/norikv" "$commit"
 cd "$folder/norikv"
 rm -rf "$tests/golden"
 cp -R "$here/$tests"/*golden* "$tests/"
-sh scripts/build.sh
+if grep -q -e --no-declarations scripts/build.sh; then sh scripts/build.sh --no-declarations; else sh scripts/build.sh; fi
 # The support code that today's tests import.
 cp -R "$here/packages/nori-testkit/src" packages/nori-testkit/
+cp "$here/scripts/releases.mjs" scripts/
 case "$tests" in */end-to-end) cp "$here/$tests"/launch*.ts "$tests/" && cp "$here/$tests/../node-process.ts" "$tests/.." ;; esac
 . scripts/setup.sh
-NORI_UPDATE_GOLDEN=$name vitest run "$tests/golden.test.ts" -t "^$name[ /]"
-cp -R "$tests/golden/$name" "$here/$tests/golden/"
+for name in "$@"; do
+  NORI_UPDATE_GOLDEN=$name vitest run "$tests"/golden.*test.ts -t "^${name}[ /.]"
+  [ -e "$tests/golden/$name" ] || name=$name.br
+  cp -R "$tests/golden/$name" "$here/$tests/golden/"
+done

@@ -3,9 +3,18 @@
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { freePorts } from 'nori-testkit';
 import type { NodeProcess } from '../node-process.js';
 import { writeExpiries } from './golden-expiries.js';
+import { writeSideFiles } from './golden-side-files.js';
 import { type GoldenTxns, writeTxns } from './golden-txns.js';
+import {
+  type GoldenTransfers,
+  killWorkers,
+  leavePrepared,
+  untilWorkersLead,
+  writeTransfers,
+} from './golden-workers.js';
 import { launchNode } from './launch.js';
 import { clusterArguments, planCluster } from './launch-cluster.js';
 
@@ -46,6 +55,9 @@ const FIRST: readonly (readonly Row[])[] = [
   [{ delete: 'key 2' }],
   [{ delete: 'never there' }],
 ];
+
+/** Values of this size make a flush write a key file. */
+const LARGE = Array.from({ length: 60 }, (_, i) => [{ put: `large ${i}`, value: `value ${i} `.repeat(200) }]);
 
 const SECOND: readonly (readonly Row[])[] = [
   ...Array.from({ length: 10 }, (_, i) => [{ put: `key ${i + 5}`, value: `second ${i}` }]),
@@ -111,8 +123,16 @@ export const send = async (
   throw new Error(`No node took ${JSON.stringify(rows)}`);
 };
 
-/** Starts the nodes whose directories are in `dir`: n1, n2, … */
-export const launchAll = async (dir: string, count: number): Promise<NodeProcess[]> => {
+/** Starts the nodes whose directories are in `dir`: n1, n2, … Only a single node may have several workers. */
+export const launchAll = async (dir: string, count: number, workers = 1): Promise<NodeProcess[]> => {
+  if (workers > 1) {
+    const [peer, gossip, ...ports] = await freePorts(2 + 3 * workers, { consecutive: true });
+    const flags = [
+      ...['--peer-addr', `127.0.0.1:${peer}`, '--gossip-addr', `127.0.0.1:${gossip}`, '--memory-budget', '1GiB'],
+      ...['--workers', String(workers), '--worker-ports', `${ports[0]}-${ports.at(-1)}`],
+    ];
+    return [await launchNode(join(dir, 'n1'), flags)];
+  }
   const plan = await planCluster(dir, count);
   return Promise.all(
     Array.from({ length: count }, (_, i) =>
@@ -136,22 +156,23 @@ const writeAll = async (
 };
 
 /** Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. */
-export const makeGolden = async (
-  dir: string,
-  count: number,
-  path: string,
-  withTxns: boolean,
-  withExpiries: boolean,
-): Promise<void> => {
-  let nodes = await launchAll(dir, count);
-  const writes = await writeAll(nodes, 1, FIRST);
+export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
+  const [withTxns, withSideFiles, withExpiries] = [level >= 6, level >= 7, level >= 8];
+  const workers = level >= 9 ? 2 : 1;
+  let nodes = await launchAll(dir, count, workers);
+  if (workers > 1) await untilWorkersLead(nodes[0]);
+  const writes = await writeAll(nodes, 1, withSideFiles ? [...FIRST, ...LARGE] : FIRST);
+  const transfers = level >= 10 ? await writeTransfers(nodes[0]) : undefined;
+  const sideFiles = withSideFiles ? await writeSideFiles(nodes[0]) : undefined;
   let txns = withTxns ? await writeTxns(nodes[0]!) : undefined;
   const expiries = withExpiries ? await writeExpiries(nodes[0]) : undefined;
   await Promise.all(nodes.map((node) => node.stop()));
-  nodes = await launchAll(dir, count);
+  nodes = await launchAll(dir, count, workers);
   writes.push(...(await writeAll(nodes, 2, SECOND)));
   txns &&= await writeTxns(nodes[0]!, txns);
   if (withExpiries) await writeExpiries(nodes[0], expiries);
+  if (transfers !== undefined) await leavePrepared(nodes[0], transfers);
+  if (workers > 1) killWorkers(nodes[0]);
   await Promise.all(nodes.map((node) => node.kill()));
   const names = (await readdir(dir, { recursive: true })).filter((name) => !name.includes('/LOCK')).sort();
   const files: [name: string, bytes: number][] = [];
@@ -162,7 +183,9 @@ export const makeGolden = async (
     files.push([name, bytes.length]);
     contents.push(bytes);
   }
-  const head = Buffer.from(`${JSON.stringify({ count, writes, txns, expiries, files })}\n`);
+  const head = Buffer.from(
+    `${JSON.stringify({ count, workers, writes, txns, expiries, sideFiles, transfers, files })}\n`,
+  );
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, brotliCompressSync(Buffer.concat([head, ...contents])));
 };
@@ -173,6 +196,9 @@ interface Golden {
   readonly txns?: GoldenTxns;
   /** A cursor from before the keys that expire. */
   readonly expiries?: string;
+  readonly workers?: number;
+  readonly sideFiles?: readonly number[];
+  readonly transfers?: GoldenTransfers;
 }
 
 /** Unpacks the directories of a golden file into `dir`. */

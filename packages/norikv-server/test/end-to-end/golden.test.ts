@@ -8,32 +8,39 @@ import { Lsm } from 'nori-lsm';
 import { IS_LONG } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, test } from 'vitest';
+import { RELEASES } from '../../../../scripts/releases.mjs';
 import type { NodeProcess } from '../node-process.js';
 import { expectedEntries, type GoldenWrite, launchAll, makeGolden, send, unpackGolden } from './golden-data.js';
 import { checkExpiryEvents, EXPIRY_PREFIX } from './golden-expiries.js';
+import { checkSideFiles } from './golden-side-files.js';
 import { checkTxns, TXN_PREFIX } from './golden-txns.js';
+import { checkTransfers, TRANSFER_PREFIX } from './golden-workers.js';
 import { temporaryDir } from './launch.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
 const level = process.env.NORI_UPDATE_GOLDEN;
 if (level?.startsWith('level-') === true) {
-  // Levels 6 and 8 change nothing that depends on the number of nodes.
+  // The levels from 6 on change nothing that depends on the number of nodes.
   const number = Number.parseInt(level.slice('level-'.length), 10);
-  const withTxns = number >= 6;
-  for (const count of withTxns ? [1] : [1, 3]) {
+  for (const count of number >= 6 ? [1] : [1, 3]) {
     const path = join(FOLDER, level, `${count === 1 ? 'one-node' : 'three-nodes'}.br`);
     if (existsSync(path)) continue;
     const dir = await temporaryDir();
-    await makeGolden(dir.path, count, path, withTxns, number >= 8);
+    await makeGolden(dir.path, count, path, number);
     await dir.remove();
   }
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
-const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith(ENDING));
+/** The same commit wrote the directory of level 10, which has their features too. */
+const WITHIN_LEVEL_10 = /^level-(7|8-5b7106a6|9)\//;
+const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
+  (name) => name.endsWith(ENDING) && (ENDING === '.br' || !WITHIN_LEVEL_10.test(name)),
+);
 
-const isPlain = (key: string): boolean => !key.startsWith(TXN_PREFIX) && !key.startsWith(EXPIRY_PREFIX);
+const isPlain = (key: string): boolean =>
+  ![TXN_PREFIX, EXPIRY_PREFIX, TRANSFER_PREFIX].some((prefix) => key.startsWith(prefix));
 
 const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string, string][]> => {
   const client = await NoriClient.connect({ endpoints: nodes.map(({ rpc }) => rpc) });
@@ -59,7 +66,9 @@ const expiriesOf = async (dataDir: string): Promise<Map<string, number>> => {
 };
 
 const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[]): Promise<void> => {
-  const found = await expiriesOf(dataDir);
+  const folders = ['.', ...readdirSync(dataDir).filter((name) => name.startsWith('worker-'))];
+  const ofEach = await Promise.all(folders.map((folder) => expiriesOf(join(dataDir, folder))));
+  const found = new Map(ofEach.flatMap((expiries) => [...expiries]));
   expect([...found.keys()].sort()).toEqual(['for long', 'later']);
   for (const { rows, fromMs, toMs } of writes) {
     const expiresAtMs = found.get(rows[0]!.put ?? '');
@@ -69,24 +78,34 @@ const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[]): P
   }
 };
 
+test('the feature level of every release has a golden directory', () => {
+  expect(readdirSync(FOLDER)).toEqual(expect.arrayContaining(RELEASES.map((release) => `level-${release.level}`)));
+});
+
 test.each(golden)(
   '%s: keeps all data, deduplicates retried writes and accepts new ones',
   { timeout: 120_000 },
   async (name) => {
     const dir = await temporaryDir();
-    const { count, writes, txns, expiries } = await unpackGolden(join(FOLDER, name), dir.path);
+    const { count, workers, writes, txns, expiries, sideFiles, transfers } = await unpackGolden(
+      join(FOLDER, name),
+      dir.path,
+    );
     const expected = expectedEntries(writes);
-    let nodes = await launchAll(dir.path, count);
+    let nodes = await launchAll(dir.path, count, workers);
     expect(await entriesOf(nodes)).toEqual(expected);
+    if (sideFiles !== undefined) await checkSideFiles(nodes[0], sideFiles);
     for (const write of writes) expect(await send(nodes, write, 5), JSON.stringify(write.rows)).toEqual(write.answer);
     expect(await entriesOf(nodes)).toEqual(expected);
     if (txns !== undefined) await checkTxns(nodes[0]!, txns);
+    // After all retries, because a new write evicts the sessions that have been idle since the directory was written.
+    if (transfers !== undefined) await checkTransfers(nodes[0], transfers);
     if (expiries !== undefined) await checkExpiryEvents(nodes[0]!, expiries);
     const rows = [{ put: '~now', value: 'written now' }];
     const answer = await send(nodes, { client: 3, sequence: 1, rows }, 0);
     await Promise.all(nodes.map((node) => node.stop()));
     for (let i = 1; i <= count; i++) await checkExpiries(join(dir.path, `n${i}`), writes);
-    nodes = await launchAll(dir.path, count);
+    nodes = await launchAll(dir.path, count, workers);
     expect(await entriesOf(nodes)).toEqual([...expected, ['~now', 'written now', answer.versions[0]!.join()]]);
     await Promise.all(nodes.map((node) => node.kill()));
     await dir.remove();

@@ -44,6 +44,13 @@ const writeRound = async (client: NoriClient, round: number): Promise<void> => {
     const key = `{txn} ${round}`;
     await client.txn({ checks: [{ key, absent: true }], reads: [key], writes: [{ type: 'put', key, value }] });
   }
+  // `backups-1-level-6` predates puts that keep the expiry, and transactions over several groups.
+  await client.put(`for long ${round}`, 'still expires', { keepTtl: true });
+  for (const by of [1, -100]) {
+    await client.txn({
+      writes: [...'abcdef'].map((name) => ({ type: 'increment', key: `account ${name}`, by, min: 0 })),
+    });
+  }
 };
 
 /** Commits empty backups up to the end of the first block, so that the next one has a base and an index object. */

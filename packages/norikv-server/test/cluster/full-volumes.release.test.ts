@@ -97,6 +97,7 @@ test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each(
     };
     await expectReads();
     await Promise.all(one.numbers.map((number) => one.kill(number)));
+    for (const volume of volumes) leaveFree(volume, 0);
     await one.heal();
     await expect.poll(() => db.count({ prefix: '' }), WAIT).toBe(acknowledged.length);
     await expectReads();

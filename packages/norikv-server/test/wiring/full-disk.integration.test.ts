@@ -146,6 +146,21 @@ describe('a single node', { timeout: 120_000 }, () => {
     ]);
   });
 
+  test('takes the space for its lock file from the ballast, and at a later start from the remnant', async () => {
+    await start(1);
+    await order('n1', 8);
+    for (let starts = 0; starts < 2; starts++) {
+      await fill('n1');
+      const disk = cluster.nodes.n1.kill();
+      disk.inject({ on: 'lock', code: 'IO_NO_SPACE' });
+      const node = cluster.start('n1', { disk, config });
+      await pass(TTL_MS);
+      expect(node.failure).toBeUndefined();
+      await expectRefusal('n1');
+      await expectReads('n1');
+    }
+  });
+
   test('spends none of its reserve on refused transactions', async () => {
     await start(1);
     await fill('n1');

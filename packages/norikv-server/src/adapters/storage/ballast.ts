@@ -69,8 +69,7 @@ export class Ballast {
   async #adoptRemnant(): Promise<void> {
     const { fs, path } = this.#options;
     const prefix = path + REMNANT_INFIX;
-    const paths = (await fs.readdir(dirOf(path))).map((name) => `${dirOf(path)}/${name}`);
-    for (const remnant of paths.filter((each) => each.startsWith(prefix))) {
+    for (const remnant of await remnantsOf(fs, path)) {
       const bytes = Number(remnant.slice(prefix.length));
       const remnantBytes = (await fs.stat(remnant))?.sizeBytes ?? 0;
       const free = remnantBytes + (await fs.freeBytes(dirOf(path)).catch(() => 0));
@@ -117,7 +116,7 @@ export class Ballast {
     });
   }
 
-  /** Replaces the file, because a full copy-on-write file system may refuse to truncate it. */
+  /** Replaces the remnant by one of this size. */
   async #resizeRemnant(wantedBytes: number): Promise<void> {
     const bytes = wantedBytes < REMNANT_BYTES_MIN ? 0 : Math.floor(wantedBytes);
     // Whatever fits is of use.
@@ -200,6 +199,27 @@ export class Ballast {
     await this.#work;
   }
 }
+
+const remnantsOf = async (fs: FileSystem, path: string): Promise<string[]> =>
+  (await fs.readdir(dirOf(path)))
+    .map((name) => `${dirOf(path)}/${name}`)
+    .filter((each) => each.startsWith(path + REMNANT_INFIX));
+
+/**
+ * Releases the ballast at `path`, or else halves its remnant, for a node that has no space to start.
+ * @returns whether that has freed any space
+ */
+export const releaseForStart = async (fs: FileSystem, path: string): Promise<boolean> => {
+  for (const found of [path, ...(await remnantsOf(fs, path))]) {
+    const bytes = (await fs.stat(found))?.sizeBytes ?? 0;
+    if (bytes === 0) continue;
+    const file = await fs.open(found, 'write');
+    await file.truncate(Math.floor(found === path ? bytes * REMNANT_SHARE : bytes / 2)).finally(() => file.close());
+    if (found === path) await fs.rename(path, path + REMNANT_INFIX + bytes);
+    return true;
+  }
+  return false;
+};
 
 /** The ballast size for a disk with this much free space. */
 const fitting = (wantedBytes: number, freeBytes: number): number =>

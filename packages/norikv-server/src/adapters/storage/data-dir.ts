@@ -9,6 +9,7 @@ import type { NodeStart } from '../../domain/cluster/incarnation.js';
 import { dataCorrupt, StartupError } from '../../domain/startup-error.js';
 import type { Identity, IdentityPhase, IdentityStore } from '../../ports/identity.js';
 import { replaceFile } from './atomic-file.js';
+import { releaseForStart } from './ballast.js';
 
 /** The newest format this version writes and reads. */
 export const DATA_FORMAT = 2;
@@ -111,13 +112,27 @@ export const findDataDir = async (fs: FileSystem, dir: string): Promise<string> 
   return dir;
 };
 
+const ballastOf = (dir: string): string => `${dir}/${STORE_DIR}/ballast`;
+
+/** The lock file needs a block, which a full disk gets from the ballast. */
+const lockDir = async (fs: FileSystem, dir: string): Promise<DirectoryLock> => {
+  for (;;) {
+    try {
+      return await fs.lock(`${dir}/${LOCK_FILE}`);
+    } catch (error) {
+      const isFull = error instanceof IoError && error.code === 'IO_NO_SPACE';
+      if (!isFull || !(await releaseForStart(fs, ballastOf(dir)).catch(() => false))) throw error;
+    }
+  }
+};
+
 /** Opens and locks a node's data directory, and creates it if it is missing. @throws StartupError */
 export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => {
   const { fs, dir } = options;
   try {
     await inspect(options);
     await fs.mkdir(dir, OWNER_ONLY);
-    const lock = await fs.lock(`${dir}/${LOCK_FILE}`);
+    const lock = await lockDir(fs, dir);
     try {
       let identity = await inspect(options);
       await syncParents(fs, dir);
@@ -306,7 +321,7 @@ export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs>
     tables: `${store}/tables`,
     meta: `${store}/meta`,
     snapshots: `${store}/snapshots`,
-    ballast: `${store}/ballast`,
+    ballast: ballastOf(dir),
     fence: `${store}/fence`,
     lastBackup: `${store}/last-backup`,
     lastCheck: `${store}/last-check`,

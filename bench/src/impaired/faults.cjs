@@ -1,5 +1,5 @@
 // Preloaded into a node. On SIGUSR2, it starts the fault that the file `BENCH_FAULT_FILE` describes:
-// `{ syncMs }` delays the syncs of the main thread, which writes the log; `{ port, how }` cuts the connections to a port.
+// `{ syncMs }` delays the syncs of the main thread, which writes the log; `{ port, how }` cuts a port off.
 'use strict';
 const fs = require('node:fs');
 const net = require('node:net');

@@ -16,7 +16,7 @@ const SYNC_MS = 500;
 const CALL_TIMEOUT_MS = 2000;
 const CALL_INTERVAL_MS = 200;
 
-/** @type {<T>(placement: string, work: (cluster: any, inject: (fault: object) => Promise<void>) => Promise<T>) => Promise<T>} */
+/** @type {<T>(placement: string, work: (cluster: any, inject: Function) => Promise<T>) => Promise<T>} */
 const withFaults = (placement, work) =>
   inEmptyDirectory('impaired', async (dir) => {
     const file = join(dir, 'fault.json');

@@ -2,6 +2,7 @@ import type { TimerHandle } from 'nori-io';
 import { workerDir } from '../adapters/storage/worker-dirs.js';
 import { REPORT_INTERVAL_MS, type Task, type TaskResult } from '../adapters/workers/messages.js';
 import type { SupervisorHost } from '../adapters/workers/supervisor-host.js';
+import { parseAddress } from '../config/address.js';
 import type { LoadedConfig } from '../config/load.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { workerConfig } from '../config/workers.js';
@@ -70,6 +71,8 @@ export class Supervisor {
   #mainStartedMs: number | undefined;
   /** The last that the main worker has reported. It stays while that worker restarts. */
   #admission: WorkerAdmission | undefined;
+  /** The last that the main worker has reported. */
+  #mainGossipAddress = '';
   #broadcastEssence = '';
   #isStopping = false;
   #onChange: () => void = () => {};
@@ -203,6 +206,7 @@ export class Supervisor {
     const { report, isStarted } = this.#main.process ?? {};
     if (isStarted) this.#mainStartedMs ??= this.#host.clock.monotonic();
     this.#admission = report?.admission ?? this.#admission;
+    this.#mainGossipAddress = report?.gossipAddress || this.#mainGossipAddress;
     if (!this.#isStopping && this.#main.isDue) this.#launch(this.#main, '');
     // Only a main worker that belongs to a cluster is known to hold the directory's lock.
     if (!this.#isStopping && report?.gossipAddress) this.#reconcileFurther(report.gossipAddress, report.admission);
@@ -238,10 +242,11 @@ export class Supervisor {
     const { number, dataDir } = slot;
     const numbers = this.#slots.map((each) => each.number);
     const placement = { number, numbers, dataDir, sharers: this.#sharers, mainGossipAddress, givenSizes };
-    const start = {
-      config: workerConfig(config, { ...placement, machine: machineMemory() }),
-      httpAddress: this.#httpAddress,
-    };
+    const own = workerConfig(config, { ...placement, machine: machineMemory() });
+    // The other workers know only the free port that the main worker took first.
+    const keptPort = number === 0 ? parseAddress(this.#mainGossipAddress)?.port : undefined;
+    const gossipAddr = { ...own.gossipAddr, port: own.gossipAddr.port || (keptPort ?? 0) };
+    const start = { config: { ...own, gossipAddr }, httpAddress: this.#httpAddress };
     if (slot.lastExit !== undefined) slot.restarts++;
     else if (number > 0) void slot.deleteRemains().catch(() => {});
     const worker: WorkerProcess = new WorkerProcess(this.#host, start, this.#sharers, {

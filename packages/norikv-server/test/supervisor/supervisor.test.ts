@@ -43,6 +43,13 @@ describe.each([0, 1])('worker %i', (number) => {
   });
 });
 
+test('the main worker returns to the free gossip port that it took first', async () => {
+  const node = await startVirtualNode();
+  for (const number of [0, 1]) node.worker(number).kill();
+  await node.pass(1000);
+  expect([0, 1].map((number) => node.worker(number).config.gossipAddr.port)).toEqual([40_000, 0]);
+});
+
 test('shorter silences do not add up', async () => {
   const node = await startVirtualNode();
   for (const isFrozen of [true, false, true, false]) {

@@ -24,7 +24,7 @@ class ScriptedWorker {
       if (this.isKilled) return;
       const status = { ready: isStarted && this.isReady };
       if (!this.isFrozen)
-        receive({ type: 'report', isStarted, report: { status, gossipAddress: '127.0.0.1:0', admission } });
+        receive({ type: 'report', isStarted, report: { status, gossipAddress: '127.0.0.1:40000', admission } });
       clock.setTimer(isStarted ? 1000 : recoveryMs, () => report(true));
     };
     clock.setTimer(1, () => {
@@ -33,7 +33,8 @@ class ScriptedWorker {
     });
   }
 
-  send({ type, port }, connection) {
+  send({ type, port, config }, connection) {
+    if (type === 'start') this.config = config;
     if (type !== 'ask-room' && type !== 'connection') return;
     this.clock.setTimer(this.latencyMs, () => {
       if (this.isFrozen || this.isKilled) return;
@@ -79,7 +80,12 @@ export const startVirtualNode = async ({ count = 2, recoveryMs = () => 10, openF
   };
   const record = (_, message) => log.push(message);
   const memory = { usableBytes: 2 ** 36, isLimited: false };
-  const loaded = await loadConfig({ flags: { workers: String(count) }, env: {}, cores: 16, memory });
+  const loaded = await loadConfig({
+    flags: { workers: String(count), 'gossip-addr': '127.0.0.1:0' },
+    env: {},
+    cores: 16,
+    memory,
+  });
   const logger = { info: record, warn: record, error: record };
   const supervisor = new Supervisor({ loaded, dataDir: 'data', stored: [], logger }, host);
   await supervisor.open();

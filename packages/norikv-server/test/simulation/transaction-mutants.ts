@@ -105,6 +105,12 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     patch('core/watch/peer-routes', 'via === undefined ? this.#calls.call(', 'true ? this.#calls.call('),
   ),
   mutant(
+    'ready-without-a-leader',
+    'txnBrokenLink',
+    'A node stays ready without a link to a leader.',
+    patch('core/monitoring/contact-monitor', 'isCutOff ? [...members].sort() : []', '[]'),
+  ),
+  mutant(
     'last-waiter-first',
     'txnLocks',
     'A new waiter joins a lock queue at its head.',

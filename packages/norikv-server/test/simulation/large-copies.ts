@@ -12,14 +12,14 @@ const startMove = async ({ sim, load, slow }, bytesPerSecond) => {
   load.start(bytesPerSecond);
   // The pacing floor must not be a share of that burst.
   await sim.pause(4000);
-  const move = { target: await sim.join(), isDone: false, wasPaced: false };
+  const move = { target: await sim.join(), isDone: false, pacingMax: 0 };
   sim.background(sim.decommission(slow).then(() => (move.isDone = true)));
   return move;
 };
 
 const finishMove = async ({ sim, load }, move) => {
   await sim.eventually(150_000, () => {
-    move.wasPaced ||= pacing(sim).length > 0;
+    move.pacingMax = Math.max(move.pacingMax, pacing(sim).length);
     return move.isDone ? undefined : `The move has not ended after ${move.target.snapshotsInstalled} snapshots`;
   });
   await checkOneSnapshotEach({ sim, load }, move.target);
@@ -41,7 +41,8 @@ export const LARGE_COPY_SCENARIOS = {
   movedOnSmallDisk: async (stage, rng) => {
     const move = await startMove(stage, rng.range(32, 36) * KIB);
     await finishMove(stage, move);
-    if (!move.wasPaced) throw new Error('The scenario is ineffective: no write was paced');
+    const leaders = stage.sim.profile.settings.leaderPlacement === 'spread' ? 3 : 1;
+    if (move.pacingMax < leaders) throw new Error(`Only ${move.pacingMax} nodes have paced their writes`);
   },
 
   /** The same for a voter that returns after the log was cut. */
@@ -54,12 +55,14 @@ export const LARGE_COPY_SCENARIOS = {
     await checkOneSnapshotEach(stage, stage.slow);
   },
 
-  /** One small group is written faster than the link to its learner carries. */
+  /** One group is written faster than the link to its learner carries. */
   slowLearner: async (stage) => {
     const { sim, load, slow } = stage;
-    load.start(24 * KIB, LARGE_KEYS.slice(0, 8));
+    const keys = LARGE_KEYS.slice(0, 70);
+    await load.fill(keys);
+    load.start(24 * KIB, keys);
     for (const { nodeId } of sim.nodes) sim.wires.limit(nodeId, 'n4', 16 * KIB);
-    const move = { target: await sim.join(), isDone: false };
+    const move = { target: await sim.join(), isDone: false, pacingMax: 0 };
     sim.background(sim.decommission(slow).then(() => (move.isDone = true)));
     await finishMove(stage, move);
   },

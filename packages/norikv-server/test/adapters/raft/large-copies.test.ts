@@ -4,7 +4,7 @@ import { CopyPace } from '../../../src/adapters/raft/copy-pace.js';
 import { RaftGroupControl } from '../../../src/adapters/raft/raft-group-control.js';
 import { RateShares } from '../../../src/core/cluster/rate-shares.js';
 
-/** The log after a transfer of 1,000 s, with leaders that would write 100 bytes per second. @param older ignore limits */
+/** The log after a transfer of 1,000 s, with leaders that would write 100 bytes/s. @param older ignore limits */
 const logAfterTransfer = (bytesMax, { overruns = 0, older = [] } = {}) => {
   const pace = new CopyPace(0.25);
   let usedBytes = 0;

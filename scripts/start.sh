@@ -11,6 +11,6 @@ for argument in "$@"; do
 done
 if [ -z "$data_dir_given" ]; then set -- --data-dir ./data "$@"; fi
 
-# Memory settings: see packages/norikv-server/src/cli/memory-options.ts.
+# Memory settings: see packages/norikv-server/src/adapters/process/memory-options.ts.
 export GLIBC_TUNABLES="${GLIBC_TUNABLES-glibc.malloc.hugetlb=1}"
 exec node --min-semi-space-size=8 --max-semi-space-size=32 bin/norikv.js start "$@"

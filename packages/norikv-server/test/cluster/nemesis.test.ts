@@ -65,7 +65,10 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
   const load = new Load(one, rng.fork(), name);
   const before = await one.replicas(1);
   const parts = [load, ...[Transfers, WatchedKeys, FencedLock].map((Kind) => new Kind(one, rng.fork(), name))];
-  const log = (what: string): void => void events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
+  const log = (what: string): void => {
+    events.push(`${Math.round(performance.now() - startMs)} ms: ${what}`);
+    if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${name}, ${events.at(-1)}\n`);
+  };
   const opening = KINDS === undefined ? OPENING : [];
   const isolated = rng.pick(one.numbers);
   const steps = {
@@ -85,8 +88,7 @@ const recordedRound = async (one: ServerCluster, seed: number, name: string): Pr
     await runRound({ cluster: one, parts, steps, phaseMs: PHASE_MS, log });
     await expectEqualReplicas(one);
     const moved = [...(await one.replicas(1))].filter((replica) => !before.has(replica));
-    events.push(`${moved.length} replicas have moved`);
-    if (process.env.NORI_VERBOSE !== undefined) console.log(events.join('\n'));
+    log(`${moved.length} replicas have moved`);
     saveHistory(name, load.history, events.join('\n'));
   } catch (error) {
     const text = `${events.join('\n')}\n${(error as Error).message}`;

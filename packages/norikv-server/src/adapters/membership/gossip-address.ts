@@ -1,6 +1,6 @@
 // Chooses the address that a node advertises in gossip.
 //
-// Without `gossip-advertise` there are two candidates: the *local* address, at which the node listens, and the *outside*
+// Without `gossip-advertise` there are two candidates: the *local* address, where the node listens, and the *outside*
 // address at the host of `peer-advertise`. The settings cannot tell which one works. That host may be a NAT, but also a
 // proxy that forwards only the peer port, or a name that still resolves to the node's previous address. So:
 //

@@ -1,4 +1,4 @@
-// Recognizes a node's own addresses, and those that other machines cannot reach. The default addresses are loopback, and
+// Recognizes a node's addresses, and those that other machines cannot reach. The default addresses are loopback, and
 // so is a machine's own name on Debian (127.0.1.1 in /etc/hosts).
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';

@@ -17,8 +17,9 @@ const startMove = async ({ sim, load, slow }, bytesPerSecond) => {
   return move;
 };
 
-const finishMove = async ({ sim, load }, move) => {
+const finishMove = async ({ sim, load, slow }, move) => {
   await sim.eventually(150_000, () => {
+    move.isSenderLeaving ||= slow.troubledCopies().length > 0;
     move.pacingMax = Math.max(move.pacingMax, pacing(sim).length);
     return move.isDone ? undefined : `The move has not ended after ${move.target.snapshotsInstalled} snapshots`;
   });
@@ -41,7 +42,8 @@ export const LARGE_COPY_SCENARIOS = {
   movedOnSmallDisk: async (stage, rng) => {
     const move = await startMove(stage, rng.range(32, 36) * KIB);
     await finishMove(stage, move);
-    const leaders = stage.sim.profile.settings.leaderPlacement === 'spread' ? 3 : 1;
+    // A sender that is leaving soon has no replica that another node leads.
+    const leaders = stage.sim.profile.settings.leaderPlacement === 'spread' && !move.isSenderLeaving ? 3 : 1;
     if (move.pacingMax < leaders) throw new Error(`Only ${move.pacingMax} nodes have paced their writes`);
   },
 

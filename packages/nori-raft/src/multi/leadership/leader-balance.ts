@@ -46,7 +46,7 @@ export class LeaderBalance {
       // The next leader would have to restart the snapshot transfer.
       if (progress.some(({ state }) => state === 'snapshot')) continue;
       // It may also lack the log that follows a snapshot.
-      if (group.followers.copies.needsLogThrough(group.machine.durableIndex())) continue;
+      if (progress.some(({ id, match }) => match < commit && group.followers.copies.isInProgress(id))) continue;
       if (preferred.state !== 'replicate') group.preferredSinceMs = undefined;
       else group.preferredSinceMs ??= nowMs;
       // A restarted replica cannot be elected before then, and the transfer would block proposals for nothing.

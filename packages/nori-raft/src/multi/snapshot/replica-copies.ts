@@ -97,12 +97,11 @@ export class ReplicaCopies {
     return copy?.needsPacing === true && this.#isAdvancing(copy);
   }
 
-  /** Whether a replica that makes progress needs entries up to `index`. */
-  needsLogThrough(index: number): boolean {
-    for (const copy of this.#copies?.values() ?? []) {
-      if (copy.reservedFrom <= index && this.#isAdvancing(copy)) return true;
-    }
-    return false;
+  /** Whether the replica is being copied, and has made progress within the time that an installation may take. */
+  isInProgress(replicaId: number): boolean {
+    const { clock, options } = this.#host;
+    const copy = this.#copies?.get(replicaId);
+    return copy !== undefined && clock.nowMs() - copy.progressMs < STALL_TIMEOUTS_MIN * options.electionTimeoutMs;
   }
 
   #isAdvancing({ progressMs }: Copy): boolean {

@@ -16,6 +16,8 @@ export class RaftGroupControl implements GroupControl {
   readonly #triedTargets = new Set<number>();
   readonly #isDamaged: () => boolean;
   readonly #clock: Clock;
+  /** By learner: the end of the log when it began to replay. The next leader may lack the entries up to there. */
+  readonly #replayEnds = new Map<number, number>();
   /** The end of the log at a recent time. */
   #round = { lastIndex: 0, startMs: Number.NEGATIVE_INFINITY };
 
@@ -44,8 +46,11 @@ export class RaftGroupControl implements GroupControl {
   isCaughtUp(replicaId: number): boolean {
     const { progress, lastIndex } = this.group.status();
     const replica = progress.find(({ id }) => id === replicaId);
+    if (replica?.state !== 'replicate' || !replica.learner) this.#replayEnds.delete(replicaId);
+    else if (!this.#replayEnds.has(replicaId)) this.#replayEnds.set(replicaId, lastIndex);
     // In any other state the replica may have no data at all, which a short log would make look like a small lag.
     if (replica?.state !== 'replicate' || !replica.recentActive) return false;
+    if (replica.match < (this.#replayEnds.get(replicaId) ?? 0)) return false;
     const nowMs = this.#clock.monotonic();
     if (nowMs - this.#round.startMs > ROUND_MS) this.#round = { lastIndex, startMs: nowMs };
     return replica.match + LAG_MAX >= lastIndex || (replica.learner && replica.match >= this.#round.lastIndex);

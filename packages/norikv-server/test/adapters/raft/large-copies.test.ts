@@ -49,6 +49,15 @@ test.each([
   expect(polls.includes(true)).toBe(expected);
 });
 
+test('a learner has not caught up before it has the few entries that were written during its snapshot', () => {
+  const learner = { id: 2, learner: true, state: 'replicate', recentActive: true, match: 90 };
+  const group = { status: () => ({ lastIndex: 100, progress: [learner] }) };
+  const control = new RaftGroupControl(group, new VirtualClock(), () => false);
+  expect(control.isCaughtUp(2)).toBe(false);
+  learner.match = 100;
+  expect(control.isCaughtUp(2)).toBe(true);
+});
+
 test('only the workers that are sending divide a rate', () => {
   const clock = new VirtualClock();
   let workers = [];

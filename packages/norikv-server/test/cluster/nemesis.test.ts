@@ -1,4 +1,4 @@
-// Real clusters with TLS and workers under injected faults: kills, pauses, partitions, disk faults and clock jumps. They
+// Real clusters with TLS and workers under faults: kills, pauses, partitions, disk faults and clock jumps. They
 // serve plain operations, transfers, a watch and a lock at once. README.md describes the checks, soak runs, how to
 // repeat a failure, and the history files.
 import { Rng, seedFromEnv } from 'nori-testkit';

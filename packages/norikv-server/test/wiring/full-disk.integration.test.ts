@@ -194,6 +194,18 @@ describe('the fence of a recovery', { timeout: 120_000 }, () => {
     await expectReads('n2');
   });
 
+  test('on the home alone keeps a transaction from locking keys elsewhere', async () => {
+    await start(3, { leaderPlacement: 'spread' });
+    const ids = Object.keys(cluster.nodes);
+    const home = ids.find((id) => storeOf(id).leads(GROUPS));
+    await cluster.settle(fence(home, ['n4']));
+    const proposed = () => ids.map((id) => storeOf(id).proposed.writes);
+    const before = proposed();
+    await expect(cluster.settle(write(home, EXPIRING))).rejects.toMatchObject({ code: 'QUORUM_UNAVAILABLE' });
+    await pass(1000);
+    expect(proposed()).toEqual(before);
+  });
+
   test('aborts no attempt of an earlier term, whose decision the recovery may have copied', async () => {
     await start(1);
     await restart('n1');

@@ -202,9 +202,12 @@ type StatusResponse struct {
 	// By ascending number. Empty if the node is a single process.
 	Workers []*WorkerStatus `protobuf:"bytes,18,rep,name=workers,proto3" json:"workers,omitempty"`
 	// For each worker that is running, or for the single process. Empty from older nodes.
-	VotingShards  []*VotingShards `protobuf:"bytes,19,rep,name=voting_shards,json=votingShards,proto3" json:"voting_shards,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	VotingShards []*VotingShards `protobuf:"bytes,19,rep,name=voting_shards,json=votingShards,proto3" json:"voting_shards,omitempty"`
+	// The members to which the node, or one of its ready workers, has no working peer link at this moment. They include
+	// those that are down. Empty from older nodes.
+	UnlinkedMembers []string `protobuf:"bytes,20,rep,name=unlinked_members,json=unlinkedMembers,proto3" json:"unlinked_members,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -366,6 +369,13 @@ func (x *StatusResponse) GetWorkers() []*WorkerStatus {
 func (x *StatusResponse) GetVotingShards() []*VotingShards {
 	if x != nil {
 		return x.VotingShards
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetUnlinkedMembers() []string {
+	if x != nil {
+		return x.UnlinkedMembers
 	}
 	return nil
 }
@@ -1487,7 +1497,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xf6\x05\n" +
+	"\rStatusRequest\"\xa1\x06\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1511,7 +1521,8 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\rfeature_level\x18\x10 \x01(\v2\x1d.norikv.v1.FeatureLevelStatusR\ffeatureLevel\x12\x1b\n" +
 	"\x06worker\x18\x11 \x01(\rH\x01R\x06worker\x88\x01\x01\x121\n" +
 	"\aworkers\x18\x12 \x03(\v2\x17.norikv.v1.WorkerStatusR\aworkers\x12<\n" +
-	"\rvoting_shards\x18\x13 \x03(\v2\x17.norikv.v1.VotingShardsR\fvotingShardsB\x11\n" +
+	"\rvoting_shards\x18\x13 \x03(\v2\x17.norikv.v1.VotingShardsR\fvotingShards\x12)\n" +
+	"\x10unlinked_members\x18\x14 \x03(\tR\x0funlinkedMembersB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
 	"\a_worker\">\n" +
 	"\fVotingShards\x12\x16\n" +

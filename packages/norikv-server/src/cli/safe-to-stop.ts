@@ -31,11 +31,11 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
       const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
       // Another process may have taken over a member's address.
       if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
-      const { nodeId: host, workers, problems } = status;
+      const { nodeId: host, workers, problems, unlinkedMembers } = status;
       found.responding.push(endpoint);
       for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
         const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
-        found.statuses.set(memberIdOf(host, number), { ready, problems, votingShards });
+        found.statuses.set(memberIdOf(host, number), { ready, problems, votingShards, unlinkedMembers });
       }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;

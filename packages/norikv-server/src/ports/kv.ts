@@ -101,6 +101,8 @@ export interface NodeStatus {
   readonly problems: readonly Problem[];
   /** See `NodeReport.votingShards`. */
   readonly votingShards?: readonly number[] | undefined;
+  /** See `NodeReport.unlinkedMembers`. */
+  readonly unlinkedMembers?: readonly string[] | undefined;
   readonly clusterId: Uint8Array;
   readonly shardCount: number;
   /** Shards in the groups that `activeGroups` counts. A counted shard may itself hold no key. */

@@ -128,6 +128,8 @@ export interface NodeReport {
    * last. Older nodes do not send it.
    */
   readonly votingShards?: readonly number[] | undefined;
+  /** The members to which this one has no working link at this moment. Older nodes do not send it. */
+  readonly unlinkedMembers?: readonly string[] | undefined;
   /** The gossip state of each other member, by node ID. */
   readonly sees: Readonly<Record<string, string>>;
   /** The most written shards. */

@@ -15,7 +15,10 @@ export interface WorkerAdmission {
 
 /** The part of a `NodeStatus` that differs between workers. */
 export interface WorkerStatus
-  extends Pick<NodeReport, 'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards'> {
+  extends Pick<
+    NodeReport,
+    'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards' | 'unlinkedMembers'
+  > {
   readonly activeShards: number;
   readonly activeGroups: number;
   readonly lastBackupMs?: number | undefined;

@@ -190,6 +190,7 @@ export class NodeHealth {
     return {
       ...report,
       votingShards: status.votingShards,
+      unlinkedMembers: status.unlinkedMembers,
       ...readiness(),
       ...(parts.security === undefined ? {} : { security: parts.security.modes }),
       ...(parts.integrity === undefined ? {} : { integrity: parts.integrity.status() }),
@@ -235,6 +236,7 @@ export class NodeHealth {
       reasons: reason === undefined ? [] : [reason],
       problems: this.join.problem === undefined ? monitor.problems : [this.join.problem],
       votingShards: opened && cluster && shardBounds(cluster.groupOfShard, (group) => opened.log.votesIn(group)),
+      unlinkedMembers: cluster?.contact?.unlinked,
       clusterId: hexToBytes(cluster?.clusterId ?? ''),
       featureLevel: cluster?.featureLevel,
       shardCount: SHARD_COUNT,

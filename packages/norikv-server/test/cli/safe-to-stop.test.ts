@@ -23,6 +23,12 @@ test('any node of a healthy cluster is safe to stop', () => {
   expect(safeNodes({})).toEqual(IDS);
 });
 
+test('a missing link between two ready nodes leaves only those two safe to stop', () => {
+  const n1 = { ...READY, unlinkedMembers: ['n2'] };
+  expect(safeNodes({ n1 })).toEqual(['n1', 'n2']);
+  expect(safeNodes({ n1, n2: undefined })).toEqual(['n2', 'n4', 'n5']);
+});
+
 test('an overdue backup blocks no node', () => {
   expect(safeNodes({ n1: { ready: true, problems: [{ code: 'BACKUP_OVERDUE', message: 'Old.' }] } })).toEqual(IDS);
 });

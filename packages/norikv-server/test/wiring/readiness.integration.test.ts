@@ -1,5 +1,6 @@
 // Readiness and health problems under network and disk faults, on real nodes in virtual time.
 import { afterEach, describe, expect, test } from 'vitest';
+import { stopObstacles } from '../../src/core/monitoring/stop-safety.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
@@ -123,6 +124,20 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
     expect(ids().map((id) => gauge(id, 'cluster_groups_unavailable'))).toEqual([0, 0, 0]);
     cluster.net.unblock();
     await cluster.until(() => ready().length === 3 && gauge(third, 'cluster_groups_under_replicated') === 0);
+  });
+
+  test('the third node is at no moment safe to stop after a node restarts without a link to the second', async () => {
+    const [third, other, restarted] = await start(3, placement);
+    const nodes = ids().map((nodeId) => ({ nodeId, metaVoter: true }));
+    const view = { nodes, groups: [{ shards: 1, firstShard: 0, replicas: ids() }] };
+    const isSafe = () => stopObstacles(view, new Map(ready().map((id) => [id, status(id)])), third).length === 0;
+    expect(isSafe()).toBe(true);
+    drop((from, to) => from === other && to === restarted);
+    restart(restarted);
+    await throughout(20_000, () => expect(isSafe()).toBe(false));
+    expect(ready()).toHaveLength(3);
+    cluster.net.unblock();
+    await cluster.until(isSafe);
   });
 
   test('a worker that restarts behind closed ports is never ready, and the next stop is an outage', async () => {

@@ -8,7 +8,7 @@ import {
   GroupVerdict,
   ReplicaVerdict,
 } from 'norikv-protocol';
-import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
+import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -54,6 +54,7 @@ export const adminService = (
       ready: readiness.nodeVerdict().ready,
       ...(status.worker !== undefined && { worker: status.worker, workers: workerSummaries(status) }),
       votingShards: votingShardsOf(status),
+      unlinkedMembers: unlinkedMembersOf(status),
       clusterId: status.clusterId,
       shardCount: status.shardCount,
       activeShards: status.activeShards,
@@ -132,6 +133,11 @@ const checkResponseOf = (event: CheckEvent): MessageInitShape<typeof CheckRespon
   }));
   const value = { group, verdict: GROUP_VERDICTS[event.verdict], index: BigInt(event.index), replicas };
   return { event: { case: 'result', value } };
+};
+
+const unlinkedMembersOf = (own: Pick<NodeStatus, 'workers' | 'unlinkedMembers'>): string[] => {
+  const ofWorkers = own.workers?.filter(isWorkerReady).flatMap(({ report }) => report?.status.unlinkedMembers ?? []);
+  return [...new Set(ofWorkers ?? own.unlinkedMembers)];
 };
 
 const votingShardsOf = (own: Pick<NodeStatus, 'workers' | 'votingShards'>): { worker: number; bounds: number[] }[] =>

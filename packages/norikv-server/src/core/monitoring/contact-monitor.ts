@@ -96,6 +96,12 @@ export class ContactMonitor extends PeriodicTask {
     return this.#cutOffFrom;
   }
 
+  /** The members to which this node has no working link at this moment, including those that are down. */
+  get unlinked(): string[] {
+    const silent = this.#deps.silent();
+    return this.#others().filter((id) => !this.#deps.isConnected(id) || silent.includes(id));
+  }
+
   /** Whether the node has just started, and may still lack a link to a leader. */
   get isConnecting(): boolean {
     // Not waiting for the next round keeps an ordinary start fast.

@@ -17,7 +17,7 @@ interface Placement {
   }[];
 }
 
-export interface MemberStatus extends Pick<NodeReport, 'votingShards'> {
+export interface MemberStatus extends Pick<NodeReport, 'votingShards' | 'unlinkedMembers'> {
   readonly ready: boolean;
   readonly problems: readonly Pick<Problem, 'code' | 'message'>[];
 }
@@ -79,7 +79,16 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
   }
   obstacles.push(...[...reports].slice(0, REPORTS_MAX));
   if (reports.size > REPORTS_MAX) obstacles.push(`norikv status lists ${reports.size - REPORTS_MAX} more.`);
-  return obstacles;
+  return obstacles.length > 0 ? obstacles : linkObstacles(statuses, (id) => !stops(id) && isReady(id));
+};
+
+/** Both ends of a missing link are ready while a third node leads, and report the link only after some seconds. */
+const linkObstacles = (statuses: MemberStatuses, remains: (id: string) => boolean): string[] => {
+  for (const [id, status] of statuses) {
+    const peer = remains(id) ? status?.unlinkedMembers?.find(remains) : undefined;
+    if (peer !== undefined) return [`Node ${hostOf(id)} has no working peer link with node ${peer}.`];
+  }
+  return [];
 };
 
 const metaObstacles = ({ nodes }: Placement, nodeId: string, isReady: (id: string) => boolean): string[] => {

@@ -26,7 +26,16 @@ test('an applicant may only fetch the meta state and propose to the meta group',
 
 test('proposals, forwarded writes and unknown methods are not reads', () => {
   const reads = ROWS.filter(([, { method }]) => isReadCall(method, forwarded(1))).map(([name]) => name);
-  expect(reads).toEqual(['fetchMeta', 'scanPart', 'report', 'readIndexes', 'backupRelay', 'readChanges', 'relay']);
+  expect(reads).toEqual([
+    'fetchMeta',
+    'scanPart',
+    'report',
+    'readIndexes',
+    'backupRelay',
+    'readChanges',
+    'relay',
+    'contact',
+  ]);
   expect(isReadCall(PEER_CALLS.forward.method, forwarded(0))).toBe(true);
   expect(isReadCall(1000, forwarded(0))).toBe(false);
 });

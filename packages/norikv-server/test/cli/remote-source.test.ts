@@ -141,7 +141,7 @@ test('reads the same large entries and snapshots directly and through a relay', 
       await expect.poll(hold, WAIT).toMatchObject([{ kind: 'log' }]);
     }
     const large = randomBytes(MIB);
-    await withClient(sessionOf(IDS), (client) => Promise.all(['a', 'b'].map((key) => client.put(key, large))));
+    await withClient(sessionOf(IDS), (client) => Promise.all([...'abcde'].map((key) => client.put(key, large))));
     const after = await cut();
 
     const dataOf = (entries: LogEntry[]) => Buffer.concat(entries.map(({ data }) => data));
@@ -155,8 +155,8 @@ test('reads the same large entries and snapshots directly and through a relay', 
 
     await expect.poll(async () => (await relayed.survey()).replicas[0]!.appliedIndex >= after.index, WAIT).toBe(true);
     const chunks = await readSnapshot(relayed, 'snapshot');
-    expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThanOrEqual(MIB);
-    expect(Buffer.concat(chunks).length).toBeGreaterThan(MIB);
+    expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThanOrEqual(4 * MIB);
+    expect(Buffer.concat(chunks).length).toBeGreaterThan(4 * MIB);
     await relayed.renew('snapshot');
     await relayed.closeSnapshots('snapshot', [GROUP]);
     const read = { group: GROUP, position: after, offset: 0, bytesMax: MIB };

@@ -1,7 +1,7 @@
 // Decides how fast this node's log may grow while it sends snapshots.
 //
 // The log after a snapshot must fit on the disk until the transfer ends. It is shared, so it grows with the writes of
-// every group that has a replica here, whoever leads it. This node does not know each leader's part. It gives all of
+// every group that has a replica here, under any leader. This node does not know each leader's part. It gives all of
 // them the same limit, and adjusts that until the log grows at the target rate. Rates are bytes per second.
 import type { ReplicaCopy } from 'nori-raft';
 

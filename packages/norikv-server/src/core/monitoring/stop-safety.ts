@@ -64,7 +64,7 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
     }
     for (const { replicas, firstShard } of atRisk) {
       const learners = replicas.filter((id) => !stops(id) && isReady(id) && isLearner(statuses.get(id), firstShard));
-      for (const id of learners) obstacles.push(`Node ${hostOf(id)} is not yet a voter in all its Raft groups.`);
+      for (const id of learners.sort()) obstacles.push(`Node ${hostOf(id)} is not yet a voter in all its Raft groups.`);
     }
     return [...new Set(obstacles)];
   }

@@ -272,19 +272,23 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'resolve-not-deferred',
     oneStore('unlocked after 5 ms'),
     'A resolve never waits to share an entry.',
-    patch('core/store/key-waits', 'queues !== undefined && (queues.ranges.size > 0', 'true || (queues.ranges.size > 0'),
+    patch(
+      'core/contention/locked-key-queue',
+      'queues !== undefined && (queues.ranges.size > 0',
+      'true || (queues.ranges.size > 0',
+    ),
   ),
   directed(
     'prepare-overtakes-a-waiter',
     oneStore('other keys of a waiting request'),
     'A prepare overtakes a request that waits for one of its keys.',
-    patch('core/store/key-waits', '? first !== waiter :', '? this.#places.get(first).isRunning :'),
+    patch('core/contention/locked-key-queue', '? first !== waiter :', '? this.#places.get(first).isRunning :'),
   ),
   directed(
     'prepare-overtakes-a-page',
     oneStore('serves its waiters in order'),
     'A prepare overtakes a waiting page of one hash tag.',
-    patch('core/store/key-waits', '!this.#followsRange(queues, waiter.keys, number)', 'true'),
+    patch('core/contention/locked-key-queue', '!this.#followsRange(queues, waiter.keys, number)', 'true'),
   ),
   directed(
     'bounded-get-ignores-locks',

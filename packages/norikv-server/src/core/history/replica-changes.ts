@@ -10,10 +10,10 @@ import type { EffectStorage } from '../../ports/effect-storage.js';
 import type { LogHistory, LogPin } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
+import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
 import { type DecodedEntry, decodeEntry } from '../store/decoded-entry.js';
 import type { EffectSink, GroupStateMachine } from '../store/group-state-machine.js';
-import type { KeyWaits } from '../store/key-waits.js';
 
 /** Entries per read. It bounds the memory and the decoding time of entries that have few bytes or none. */
 const READ_ENTRIES_MAX = 1024;
@@ -27,7 +27,7 @@ export interface RecordedGroups {
   settledMachine(group: GroupId): GroupStateMachine | undefined;
   commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: (error: NodeError | undefined) => void): void;
   readonly reads: { barrier(group: GroupId): Promise<void> };
-  readonly waits: Pick<KeyWaits, 'untilResolved'>;
+  readonly waits: Pick<LockedKeyQueue, 'untilResolved'>;
 }
 
 export interface ReplicaChangesDependencies {

@@ -7,8 +7,8 @@ import type { ReadConsistency, ResultSink } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { GroupClocks } from './group-clocks.js';
-import type { KeyWaits } from './key-waits.js';
 import type { ProposalQueue } from './proposal-queue.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { TxnReadPath } from './txn-read-path.js';
@@ -25,7 +25,7 @@ export interface ReadPathDependencies {
   /** Commits the time entries that make an expiry final. */
   readonly writes: ProposalQueue;
   readonly damage: ReplicaDamage;
-  readonly waits: KeyWaits;
+  readonly waits: LockedKeyQueue;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
 
@@ -39,7 +39,7 @@ export interface ReadPathDependencies {
  * A value may have expired by the clock but not by its group's applied time. Except for `stale_ok`, the read then
  * commits a time entry first, so that the value cannot reappear under another leader (docs/rules.md, 8).
  *
- * Except for `stale_ok`, a read of a locked key waits in {@link KeyWaits}, and looks the key up when it is unlocked. It
+ * Except for `stale_ok`, a read of a locked key waits in {@link LockedKeyQueue} and looks it up once unlocked. It
  * needs no second lease check or barrier, because the applied state is then a newer committed one (docs/rules.md, 18).
  *
  * A cache miss on a slow disk waits in {@link WaitingGets}. The wait needs no second lease check or barrier:
@@ -57,7 +57,7 @@ export class ReadPath {
   readonly #writes: ProposalQueue;
   readonly #damage: ReplicaDamage;
   readonly #waiting: WaitingGets;
-  readonly #waits: KeyWaits;
+  readonly #waits: LockedKeyQueue;
   readonly #tableOf: ReadPathDependencies['tableOf'];
 
   constructor(deps: ReadPathDependencies) {

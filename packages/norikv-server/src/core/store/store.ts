@@ -27,6 +27,7 @@ import type {
   StoreStateMachine,
 } from '../../ports/replicated-log.js';
 import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
+import { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import { Expiries } from '../expiry/expiries.js';
 import { GroupTimelines } from '../history/group-timelines.js';
 import { HistoryRetention } from '../history/history-retention.js';
@@ -40,7 +41,6 @@ import { ExpiryReclaimer } from './expiry-reclaimer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupClocks } from './group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
-import { KeyWaits } from './key-waits.js';
 import { OvertakenWrites } from './overtaken-writes.js';
 import { ProposalQueue } from './proposal-queue.js';
 import { ReadPath } from './read-path.js';
@@ -114,7 +114,7 @@ export interface StoreDependencies {
  *
  * {@link ReadPath} serves reads. {@link ReplicaDamage} sends the requests for a damaged replica to other nodes.
  * {@link Expiries} proposes the keys that expire, so that watches learn of them. A read or write of a key that a
- * transaction over several groups has locked waits in {@link KeyWaits}.
+ * transaction over several groups has locked waits in {@link LockedKeyQueue}.
  *
  * Invariants:
  *
@@ -127,7 +127,7 @@ export interface StoreDependencies {
 export class Store implements StoreStateMachine {
   readonly damage: ReplicaDamage;
   readonly timelines: GroupTimelines;
-  readonly waits: KeyWaits;
+  readonly waits: LockedKeyQueue;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #meter: Meter;
@@ -168,7 +168,7 @@ export class Store implements StoreStateMachine {
   private constructor(deps: StoreDependencies) {
     this.damage = new ReplicaDamage(deps.log, deps.clock);
     this.timelines = new GroupTimelines({ ...deps, groups: this });
-    this.waits = new KeyWaits({ ...deps, tableOf: this.tableOf });
+    this.waits = new LockedKeyQueue({ ...deps, tableOf: this.tableOf });
     this.#log = deps.log;
     this.#clock = deps.clock;
     this.#meter = deps.meter;

@@ -6,8 +6,8 @@ import { NodeError } from '../../domain/node-error.js';
 import type { TxnTable } from '../../domain/txn/txn-table.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
+import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { GroupClocks } from './group-clocks.js';
-import type { KeyWaits } from './key-waits.js';
 import type { ReplicaDamage } from './replica-damage.js';
 import { evaluateTxn, live } from './txn-evaluation.js';
 import { resultOfVerdict } from './txn-write.js';
@@ -51,7 +51,7 @@ interface TxnReadPathDependencies {
   readonly clock: Clock;
   readonly clocks: GroupClocks;
   readonly damage: ReplicaDamage;
-  readonly waits: KeyWaits;
+  readonly waits: LockedKeyQueue;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
 }
 

@@ -9,7 +9,7 @@ import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
-import { leaderChanged } from '../store/key-waits.js';
+import { leaderChanged } from '../contention/locked-key-queue.js';
 import { tooManyPrepared } from '../store/respond.js';
 import type { Store } from '../store/store.js';
 import { resultOfOutcome, resultOfVerdict, StepRequest } from '../store/txn-write.js';

@@ -3,9 +3,9 @@ import { asNodeError } from '../../domain/node-error.js';
 import type { Vote } from '../../domain/txn/step.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { Decisions, Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import { leaderChanged } from '../contention/locked-key-queue.js';
 import type { FailoverWatch } from '../forwarding/failover-watch.js';
 import { firstKeyOf } from '../forwarding/forwarded-txn.js';
-import { leaderChanged } from '../store/key-waits.js';
 
 /** Stale hints can form a cycle. */
 const REDIRECTS_MAX = 2;

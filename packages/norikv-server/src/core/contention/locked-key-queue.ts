@@ -30,7 +30,7 @@ export interface KeyWaiter {
   /** After this long, it fails with a retryable error. Default: 20 s. */
   readonly waitMsMax?: number;
   isCancelled?(): boolean;
-  /** Must not throw. A prepare keeps its place, until {@link KeyWaits.leave} or {@link KeyWaits.requeue}. */
+  /** Must not throw. A prepare keeps its place until {@link LockedKeyQueue.leave}. */
   run(): void;
   fail(error: NodeError): void;
 }
@@ -55,7 +55,7 @@ interface GroupQueues {
   isWaking: boolean;
 }
 
-export interface KeyWaitsDependencies {
+export interface LockedKeyQueueDependencies {
   readonly clock: Clock;
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
@@ -85,8 +85,8 @@ export const leaderChanged = (group: GroupId): NodeError =>
  *  - No prepare overtakes a waiter, so none starves. The order of arrival is total, so the queues have no cycle.
  *  - The queues only decide when a request is proposed. The state machine refuses one that meets a lock.
  */
-export class KeyWaits {
-  readonly #deps: KeyWaitsDependencies;
+export class LockedKeyQueue {
+  readonly #deps: LockedKeyQueueDependencies;
   readonly #places = new Map<KeyWaiter, Place>();
   readonly #groups = new Map<GroupId, GroupQueues>();
   /** The parts whose resolve is on its way to the log. */
@@ -99,7 +99,7 @@ export class KeyWaits {
   #timer: TimerHandle | undefined;
   #closed: NodeError | undefined;
 
-  constructor(deps: KeyWaitsDependencies) {
+  constructor(deps: LockedKeyQueueDependencies) {
     this.#deps = deps;
   }
 

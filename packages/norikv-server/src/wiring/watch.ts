@@ -3,7 +3,7 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { relayCaller, relayHandler } from '../adapters/peer/watch-relay.js';
-import type { Router } from '../core/service/router.js';
+import type { Router } from '../core/requests/router.js';
 import { ChangeServer } from '../core/watch/change-server.js';
 import { PeerRoutes } from '../core/watch/peer-routes.js';
 import { RelayedMeta } from '../core/watch/relayed-meta.js';

@@ -11,7 +11,7 @@ import { ClientPort } from '../../src/adapters/rpc/client-port.js';
 import { RequestMetrics } from '../../src/adapters/telemetry/request-metrics.js';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
-import type { Router } from '../../src/core/service/router.js';
+import type { Router } from '../../src/core/requests/router.js';
 import { AUTOMATIC_LEVEL_MAX, FEATURE_LEVEL } from '../../src/domain/cluster/features.js';
 import type { NodeError } from '../../src/domain/node-error.js';
 import { type InspectingHost, type RunningNode, startNodeOn } from '../../src/node.js';

@@ -2,7 +2,7 @@
 // whole run.
 import { checkLinearizability, Rng, registerMap, VirtualClock } from 'nori-testkit';
 import type { KeyHasher } from 'norikv-protocol';
-import { Router } from '../../src/core/service/router.js';
+import { Router } from '../../src/core/requests/router.js';
 import { evenRanges, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
 import type { Logger } from '../../src/ports/logger.js';
 import { recordAppliesIn } from './applied-log.js';

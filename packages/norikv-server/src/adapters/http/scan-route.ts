@@ -8,8 +8,8 @@
 // characters and invalid UTF-8.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
+import { keyProblem } from '../../core/requests/validation.js';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
-import { keyProblem } from '../../core/service/validation.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import type { SingleOperations } from '../requests/single-operation.js';

@@ -1,6 +1,6 @@
 // `POST /txn`, and the transactions with a single write: `POST /increment/{key}` and `POST /touch/{key}`.
 import type { ServerResponse } from 'node:http';
-import { keyProblem } from '../../core/service/validation.js';
+import { keyProblem } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { Txn, TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';

@@ -1,7 +1,7 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND } from 'norikv-protocol';
-import { operationProblem } from '../../core/service/validation.js';
+import { operationProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';

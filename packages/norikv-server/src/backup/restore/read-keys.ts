@@ -1,6 +1,6 @@
 import { loadKeyHasher } from 'norikv-protocol';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
-import { Router } from '../../core/service/router.js';
+import { Router } from '../../core/requests/router.js';
 import type { KeyRow } from '../key-row.js';
 import type { BackupReader } from '../repository/backup.js';
 import { allGroups, checkFeatureLevel, inBatches } from './archived-groups.js';

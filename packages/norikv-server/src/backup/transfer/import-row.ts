@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { LIMITS } from 'norikv-protocol';
 import { shown } from '../../config/text.js';
-import { TTL_MS_MAX } from '../../core/service/validation.js';
+import { TTL_MS_MAX } from '../../core/requests/validation.js';
 import { InputError, type TextPosition } from './input-error.js';
 import type { JsonObject, JsonValue } from './json-reader.js';
 

@@ -3,8 +3,8 @@ import { asGroupId, type GroupId, groupIdAt, groupIndexOf, SHARD_COUNT } from '.
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
-import type { MetaPlacement } from '../placement/meta-placement.js';
 import type { ClusterDirectory } from './cluster-directory.js';
+import type { MetaPlacement } from './meta-placement.js';
 
 /** Changes within this time produce one new revision. */
 const DEBOUNCE_MS = 50;

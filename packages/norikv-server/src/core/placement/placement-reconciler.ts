@@ -13,14 +13,14 @@ import {
 import { asNodeError } from '../../domain/node-error.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
+import { type DowntimeDependencies, DowntimeTracker } from '../cluster/downtime-tracker.js';
+import type { MetaPlacement } from '../cluster/meta-placement.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import { sleepUnref } from '../time/waiting.js';
-import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
 import type { LeaderFitness } from './leader-fitness.js';
 import type { LeaderPolicy } from './leader-policy.js';
 import type { LoadReporter } from './load-reporter.js';
-import type { MetaPlacement } from './meta-placement.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;

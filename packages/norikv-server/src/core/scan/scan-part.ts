@@ -12,7 +12,7 @@ import {
 } from '../../domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
-import type { Router } from '../service/router.js';
+import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';

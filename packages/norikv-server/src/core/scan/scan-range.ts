@@ -4,7 +4,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import { keyProblem } from '../service/validation.js';
+import { keyProblem } from '../requests/validation.js';
 
 /** Not `Buffer.compare`, which moves a short key out of V8's heap and costs more than this loop. */
 export const compareKeys = (a: Uint8Array, b: Uint8Array): number => {

@@ -3,7 +3,7 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
-import { freshnessProblem } from '../service/validation.js';
+import { freshnessProblem } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
 import { FollowerReads, hasApplied } from './follower-reads.js';
 import type { PageShape } from './page-builder.js';

@@ -21,6 +21,9 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { LockService } from '../locks/lock-service.js';
+import type { Router } from '../requests/router.js';
+import { shardOfTxn, txnProblem } from '../requests/txn-validation.js';
+import { crossShard, freshnessProblem, identityProblem, keyProblem, operationProblem } from '../requests/validation.js';
 import type { ScanContext } from '../scan/scan.js';
 import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
@@ -29,9 +32,6 @@ import type { Store } from '../store/store.js';
 import { TxnWriteRequest } from '../store/txn-write.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { failedFeed } from '../watch/watch-service.js';
-import type { Router } from './router.js';
-import { shardOfTxn, txnProblem } from './txn-validation.js';
-import { crossShard, freshnessProblem, identityProblem, keyProblem, operationProblem } from './validation.js';
 
 const STARTING_RETRY_AFTER_MS = 500;
 

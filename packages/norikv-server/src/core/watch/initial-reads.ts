@@ -13,7 +13,7 @@ import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvOperations, ScanPage, ScanQuery } from '../../ports/kv.js';
 import { PEER_METHOD } from '../../ports/peer-calls.js';
 import { missingResult } from '../forwarding/forwarding-loop.js';
-import type { Router } from '../service/router.js';
+import type { Router } from '../requests/router.js';
 import type { LeaderTracker } from './leader-tracker.js';
 import type { PeerRoutes } from './peer-routes.js';
 

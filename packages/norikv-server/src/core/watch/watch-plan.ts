@@ -6,8 +6,8 @@ import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import { KeyRanges, keyBytes } from '../../domain/watch/key-ranges.js';
 import type { WatchQuery } from '../../ports/change-feed.js';
-import type { Router } from '../service/router.js';
-import { keyProblem } from '../service/validation.js';
+import type { Router } from '../requests/router.js';
+import { keyProblem } from '../requests/validation.js';
 import { compacted } from './change-stream.js';
 import { type Cursor, damagedCursor, decodeCursor, hashOfRanges } from './cursor.js';
 

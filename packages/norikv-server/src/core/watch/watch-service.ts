@@ -5,7 +5,7 @@ import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
-import type { Router } from '../service/router.js';
+import type { Router } from '../requests/router.js';
 import { InitialReads } from './initial-reads.js';
 import { LiveTail } from './live-tail.js';
 import type { PeerRoutes } from './peer-routes.js';

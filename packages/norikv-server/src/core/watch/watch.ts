@@ -5,7 +5,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
 import type { Change } from '../../domain/watch/change.js';
 import type { ChangeBatch, ChangeFeed } from '../../ports/change-feed.js';
-import type { Router } from '../service/router.js';
+import type { Router } from '../requests/router.js';
 import { ChangeStream, type StreamContext } from './change-stream.js';
 import { encodeCursor } from './cursor.js';
 import { InitialState, type InitialStateContext } from './initial-state.js';

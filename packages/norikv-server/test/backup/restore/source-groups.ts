@@ -7,7 +7,7 @@ import type { KeyRow } from '../../../src/backup/key-row.js';
 import type { ArchivedGroup, Backup, BackupReader } from '../../../src/backup/repository/backup.js';
 import { type RestoreOptions, type RestoreReport, restoreBackup } from '../../../src/backup/restore/restore.js';
 import { openScratchStorage } from '../../../src/backup/restore/scratch-storage.js';
-import { Router } from '../../../src/core/service/router.js';
+import { Router } from '../../../src/core/requests/router.js';
 import { type ApplyResult, GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { takeSnapshot } from '../../../src/core/store/snapshot-format.js';
 import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';

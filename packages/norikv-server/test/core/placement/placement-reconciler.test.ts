@@ -2,8 +2,8 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
-import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
 import { type ControllableLog, PlacementReconciler } from '../../../src/core/placement/placement-reconciler.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId, type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';

@@ -1,10 +1,10 @@
 // Scans over real stores in virtual time: from local replicas after read indexes, and from other nodes' parts.
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { Router } from '../../../src/core/requests/router.js';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
 import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
-import { Router } from '../../../src/core/service/router.js';
 import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';

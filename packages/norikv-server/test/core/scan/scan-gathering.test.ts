@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import { systemClock } from 'nori-io';
 import { loadKeyHasher } from 'norikv-protocol';
 import { beforeAll, expect, test } from 'vitest';
+import { Router } from '../../../src/core/requests/router.js';
 import { ScanCoverage } from '../../../src/core/scan/scan-coverage.js';
 import { ScanGathering } from '../../../src/core/scan/scan-gathering.js';
 import type { PartContext } from '../../../src/core/scan/scan-part.js';
-import { Router } from '../../../src/core/service/router.js';
 import type { Store } from '../../../src/core/store/store.js';
 import { asGroupId, evenRanges, type GroupId, groupIdAt } from '../../../src/domain/cluster/groups.js';
 import {

@@ -2,8 +2,8 @@
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, expect, test } from 'vitest';
+import { Router } from '../../../src/core/requests/router.js';
 import { readPart } from '../../../src/core/scan/scan-part.js';
-import { Router } from '../../../src/core/service/router.js';
 import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { GroupSet } from '../../../src/domain/peer-calls/scan-part.js';
 import type { ReadConsistency } from '../../../src/ports/kv.js';

@@ -2,7 +2,7 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { LIMITS } from 'norikv-protocol';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { TTL_MS_MAX } from '../../../src/core/service/validation.js';
+import { TTL_MS_MAX } from '../../../src/core/requests/validation.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { WriteIdentity } from '../../../src/ports/kv.js';
 import { ALL_FEATURES, type Fixture, type FixtureOptions, get, HeldClock, openFixture, put } from '../fixture.js';

@@ -4,7 +4,7 @@ import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { LIMITS, loadKeyHasher } from 'norikv-protocol';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KEY_WAITERS_MAX } from '../../../src/core/contention/locked-key-queue.js';
-import { Router } from '../../../src/core/service/router.js';
+import { Router } from '../../../src/core/requests/router.js';
 import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { TxnResult, TxnWrite } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';

@@ -2,7 +2,7 @@ import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
-import { Router } from '../../../src/core/service/router.js';
+import { Router } from '../../../src/core/requests/router.js';
 import { ReplicaClient } from '../../../src/core/watch/replica-client.js';
 import { WatchService } from '../../../src/core/watch/watch-service.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';

@@ -7,9 +7,9 @@ import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { nextVoterChange } from '../../domain/cluster/meta-voters.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import type { GroupControl } from '../../ports/group-control.js';
-import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
-import { type DowntimeDependencies, DowntimeTracker } from '../placement/downtime-tracker.js';
-import type { MetaClient } from './meta-client.js';
+import type { MetaClient } from '../meta/meta-client.js';
+import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
+import { PeriodicTask, type PeriodicTaskDependencies } from './periodic-task.js';
 
 const INTERVAL_MS = 500;
 const PROPOSE_TIMEOUT_MS = 5_000;

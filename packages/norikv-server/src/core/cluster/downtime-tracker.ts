@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import type { ClusterDirectory } from '../cluster/cluster-directory.js';
+import type { ClusterDirectory } from './cluster-directory.js';
 
 export interface DowntimeDependencies {
   readonly clock: Clock;

@@ -5,7 +5,7 @@ import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
-import type { ClusterDirectory } from '../cluster/cluster-directory.js';
+import type { ClusterDirectory } from './cluster-directory.js';
 
 export class MetaPlacement implements Placement {
   readonly #nodeId: string;

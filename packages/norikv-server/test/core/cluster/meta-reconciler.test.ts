@@ -2,8 +2,8 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
+import { MetaReconciler } from '../../../src/core/cluster/meta-reconciler.js';
 import type { MetaClient } from '../../../src/core/meta/meta-client.js';
-import { MetaReconciler } from '../../../src/core/meta/meta-reconciler.js';
 import { registeredVersion } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';

@@ -1,7 +1,7 @@
 // The expected leader of a group whose leader is unknown.
 import { expect, test } from 'vitest';
 import { ClusterDirectory } from '../../../src/core/cluster/cluster-directory.js';
-import { MetaPlacement } from '../../../src/core/placement/meta-placement.js';
+import { MetaPlacement } from '../../../src/core/cluster/meta-placement.js';
 import { groupIdAt } from '../../../src/domain/cluster/groups.js';
 import type { MetaCommand, NodeDescription } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';

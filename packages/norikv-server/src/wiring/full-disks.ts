@@ -1,7 +1,7 @@
 // Connects the reports of full disks to a node's store and its peers.
 import type { Clock } from 'nori-io';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
-import { FullDisks, REPORT_INTERVAL_MS } from '../core/store/full-disks.js';
+import { FullDisks, REPORT_INTERVAL_MS } from '../core/proposals/full-disks.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import type { ClusterRuntime } from './cluster.js';

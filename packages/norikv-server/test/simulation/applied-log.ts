@@ -2,7 +2,11 @@
 // neither on the effect records nor on the code that derives changes from them.
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from 'nori-io';
-import { type ApplyResult, type EffectSink, GroupStateMachine } from '../../src/core/store/group-state-machine.js';
+import {
+  type ApplyResult,
+  type EffectSink,
+  GroupStateMachine,
+} from '../../src/core/state-machine/group-state-machine.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import type { Command } from '../../src/domain/kv/command.js';
 import { nameOf, type TxnStep } from '../../src/domain/txn/step.js';

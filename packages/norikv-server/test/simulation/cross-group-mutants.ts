@@ -8,7 +8,7 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     'decided-in-any-term',
     'crossSteps',
     'A decision counts in a later term, in which its participants have already been told to abort.',
-    patch('core/store/group-state-machine', 'step.attempt.term !== entry.term', 'false'),
+    patch('core/state-machine/group-state-machine', 'step.attempt.term !== entry.term', 'false'),
   ),
   mutant(
     'aborted-after-proposing',
@@ -27,7 +27,7 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     'crossWaits',
     'The home stores no outcome for a rejected decision, so a copy of the request can still commit.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       '[decision.whole, decision.own];',
       '[decision.whole, decision.whole.verdict.ok ? decision.own : undefined];',
     ),
@@ -43,7 +43,7 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     'crossWaits',
     'A put or delete is applied to a locked key.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'for (const { key } of operations) if (table.isLocked(key)) return true;',
       '',
     ),
@@ -64,7 +64,11 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     'locked-key-expires',
     'crossWaits',
     'A locked key gets its expiry event, although its transaction may renew it.',
-    patch('core/store/entry-expiries', 'if (!this.#txns.isLocked(key)) this.#lookUp(key);', 'this.#lookUp(key);'),
+    patch(
+      'core/state-machine/entry-expiries',
+      'if (!this.#txns.isLocked(key)) this.#lookUp(key);',
+      'this.#lookUp(key);',
+    ),
   ),
   mutant(
     'restore-drops-prepared',

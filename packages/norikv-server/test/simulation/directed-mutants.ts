@@ -40,19 +40,19 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
     'horizon-not-restored',
     expiries('a late or repeated sweep'),
     'A restart forgets the horizon, so events are repeated.',
-    patch('core/store/group-state-machine', 'machine.#horizonMs = from.varint();', 'from.varint();'),
+    patch('core/state-machine/group-state-machine', 'machine.#horizonMs = from.varint();', 'from.varint();'),
   ),
   directed(
     'read-without-an-event',
     expiries('a read'),
     'A transaction reads a key as absent before the event of its expiry.',
-    patch('core/store/entry-expiries', 'of txn.reads)', 'of [])'),
+    patch('core/state-machine/entry-expiries', 'of txn.reads)', 'of [])'),
   ),
   directed(
     'late-sweep-lowers-the-horizon',
     expiries('a late or repeated sweep'),
     'A late sweep lowers the horizon, so events are repeated.',
-    patch('core/store/entry-expiries', 'Math.max(this.horizonMs, ', 'Math.max(0, '),
+    patch('core/state-machine/entry-expiries', 'Math.max(this.horizonMs, ', 'Math.max(0, '),
   ),
   directed(
     'sweep-keys-unbounded',

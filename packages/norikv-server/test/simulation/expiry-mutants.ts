@@ -28,7 +28,7 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'expiry-repeated',
     'txnExpiries',
     'A key stays pending after its event, so the next entry that names it repeats the event.',
-    patch('core/store/entry-expiries', 'if (expiresAtMs > this.horizonMs)', 'if (false)'),
+    patch('core/state-machine/entry-expiries', 'if (expiresAtMs > this.horizonMs)', 'if (false)'),
   ),
   mutant(
     'expiry-reordered',
@@ -44,11 +44,23 @@ export const EXPIRY_MUTANTS: readonly WorldMutant[] = [
     'renewed-key-expires',
     'txnExpiries',
     'A replica trusts a sweep, although the key was renewed while that was in flight.',
-    patch('core/store/entry-expiries', 'of sweep.keys) visit(key);', 'of sweep.keys) visit(key, true);'),
-    patch('core/store/entry-expiries', '#lookUpUnlocked = (key: Uint8Array)', '#lookUpUnlocked = (key, isSwept)'),
-    patch('core/store/entry-expiries', 'isLocked(key)) this.#lookUp(key)', 'isLocked(key)) this.#lookUp(key, isSwept)'),
-    patch('core/store/entry-expiries', '#lookUp = (key: Uint8Array)', '#lookUp = (key, isSwept)'),
-    patch('core/store/entry-expiries', 'expiresAtMs > this.#timeMs', '(!isSwept && expiresAtMs > this.#timeMs)'),
+    patch('core/state-machine/entry-expiries', 'of sweep.keys) visit(key);', 'of sweep.keys) visit(key, true);'),
+    patch(
+      'core/state-machine/entry-expiries',
+      '#lookUpUnlocked = (key: Uint8Array)',
+      '#lookUpUnlocked = (key, isSwept)',
+    ),
+    patch(
+      'core/state-machine/entry-expiries',
+      'isLocked(key)) this.#lookUp(key)',
+      'isLocked(key)) this.#lookUp(key, isSwept)',
+    ),
+    patch('core/state-machine/entry-expiries', '#lookUp = (key: Uint8Array)', '#lookUp = (key, isSwept)'),
+    patch(
+      'core/state-machine/entry-expiries',
+      'expiresAtMs > this.#timeMs',
+      '(!isSwept && expiresAtMs > this.#timeMs)',
+    ),
   ),
   mutant(
     'compaction-ignores-the-horizon',

@@ -14,7 +14,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'clockDrift',
     'A condition is evaluated against an expired value.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'current = live(storage.get(group, operation.key), timeMs);',
       'current = live(storage.get(group, operation.key), 0);',
     ),
@@ -40,7 +40,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'crashes',
     'An applied state collected while an entry is being stored already includes that entry.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'storage.commit();',
       'this.term = entry.term; this.index = entry.index; this.timeMs = timeMs; this.dirty = true; storage.commit();',
     ),
@@ -73,12 +73,12 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'crashes',
     'After a restart a group has lost the outcomes of its flushed writes.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);',
       'if (hasRuns) return machine;',
     ),
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'else machine.#dedup = DedupTable.decode(from, format >= FORMAT_WITH_EVICTED);',
       '',
     ),
@@ -135,19 +135,23 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'one-key-twice-in-an-entry',
     'mixed',
     'Two writes of one key share an entry, and each is decided without the other.',
-    patch('core/store/entry-packer', 'intersects(writes, written) || ', ''),
+    patch('core/proposals/entry-packer', 'intersects(writes, written) || ', ''),
   ),
   mutant(
     'time-goes-back',
     'clockDrift',
     'The time of a group goes back under a new leader whose clock is behind.',
     patch(
-      'core/store/group-state-machine',
+      'core/state-machine/group-state-machine',
       'const timeMs = Math.max(entryTimeMs, this.timeMs);',
       'const timeMs = entryTimeMs;',
     ),
-    patch('core/store/group-clocks', 'if (timeMs <= leastMs) return;', 'if (timeMs >= 0) return;'),
-    patch('core/store/group-clocks', 'return leastMs <= nowMs ? nowMs :', 'return leastMs < Infinity ? nowMs :'),
+    patch('core/state-machine/group-clocks', 'if (timeMs <= leastMs) return;', 'if (timeMs >= 0) return;'),
+    patch(
+      'core/state-machine/group-clocks',
+      'return leastMs <= nowMs ? nowMs :',
+      'return leastMs < Infinity ? nowMs :',
+    ),
   ),
   mutant(
     'response-to-earlier-process',
@@ -196,7 +200,11 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'stamped-without-confirmed-time',
     'wrongClocks',
     'A write with a TTL is stamped before the time is confirmed.',
-    patch('core/store/proposal-queue', '!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()', 'false'),
+    patch(
+      'core/proposals/proposal-queue',
+      '!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()',
+      'false',
+    ),
   ),
   mutant(
     'skewed-node-leads',

@@ -8,25 +8,33 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'rejection-not-stored',
     'txnRetries',
     'The rejection of a transaction is not stored, so a retry evaluates it again.',
-    patch('core/store/group-state-machine', RECORD_OUTCOME, `if (outcome?.verdict?.ok !== false) ${RECORD_OUTCOME}`),
+    patch(
+      'core/state-machine/group-state-machine',
+      RECORD_OUTCOME,
+      `if (outcome?.verdict?.ok !== false) ${RECORD_OUTCOME}`,
+    ),
   ),
   mutant(
     'txn-applied-twice',
     'txnRetries',
     'The result of a committed transaction is not stored, so a retry applies it again.',
-    patch('core/store/group-state-machine', RECORD_OUTCOME, `if (outcome?.verdict?.ok !== true) ${RECORD_OUTCOME}`),
+    patch(
+      'core/state-machine/group-state-machine',
+      RECORD_OUTCOME,
+      `if (outcome?.verdict?.ok !== true) ${RECORD_OUTCOME}`,
+    ),
   ),
   mutant(
     'reissue-not-noted',
     'txnPerShard',
     'Replicas ignore the marker of a reissued write, so a retry is reissued again.',
-    patch('core/store/overtaken-writes', 'dedup.recent?.add(identity.clientId, identity.sequence, reissued);', ''),
+    patch('core/proposals/overtaken-writes', 'dedup.recent?.add(identity.clientId, identity.sequence, reissued);', ''),
   ),
   mutant(
     'checked-key-is-no-conflict',
     'txnRetries',
     'A transaction shares an entry with a write of a key that it checks.',
-    patch('core/store/entry-packer', '[...checks.map(textOfKey), ...reads.map(keyText)]', 'reads.map(keyText)'),
+    patch('core/proposals/entry-packer', '[...checks.map(textOfKey), ...reads.map(keyText)]', 'reads.map(keyText)'),
   ),
   mutant(
     'txn-read-without-a-lease',
@@ -43,7 +51,11 @@ export const TRANSACTION_MUTANTS: readonly WorldMutant[] = [
     'touch-changes-the-version',
     'txnRetries',
     'A touch gives its key the version of its own entry.',
-    patch('core/store/txn-evaluation', '{ version: versionOf(current), deleted: false,', '{ version, deleted: false,'),
+    patch(
+      'core/state-machine/txn-evaluation',
+      '{ version: versionOf(current), deleted: false,',
+      '{ version, deleted: false,',
+    ),
   ),
   mutant(
     'effect-record-missing',

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Rng } from 'nori-testkit';
 import type { KeyRow } from '../../src/backup/key-row.js';
-import type { ApplyResult } from '../../src/core/store/group-state-machine.js';
+import type { ApplyResult } from '../../src/core/state-machine/group-state-machine.js';
 import {
   AUTOMATIC_LEVEL_MAX,
   CROSS_SHARD_LEVEL,

@@ -1,8 +1,8 @@
 import { receiveTables } from '../../adapters/snapshot/receive-tables.js';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
-import type { PendingFilter } from '../../core/store/entry-expiries.js';
-import { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import type { PendingFilter } from '../../core/state-machine/entry-expiries.js';
+import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';

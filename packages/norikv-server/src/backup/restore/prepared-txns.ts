@@ -1,4 +1,4 @@
-import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';

@@ -3,7 +3,7 @@ import { GroupTableWriter } from '../../adapters/storage/group-table-writer.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { Router } from '../../core/requests/router.js';
 import { compareKeys } from '../../core/scan/scan-range.js';
-import { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { sleep } from '../../core/time/waiting.js';
 import { asGroupId, evenRanges, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';

@@ -4,7 +4,7 @@ import { identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/da
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
-import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import { votersOnly } from '../../domain/cluster/group-config.js';
 import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';

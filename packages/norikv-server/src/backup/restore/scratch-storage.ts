@@ -3,7 +3,7 @@ import type { Clock, FileSystem } from 'nori-io';
 import { inlineExecutor, type TaskExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import { LsmStorage } from '../../adapters/storage/lsm-storage.js';
-import type { GroupStateMachine } from '../../core/store/group-state-machine.js';
+import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 
 const MEMTABLE_BYTES = 8 * 1024 * 1024;

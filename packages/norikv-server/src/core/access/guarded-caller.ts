@@ -23,7 +23,7 @@ import type {
 import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
-import { failRequest } from '../store/respond.js';
+import { failRequest } from '../proposals/respond.js';
 import { BACKUP_USERS_UNCONFIRMED, USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type ExpiryIndex, startOf } from '../../ports/expiry-index.js';
-import type { PendingFilter } from '../store/entry-expiries.js';
+import type { PendingFilter } from '../state-machine/entry-expiries.js';
 import { sleepUnref } from '../time/waiting.js';
 
 /** How far ahead keys are loaded. It spans several refreshes, so that a late one leaves no gap. */

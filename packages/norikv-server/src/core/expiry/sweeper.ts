@@ -5,8 +5,8 @@ import { asNodeError } from '../../domain/node-error.js';
 import { type ExpiryIndex, type IndexEntry, type IndexPage, startOf } from '../../ports/expiry-index.js';
 import type { Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import type { GroupClocks } from '../store/group-clocks.js';
-import type { GroupStateMachine } from '../store/group-state-machine.js';
+import type { GroupClocks } from '../state-machine/group-clocks.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 /** A sweep examines this many index entries, plus as many as were added since the last one, so that it keeps up. */
 const SWEEP_KEYS = 64;

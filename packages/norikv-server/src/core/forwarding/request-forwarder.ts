@@ -17,7 +17,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
-import { requestBytes } from '../store/entry-packer.js';
+import { requestBytes } from '../proposals/entry-packer.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';

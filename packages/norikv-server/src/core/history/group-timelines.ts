@@ -5,7 +5,7 @@ import type { LogEntry } from '../../ports/backup.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
-import type { GroupStateMachine } from '../store/group-state-machine.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { type Anchor, decodeAnchors, encodeAnchors } from './time-anchors.js';
 
 /** Per group. Each term with writes takes two. */

@@ -12,8 +12,8 @@ import type { Logger } from '../../ports/logger.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
-import { type DecodedEntry, decodeEntry } from '../store/decoded-entry.js';
-import type { EffectSink, GroupStateMachine } from '../store/group-state-machine.js';
+import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.js';
+import type { EffectSink, GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 /** Entries per read. It bounds the memory and the decoding time of entries that have few bytes or none. */
 const READ_ENTRIES_MAX = 1024;

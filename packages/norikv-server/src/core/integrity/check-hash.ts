@@ -6,8 +6,8 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
-import type { GroupStateMachine } from '../store/group-state-machine.js';
-import { live } from '../store/txn-evaluation.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import { live } from '../state-machine/txn-evaluation.js';
 import { sleepUnref } from '../time/waiting.js';
 
 /** Entries are hashed in batches of this size, because each call of the hash function has a fixed cost. */

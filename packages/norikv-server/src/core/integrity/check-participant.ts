@@ -12,7 +12,7 @@ import {
 import { asClause } from '../../domain/punctuation.js';
 import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
-import type { GroupStateMachine } from '../store/group-state-machine.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { Store, StoreObserver } from '../store/store.js';
 import { type Capture, captureGroup, captureMeta, type Hasher } from './check-hash.js';
 import type { CheckRecord } from './check-record.js';

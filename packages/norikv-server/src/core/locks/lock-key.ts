@@ -2,8 +2,8 @@ import { keyText } from '../../domain/codec/byte-text.js';
 import { claimOf, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ResultSink, TxnRequest } from '../../ports/kv.js';
+import { TxnWriteRequest } from '../proposals/txn-result.js';
 import type { Store } from '../store/store.js';
-import { TxnWriteRequest } from '../store/txn-write.js';
 import type { Leadership } from './leadership.js';
 
 /** The size of {@link RecentHolders} at which its older half is dropped. */

@@ -7,9 +7,9 @@ import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/t
 import { NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
-import type { ApplyResult } from '../store/group-state-machine.js';
+import { txnOf } from '../proposals/txn-result.js';
+import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
-import { txnOf } from '../store/txn-write.js';
 import { sleep } from '../time/waiting.js';
 import { Leadership } from './leadership.js';
 import { LockKey, type RecentHolders, readKey } from './lock-key.js';

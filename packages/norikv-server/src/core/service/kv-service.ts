@@ -21,15 +21,15 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { LockService } from '../locks/lock-service.js';
+import { failRequest } from '../proposals/respond.js';
+import { TxnWriteRequest } from '../proposals/txn-result.js';
 import type { Router } from '../requests/router.js';
 import { shardOfTxn, txnProblem } from '../requests/txn-validation.js';
 import { crossShard, freshnessProblem, identityProblem, keyProblem, operationProblem } from '../requests/validation.js';
 import type { ScanContext } from '../scan/scan.js';
 import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
-import { failRequest } from '../store/respond.js';
 import type { Store } from '../store/store.js';
-import { TxnWriteRequest } from '../store/txn-write.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { failedFeed } from '../watch/watch-service.js';
 

@@ -4,8 +4,8 @@ import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup } from '../../domain/kv/txn.js';
 import { type ApplyStorage, NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import type { DecodedEntry } from './decoded-entry.js';
-import { forEachCandidate, type PendingFilter } from './entry-expiries.js';
+import type { DecodedEntry } from '../state-machine/decoded-entry.js';
+import { forEachCandidate, type PendingFilter } from '../state-machine/entry-expiries.js';
 
 /** Over all groups. A get waits behind at most this many reads of applies. */
 export const PREFETCHES_MAX = 128;

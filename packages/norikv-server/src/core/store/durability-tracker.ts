@@ -2,7 +2,7 @@ import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { StorageHooks } from '../../ports/storage.js';
-import type { GroupStateMachine } from './group-state-machine.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 interface SealedPosition {
   readonly group: GroupId;

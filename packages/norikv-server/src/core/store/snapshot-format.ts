@@ -7,7 +7,7 @@ import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupSnapshot } from '../../ports/replicated-log.js';
 import type { ReceivedGroup, Storage } from '../../ports/storage.js';
-import type { GroupStateMachine } from './group-state-machine.js';
+import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
 
 const LENGTH_BYTES = 4;
 

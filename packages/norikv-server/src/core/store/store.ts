@@ -29,25 +29,25 @@ import type {
 import type { ApplyStorage, Storage, StorageHooks } from '../../ports/storage.js';
 import { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import { Expiries } from '../expiry/expiries.js';
+import { ExpiryReclaimer } from '../expiry/expiry-reclaimer.js';
 import { GroupTimelines } from '../history/group-timelines.js';
 import { HistoryRetention } from '../history/history-retention.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
+import { requestBytes } from '../proposals/entry-packer.js';
+import type { FullDisks } from '../proposals/full-disks.js';
+import { OvertakenWrites } from '../proposals/overtaken-writes.js';
+import { ProposalQueue } from '../proposals/proposal-queue.js';
+import { failRequest, respond, type TimeRequest } from '../proposals/respond.js';
+import { StepRequest, txnOf } from '../proposals/txn-result.js';
+import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.js';
+import { GroupClocks } from '../state-machine/group-clocks.js';
+import { type ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
 import { sleepUnref, within } from '../time/waiting.js';
 import { ApplyPrefetcher } from './apply-prefetcher.js';
-import { type DecodedEntry, decodeEntry } from './decoded-entry.js';
 import { DurabilityTracker } from './durability-tracker.js';
-import { requestBytes } from './entry-packer.js';
-import { ExpiryReclaimer } from './expiry-reclaimer.js';
-import type { FullDisks } from './full-disks.js';
-import { GroupClocks } from './group-clocks.js';
-import { type ApplyResult, GroupStateMachine } from './group-state-machine.js';
-import { OvertakenWrites } from './overtaken-writes.js';
-import { ProposalQueue } from './proposal-queue.js';
 import { ReadPath } from './read-path.js';
 import { ReplicaDamage } from './replica-damage.js';
-import { failRequest, respond, type TimeRequest } from './respond.js';
 import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
-import { StepRequest, txnOf } from './txn-write.js';
 import { WriteScreen } from './write-screen.js';
 
 /**

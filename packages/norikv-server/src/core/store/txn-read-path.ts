@@ -7,10 +7,10 @@ import type { TxnTable } from '../../domain/txn/txn-table.js';
 import { NOT_CACHED, type Storage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
-import type { GroupClocks } from './group-clocks.js';
+import { resultOfVerdict } from '../proposals/txn-result.js';
+import type { GroupClocks } from '../state-machine/group-clocks.js';
+import { evaluateTxn, live } from '../state-machine/txn-evaluation.js';
 import type { ReplicaDamage } from './replica-damage.js';
-import { evaluateTxn, live } from './txn-evaluation.js';
-import { resultOfVerdict } from './txn-write.js';
 import { WaitingGets, type WaitingRead } from './waiting-gets.js';
 
 const NO_VALUE = new Uint8Array(0);

@@ -4,9 +4,9 @@ import { forEachLookup, type Txn } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { Storage } from '../../ports/storage.js';
+import { unblocksReads } from '../proposals/respond.js';
+import { txnOf } from '../proposals/txn-result.js';
 import type { ReplicaDamage } from './replica-damage.js';
-import { unblocksReads } from './respond.js';
-import { txnOf } from './txn-write.js';
 
 export interface WriteScreenDependencies {
   readonly storage: Storage;

@@ -10,9 +10,9 @@ import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
 import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
-import { tooManyPrepared } from '../store/respond.js';
+import { tooManyPrepared } from '../proposals/respond.js';
+import { resultOfOutcome, resultOfVerdict, StepRequest } from '../proposals/txn-result.js';
 import type { Store } from '../store/store.js';
-import { resultOfOutcome, resultOfVerdict, StepRequest } from '../store/txn-write.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { Resolver } from './resolver.js';
 

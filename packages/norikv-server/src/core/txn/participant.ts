@@ -8,10 +8,10 @@ import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { TxnRequest } from '../../ports/kv.js';
 import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { KeyWaiter } from '../contention/locked-key-queue.js';
-import type { PrepareOutcome } from '../store/entry-steps.js';
-import { tooManyPrepared } from '../store/respond.js';
+import { tooManyPrepared } from '../proposals/respond.js';
+import { StepRequest } from '../proposals/txn-result.js';
+import type { PrepareOutcome } from '../state-machine/entry-steps.js';
 import type { Store } from '../store/store.js';
-import { StepRequest } from '../store/txn-write.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { KnownLeader } from './leader-calls.js';
 

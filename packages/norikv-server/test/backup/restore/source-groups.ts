@@ -8,7 +8,7 @@ import type { ArchivedGroup, Backup, BackupReader } from '../../../src/backup/re
 import { type RestoreOptions, type RestoreReport, restoreBackup } from '../../../src/backup/restore/restore.js';
 import { openScratchStorage } from '../../../src/backup/restore/scratch-storage.js';
 import { Router } from '../../../src/core/requests/router.js';
-import { type ApplyResult, GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { type ApplyResult, GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { takeSnapshot } from '../../../src/core/store/snapshot-format.js';
 import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';

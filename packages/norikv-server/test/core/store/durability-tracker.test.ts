@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { DurabilityTracker } from '../../../src/core/store/durability-tracker.js';
-import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 

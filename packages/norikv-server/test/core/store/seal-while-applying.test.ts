@@ -1,7 +1,7 @@
 // A memtable can be sealed while an entry is applied. Its applied state is then that of the previous entry, and a
 // restart replays this one.
 import { expect, test } from 'vitest';
-import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';

@@ -1,8 +1,8 @@
 // Unreadable data on one replica must not make it decide a write differently from the others.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test, vi } from 'vitest';
-import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
-import { TxnWriteRequest } from '../../../src/core/store/txn-write.js';
+import { TxnWriteRequest } from '../../../src/core/proposals/txn-result.js';
+import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { WriteScreen } from '../../../src/core/store/write-screen.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';

@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { decodeEntry } from '../../../src/core/store/decoded-entry.js';
-import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { decodeEntry } from '../../../src/core/state-machine/decoded-entry.js';
+import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { toHex } from '../../../src/domain/codec/hex.js';

@@ -3,7 +3,7 @@
 import { RecordingMeter } from 'nori-observe';
 import { VirtualClock } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
-import { GroupClocks } from '../../../src/core/store/group-clocks.js';
+import { GroupClocks } from '../../../src/core/state-machine/group-clocks.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { type Fixture, get, HeldClock, openFixture, put, scanAll } from '../fixture.js';
 import { localTime } from '../local-time.js';

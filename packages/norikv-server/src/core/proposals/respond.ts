@@ -4,8 +4,8 @@ import { NodeError } from '../../domain/node-error.js';
 import type { ForgetStep, ResolveStep } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { WriteRequest } from '../../ports/kv.js';
-import type { ApplyResult } from './group-state-machine.js';
-import { sequenceReused, TxnWriteRequest } from './txn-write.js';
+import type { ApplyResult } from '../state-machine/group-state-machine.js';
+import { sequenceReused, TxnWriteRequest } from './txn-result.js';
 
 const RETRY_AFTER_MS = 50;
 

@@ -1,8 +1,8 @@
 import { systemClock } from 'nori-io';
 import { noopMeter, RecordingMeter } from 'nori-observe';
 import { expect, test } from 'vitest';
-import { GroupClocks } from '../../../src/core/store/group-clocks.js';
-import { ProposalQueue } from '../../../src/core/store/proposal-queue.js';
+import { ProposalQueue } from '../../../src/core/proposals/proposal-queue.js';
+import { GroupClocks } from '../../../src/core/state-machine/group-clocks.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';

@@ -12,7 +12,7 @@ import type { WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
 import { failRequest, isTimeRequest, type TimeRequest } from './respond.js';
-import { txnOf } from './txn-write.js';
+import { txnOf } from './txn-result.js';
 
 /** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;

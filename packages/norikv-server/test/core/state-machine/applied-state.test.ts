@@ -1,6 +1,6 @@
 // Applied states of each format, as nodes have written them, decode to the same meaning and re-encode byte for byte.
 import { expect, test } from 'vitest';
-import { GroupStateMachine } from '../../../src/core/store/group-state-machine.js';
+import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';

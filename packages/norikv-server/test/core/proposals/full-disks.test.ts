@@ -1,6 +1,6 @@
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
-import { FullDisks } from '../../../src/core/store/full-disks.js';
+import { FullDisks } from '../../../src/core/proposals/full-disks.js';
 
 const open = (others, down = '') => {
   const clock = new VirtualClock();

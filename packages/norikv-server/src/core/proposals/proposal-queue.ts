@@ -7,13 +7,13 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
+import type { GroupClocks } from '../state-machine/group-clocks.js';
+import type { WriteScreen } from '../store/write-screen.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
-import type { GroupClocks } from './group-clocks.js';
 import { GroupQueues } from './group-queues.js';
 import { failRequest, isTimeRequest, type TimeRequest, type Upkeep, unblocksReads } from './respond.js';
-import { NO_SINK, txnOf } from './txn-write.js';
-import type { WriteScreen } from './write-screen.js';
+import { NO_SINK, txnOf } from './txn-result.js';
 
 const RETRY_AFTER_MS = 50;
 /** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */

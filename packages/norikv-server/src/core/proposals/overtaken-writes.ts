@@ -4,10 +4,10 @@ import type { Command } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteIdentity, WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import type { ApplyResult, GroupStateMachine } from './group-state-machine.js';
+import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
 import type { ProposalQueue } from './proposal-queue.js';
 import { failRequest, isTimeRequest, respond, type TimeRequest } from './respond.js';
-import { NO_SINK, StepRequest, TxnWriteRequest } from './txn-write.js';
+import { NO_SINK, StepRequest, TxnWriteRequest } from './txn-result.js';
 
 const RETRY_AFTER_MS = 50;
 /** So old that the table refuses a marker even after it has forgotten the client. */

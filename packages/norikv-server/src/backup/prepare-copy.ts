@@ -7,7 +7,7 @@ import { MetaGroup } from '../core/meta/meta-group.js';
 import { LOG_BYTES_MAX } from '../core/store/store.js';
 import { sleep } from '../core/time/waiting.js';
 import { groupIdAt, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
-import { hostsOf, isMainWorker, onHostOf, workerNumberOf } from '../domain/cluster/hosts.js';
+import { distinctHosts, isMainWorker, onHostOf, workerNumberOf } from '../domain/cluster/hosts.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 import type { MetaState } from '../domain/cluster/meta-state.js';
 import { NodeError } from '../domain/node-error.js';
@@ -102,7 +102,7 @@ const prepareWorker = async (options: PrepareOptions, isMain: boolean): Promise<
           return { groupId, hardState: { term, vote: 0, commit }, entries: [], snapshot: undefined };
         }),
       );
-      const otherNodes = hostsOf(state.nodes.keys()).filter((id) => id !== nodeId);
+      const otherNodes = distinctHosts(state.nodes.keys()).filter((id) => id !== nodeId);
       return { nodeId, clusterId, term, groups: groups.length, otherNodes };
     } finally {
       await log.close();

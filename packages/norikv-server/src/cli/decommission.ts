@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
 import { countGroups, evenRanges } from '../domain/cluster/groups.js';
-import { hostOf, hostsOf } from '../domain/cluster/hosts.js';
+import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { writeError, writeResult } from './output.js';
@@ -104,7 +104,7 @@ const readGroupsOn = async (session: SessionOptions, nodeId: string): Promise<nu
 /** The shards with a replica on the node, among those whose replicas pass a test. */
 const shardsOn = (view: ClusterView, nodeId: string, test = (_nodeIds: readonly string[]) => true): number[] =>
   replicasByShard(view).flatMap((nodeIds, shard) =>
-    hostsOf(nodeIds).includes(nodeId) && test(nodeIds) ? [shard] : [],
+    distinctHosts(nodeIds).includes(nodeId) && test(nodeIds) ? [shard] : [],
   );
 
 /** The view lists replicas per shard. Operators count them per Raft group, as the metrics do. */
@@ -132,14 +132,14 @@ export const obstacleOf = (view: ClusterView, nodeId: string, groupCount: number
       hostOf(node.nodeId) !== nodeId && isGone(node.state) && !node.leaving && shardsOf(view, node.nodeId).length > 0,
   );
   if (awaited.length > 0) {
-    const names = hostsOf(awaited.map((node) => node.nodeId)).join(', ');
+    const names = distinctHosts(awaited.map((node) => node.nodeId)).join(', ');
     return `; replicas do not move while other nodes are down: restart or decommission ${names}`;
   }
   // A membership change needs a quorum.
   const stuck = shardsOn(view, nodeId, (nodeIds) => 2 * nodeIds.filter(isDown).length >= nodeIds.length);
   if (stuck.length === 0) return '';
   const replicas = replicasByShard(view);
-  const down = hostsOf(stuck.flatMap((shard) => replicas[shard]!).filter(isDown)).sort();
+  const down = distinctHosts(stuck.flatMap((shard) => replicas[shard]!).filter(isDown)).sort();
   const which = describeShards(view, stuck, groupCount);
   return `; ${which} cannot move without a quorum, until more of these nodes return: ${down.join(', ')}`;
 };

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView } from 'norikv-protocol';
 import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
 import { type MemberStatus, type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
-import { hostsOf, memberIdOf } from '../domain/cluster/hosts.js';
+import { distinctHosts, memberIdOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
 import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
@@ -49,7 +49,7 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
 /** Asks every member, at the address that the cluster advertises for it. @throws CommandFailure */
 export const checkSafeToStop = async (session: SessionOptions, nodeId: string): Promise<string[]> => {
   const view = await readView(session);
-  const ids = hostsOf(view.nodes.map((node) => node.nodeId));
+  const ids = distinctHosts(view.nodes.map((node) => node.nodeId));
   if (!ids.includes(nodeId)) {
     throw usageFailure(`--safe-to-stop: the cluster has no node ${JSON.stringify(nodeId)}. Nodes: ${ids.join(', ')}.`);
   }

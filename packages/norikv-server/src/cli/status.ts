@@ -4,7 +4,7 @@ import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-pr
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
-import { hostsOf } from '../domain/cluster/hosts.js';
+import { distinctHosts } from '../domain/cluster/hosts.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin } from './admin.js';
 import { CommandFailure } from './failure.js';
@@ -195,7 +195,7 @@ const levelText = ({ current, supported, heldAt, heldBy, configuredHold }: Featu
     return `${level}, not held${configuredHold > 0 ? ' yet: this node has not registered its hold' : ''}`;
   const isPassed = configuredHold > 0 && configuredHold < heldAt;
   const note = isPassed ? `; too late for hold-feature-level ${configuredHold}` : '';
-  return `${level}, held at ${heldAt} by ${hostsOf(heldBy).join(', ')}${note}`;
+  return `${level}, held at ${heldAt} by ${distinctHosts(heldBy).join(', ')}${note}`;
 };
 
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */

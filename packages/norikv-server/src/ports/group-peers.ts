@@ -1,17 +1,17 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 
-/** The hosts of the data groups, and the calls that scans and forwarding make to them. */
+/** The members of the data groups, and the calls that scans and forwarding make to them. */
 export interface GroupPeers {
   readonly nodeId: string;
   /** The other members that this node is connected to. */
   reachable(): readonly string[];
-  /** The nodes with a replica of a group, the preferred leader first. Empty if the group is unknown. */
-  hostsOf(group: GroupId): readonly string[];
+  /** The members with a replica of a group, the preferred leader first. Empty if the group is unknown. */
+  membersOf(group: GroupId): readonly string[];
   /**
-   * The node of each of the group's initial replicas, or an empty string for a replica that has been removed. If a
+   * The member of each of the group's initial replicas, or an empty string for a replica that has been removed. If a
    * majority of them has never stored anything, the group has never had a leader and is empty.
    */
-  initialHostsOf(group: GroupId): readonly string[];
+  initialMembersOf(group: GroupId): readonly string[];
   /** Requests a node's part of a scan page. @throws NodeError */
   scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Requests the read indexes of the groups that a node leads. @throws NodeError */

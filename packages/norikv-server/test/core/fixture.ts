@@ -138,8 +138,8 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
 const ALONE: GroupPeers = {
   nodeId: 'n1',
   reachable: () => [],
-  hostsOf: () => ['n1'],
-  initialHostsOf: () => ['n1'],
+  membersOf: () => ['n1'],
+  initialMembersOf: () => ['n1'],
   scanPart: () => Promise.reject(new Error('there are no other nodes')),
   readIndexes: () => Promise.reject(new Error('there are no other nodes')),
   forward: () => Promise.reject(new Error('there are no other nodes')),

@@ -28,16 +28,16 @@ export class StoreCluster {
   readonly bandwidths = new Map<string, number>();
   readonly #nodes = new Map<string, OpenedStore>();
   readonly #disks = new Map<string, MemoryFileSystem>();
-  readonly #hostsOf: (group: GroupId) => readonly string[];
+  readonly #membersOf: (group: GroupId) => readonly string[];
   readonly #voterCount: number;
 
   /**
-   * @param hostsOf the nodes of a group; the first leads it
+   * @param membersOf the nodes of a group; the first leads it
    * @param voterCount how many of them begin as voters; the others begin as learners
    */
-  constructor(hostsOf: (group: GroupId) => readonly string[], voterCount = Number.POSITIVE_INFINITY) {
+  constructor(membersOf: (group: GroupId) => readonly string[], voterCount = Number.POSITIVE_INFINITY) {
     this.#voterCount = voterCount;
-    this.#hostsOf = hostsOf;
+    this.#membersOf = membersOf;
   }
 
   node(nodeId: string): OpenedStore {
@@ -101,10 +101,10 @@ export class StoreCluster {
 
   #placement(nodeId: string): Placement {
     return {
-      expectedLeader: (group) => this.#hostsOf(group)[0],
+      expectedLeader: (group) => this.#membersOf(group)[0],
       clientAddressOf: () => undefined,
       replicaOf: (group) => {
-        const hosts = this.#hostsOf(group);
+        const hosts = this.#membersOf(group);
         if (!hosts.includes(nodeId)) return undefined;
         const peers = new Map(hosts.map((host, i) => [i + 1, host]));
         const replicaId = hosts.indexOf(nodeId) + 1;
@@ -141,7 +141,7 @@ export class StoreCluster {
   /** Writes to a group on the node that should lead it. */
   put(group: GroupId, value: Uint8Array, deadlineMs = Number.POSITIVE_INFINITY, key = Uint8Array.of(1)): TrackedWrite {
     const write: TrackedWrite = { outcome: 'pending' };
-    this.node(this.#hostsOf(group)[0]!).store.writes.write(group, {
+    this.node(this.#membersOf(group)[0]!).store.writes.write(group, {
       operations: [{ kind: 'put', key, value, ttlMs: 0, ifAbsent: false, ifVersion: undefined, tag: 0 }],
       identity: undefined,
       deadlineMs,

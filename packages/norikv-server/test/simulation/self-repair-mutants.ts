@@ -57,12 +57,12 @@ export const SELF_REPAIR_MUTANTS: readonly WorldMutant[] = [
     'wipedDisks',
     'An empty node counts as a blank initial replica, and starts its groups again.',
     patch(
-      'core/placement/meta-placement',
+      'core/cluster/meta-placement',
       'voters: descriptor.initialReplicas,',
       'voters: descriptor.replicas.map(({ replicaId }) => replicaId),',
     ),
     patch(
-      'core/placement/meta-placement',
+      'core/cluster/meta-placement',
       'bootstrap: descriptor.initialReplicas.includes(own.replicaId),',
       'bootstrap: true,',
     ),

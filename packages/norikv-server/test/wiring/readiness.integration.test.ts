@@ -215,9 +215,9 @@ describe.each(['spread', 'gather'])('with leader-placement %s', (placement) => {
 
 test('a node without replicas is not ready while it cannot forward to a leader', async () => {
   await start(5, 'spread');
-  const hostsOf = (group) => cluster.nodes.n1.parts.cluster.peers.hostsOf(group);
+  const membersOf = (group) => cluster.nodes.n1.parts.cluster.peers.membersOf(group);
   const leader = ids().find((id) => !logOf(id).mayLead(0) && ledBy(id).length === 1);
-  const other = ids().find((id) => !hostsOf(ledBy(leader)[0]).includes(id));
+  const other = ids().find((id) => !membersOf(ledBy(leader)[0]).includes(id));
   keepLeading();
   drop(between(leader, other));
   await pass(13_000);

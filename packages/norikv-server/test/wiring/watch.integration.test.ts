@@ -214,7 +214,7 @@ describe('under faults', () => {
 
   test('follows a leader that moves, freezes or restarts, also without a local replica', async () => {
     await start(4, 4);
-    const hosts = cluster.nodes.n1!.parts!.cluster!.peers.hostsOf(groupOf('{k}'));
+    const hosts = cluster.nodes.n1!.parts!.cluster!.peers.membersOf(groupOf('{k}'));
     const outsider = others(...hosts)[0]!;
     const watcher = await watch(outsider, { keys: ['{k}'] });
     const expected: string[] = [];
@@ -272,11 +272,11 @@ describe('under faults', () => {
     const [lostKey, down] = keys
       .map(
         (key) =>
-          [key, peers.hostsOf(groupOf(key)).toSorted((a, b) => +spare.includes(b) - +spare.includes(a))] as const,
+          [key, peers.membersOf(groupOf(key)).toSorted((a, b) => +spare.includes(b) - +spare.includes(a))] as const,
       )
       .map(([key, hosts]) => [key, hosts.slice(0, 2)] as const)
       .find(([, hosts]) => voters.length === 5 || spare.includes(hosts[0]!))!;
-    const liveKey = keys.find((key) => peers.hostsOf(groupOf(key)).filter((id) => down.includes(id)).length < 2)!;
+    const liveKey = keys.find((key) => peers.membersOf(groupOf(key)).filter((id) => down.includes(id)).length < 2)!;
     const nodeId = others(...down)[0]!;
     const watcher = await watch(nodeId, { keys: [lostKey, liveKey] });
     for (const id of down) cluster.partition(id, others(id));

@@ -115,5 +115,5 @@ export const syncedWatcher = async (
 export const keyLedBy = (cluster: VirtualCluster, nodeId: string): string => {
   const { router, cluster: runtime } = cluster.nodes[nodeId]!.parts!;
   const tags = Array.from({ length: 100 }, (_, i) => `{${i}}`);
-  return tags.find((tag) => runtime!.peers.hostsOf(router!.groupOf(bytes(tag)))[0] === nodeId)!;
+  return tags.find((tag) => runtime!.peers.membersOf(router!.groupOf(bytes(tag)))[0] === nodeId)!;
 };

@@ -1,6 +1,6 @@
 // Finds out which members respond, and checks that against the operator's list of lost ones.
 import { shown } from '../../config/text.js';
-import { hostOf, hostsOf, onHostOf, wholeHosts } from '../../domain/cluster/hosts.js';
+import { distinctHosts, hostOf, onHostOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { BackupSource, ClusterLayout, NodeSurvey } from '../../ports/backup.js';
@@ -63,7 +63,7 @@ export const checkLost = ({ layout, survivors, failures }: ClusterSurvey, lost: 
   const unknown = lost.filter((nodeId) => !members.includes(nodeId));
   if (unknown.length > 0) {
     throw refuse(
-      `The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${hostsOf(members).join(', ')}.`,
+      `The cluster has no member ${unknown.map(shown).join(', ')}. Its members are ${distinctHosts(members).join(', ')}.`,
     );
   }
   for (const nodeId of lost) {

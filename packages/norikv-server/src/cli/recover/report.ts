@@ -3,7 +3,7 @@ import { type GroupPlan, groupsFrom, type RecoveryPlan } from '../../backup/reco
 import type { Cancellation } from '../../backup/recover/recover.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
 import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
-import { hostOf, hostsOf, wholeHosts } from '../../domain/cluster/hosts.js';
+import { distinctHosts, hostOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { formatTime } from '../backup/time.js';
 import { formatTable, quoted } from '../output.js';
 import { formatBytes } from '../units.js';
@@ -78,7 +78,7 @@ const warningsOf = (plan: RecoveryPlan): string[] => {
 /** The plan's members as the operator knows them: by node, unless a node has lost only some of its workers. */
 export const nodeNames = ({ lost, survivors }: RecoveryPlan): Pick<RecoveryPlan, 'lost' | 'survivors'> => ({
   lost: wholeHosts(lost, [...lost, ...survivors]),
-  survivors: hostsOf(survivors),
+  survivors: distinctHosts(survivors),
 });
 
 const describe = (plan: RecoveryPlan): string => {
@@ -100,7 +100,7 @@ const describe = (plan: RecoveryPlan): string => {
 /** @param command the command line that carries the plan out */
 export const describePlan = (plan: RecoveryPlan, command: string): string => {
   const lost = nodeNames(plan).lost.join(', ');
-  const fenced = hostsOf(plan.fenced).join(', ');
+  const fenced = distinctHosts(plan.fenced).join(', ');
   return [
     describe(plan),
     `This is only the plan: nothing was changed. If you can bring back ${lost} with the data, do that.`,

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { CallOptions, Client } from '@connectrpc/connect';
 import type { ChangeUserRequestSchema, ListUsersResponse, User, Users } from 'norikv-protocol';
-import { hostsOf } from '../../domain/cluster/hosts.js';
+import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { callAnyEndpoint, callService } from '../admin.js';
 import { CommandFailure, EXIT } from '../failure.js';
 import type { SessionOptions } from '../session.js';
@@ -111,5 +111,5 @@ export const laggingNodes = async (session: SessionOptions, revision: number): P
   const timeoutMs = Math.max(session.timeoutMs, AWAIT_TIMEOUT_MS_MIN);
   const call: Call<{ laggingNodes: string[] }> = (users) =>
     users.awaitUsers({ revision: BigInt(revision) }, { timeoutMs });
-  return hostsOf(orThrow(await callUsers(session, call)).laggingNodes);
+  return distinctHosts(orThrow(await callUsers(session, call)).laggingNodes);
 };

@@ -26,7 +26,7 @@ export interface BackupMember extends BackupNode {
 export interface BackupBackend {
   readonly clusterId: string;
   readonly meta: { readonly state: MetaState; readonly users: UserTable };
-  readonly peers: Pick<GroupPeers, 'initialHostsOf'>;
+  readonly peers: Pick<GroupPeers, 'initialMembersOf'>;
   readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
   readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
@@ -128,15 +128,15 @@ const localMember = (backend: BackupBackend): BackupMember => ({
 
 const survey = ({ meta, peers, holds, fence, metaConfig, connected, clientP99Ms }: BackupBackend): NodeSurvey => {
   const { state } = meta;
-  const byGroup = (hostsOf: (group: GroupId) => readonly string[]) =>
-    new Map(Array.from(state.groupIds(), (group) => [group, hostsOf(group)]));
+  const byGroup = (membersOf: (group: GroupId) => readonly string[]) =>
+    new Map(Array.from(state.groupIds(), (group) => [group, membersOf(group)]));
   const { voters = [], votersOutgoing = [] } = metaConfig() ?? {};
   const nodeOfNumber = new Map(Array.from(state.nodes.values(), ({ number, id }) => [number, id]));
   return {
     replicas: holds.replicas(),
     epoch: state.epoch,
     placement: byGroup((group) => state.descriptorOf(group)!.replicas.map(({ nodeId }) => nodeId)),
-    initialPlacement: byGroup((group) => peers.initialHostsOf(group)),
+    initialPlacement: byGroup((group) => peers.initialMembersOf(group)),
     metaVoters: Array.from(new Set([...voters, ...votersOutgoing]), (number) => nodeOfNumber.get(number) ?? ''),
     connected: connected(),
     users: meta.users.encode(),

@@ -22,7 +22,7 @@ const RETRY_MS_MAX = 500;
 export interface CutCoordinatorDependencies {
   /** This node's own. */
   readonly participant: CutParticipant;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
   readonly clock: Clock;
@@ -74,7 +74,7 @@ export class CutCoordinator {
         fewestMissing = missing.length;
         deadlineMs = clock.monotonic() + START_IDLE_MS;
       }
-      if (clock.monotonic() >= deadlineMs) throw located.missingError((group) => peers.hostsOf(group));
+      if (clock.monotonic() >= deadlineMs) throw located.missingError((group) => peers.membersOf(group));
       await this.#backOff(round);
     }
   }
@@ -95,7 +95,7 @@ export class CutCoordinator {
     const { peers, time } = this.#deps;
     if (!time.isConfirmed()) throw timeUnconfirmed();
     const located = await this.#locate([]);
-    if (!located.isComplete) throw located.missingError((group) => peers.hostsOf(group));
+    if (!located.isComplete) throw located.missingError((group) => peers.membersOf(group));
 
     const leaders = [...located.byLeader().keys()];
     const attempt = `${peers.nodeId}/${++this.#attempts}`;

@@ -43,10 +43,10 @@ export class CutReports {
   }
 
   /** Explains the missing groups, by the most specific cause among the nodes that host them. */
-  missingError(hostsOf: (group: GroupId) => readonly string[]): NodeError {
+  missingError(membersOf: (group: GroupId) => readonly string[]): NodeError {
     const missing = this.missing();
     const failures = missing.flatMap((group) =>
-      hostsOf(group).flatMap((nodeId) => {
+      membersOf(group).flatMap((nodeId) => {
         const error = this.#failures.get(nodeId);
         return error === undefined ? [] : [{ group, nodeId, error }];
       }),

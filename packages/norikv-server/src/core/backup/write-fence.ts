@@ -1,4 +1,4 @@
-import { hostsOf } from '../../domain/cluster/hosts.js';
+import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { StartupError } from '../../domain/startup-error.js';
 import type { FenceFile } from '../../ports/fence-file.js';
@@ -57,7 +57,7 @@ export class WriteFence {
   /** Why the node is not ready. Undefined if the fence is not active. */
   get refusal(): string | undefined {
     if (this.#lost === undefined) return undefined;
-    return `Writes are fenced for a recovery from the loss of ${hostsOf(this.#lost).join(', ')}. ${HOW_TO_LIFT}`;
+    return `Writes are fenced for a recovery from the loss of ${distinctHosts(this.#lost).join(', ')}. ${HOW_TO_LIFT}`;
   }
 
   /** What a refused write or change fails with. Undefined if the fence is not active. */
@@ -102,7 +102,7 @@ export class WriteFence {
 const fencedError = (lost: readonly string[]): NodeError =>
   new NodeError(
     'QUORUM_UNAVAILABLE',
-    `The cluster is being recovered from the loss of ${hostsOf(lost).join(', ')}, and refuses writes. ` +
+    `The cluster is being recovered from the loss of ${distinctHosts(lost).join(', ')}, and refuses writes. ` +
       'The request was not applied. Retry when the restored cluster runs.',
   );
 

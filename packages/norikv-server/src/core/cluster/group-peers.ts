@@ -28,7 +28,7 @@ export class ClusterGroupPeers implements GroupPeers {
     return (this.#deps.calls()?.reachable() ?? []).filter((nodeId) => nodes.has(nodeId));
   }
 
-  hostsOf(group: GroupId): readonly string[] {
+  membersOf(group: GroupId): readonly string[] {
     return (
       this.#deps
         .state()
@@ -37,7 +37,7 @@ export class ClusterGroupPeers implements GroupPeers {
     );
   }
 
-  initialHostsOf(group: GroupId): readonly string[] {
+  initialMembersOf(group: GroupId): readonly string[] {
     const descriptor = this.#deps.state().descriptorOf(group);
     if (descriptor === undefined) return [];
     const { initialReplicas, replicas } = descriptor;

@@ -26,7 +26,7 @@ export const QUORUM_ADVICE =
 export interface ReplacementGateDependencies {
   readonly clock: Clock;
   readonly state: () => MetaState;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf' | 'initialHostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf' | 'initialMembersOf'>;
   /** Undefined: there are no other nodes. */
   readonly calls: () => (PeerCalls & { absentMs(nodeId: string): number }) | undefined;
   /** Undefined until the log runs. */
@@ -96,12 +96,12 @@ export class ReplacementGate {
   }
 
   #groupsOf(nodeId: string): GroupId[] {
-    return [...this.#deps.state().groupIds()].filter((group) => this.#deps.peers.hostsOf(group).includes(nodeId));
+    return [...this.#deps.state().groupIds()].filter((group) => this.#deps.peers.membersOf(group).includes(nodeId));
   }
 
   /** A leader would have needed the vote of one of these replicas, and they can start the group by themselves. */
   #isUnstarted(group: GroupId, surveys: ReadonlyMap<string, AbsenceSurvey>): boolean {
-    const hosts = this.#deps.peers.initialHostsOf(group);
+    const hosts = this.#deps.peers.initialMembersOf(group);
     return 2 * hosts.filter((host) => surveys.get(host)?.blank.includes(group)).length > hosts.length;
   }
 }

@@ -105,7 +105,7 @@ export class FailoverWatch {
   async #probeReplica({ group, target, ticks }: Route, key: Uint8Array): Promise<ProbeResult | undefined> {
     const peers = this.#peers;
     const reachable = peers.reachable();
-    const others = peers.hostsOf(group).filter((nodeId) => nodeId !== target && reachable.includes(nodeId));
+    const others = peers.membersOf(group).filter((nodeId) => nodeId !== target && reachable.includes(nodeId));
     const nodeId = others[ticks % others.length];
     if (nodeId === undefined) return undefined;
     const operation = { kind: 'get', key, consistency: 'lease', maxStalenessMs: 0 } as const;

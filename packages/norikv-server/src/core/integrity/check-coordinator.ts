@@ -31,7 +31,7 @@ const POLL_MS_MAX = 250;
 export interface CheckCoordinatorDependencies {
   /** This node's own. */
   readonly participant: Pick<CheckParticipant, 'run' | 'isClosed'>;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
   readonly state: () => Pick<MetaState, 'nodes' | 'groupIds'>;
@@ -102,7 +102,7 @@ export class CheckCoordinator {
       const isLast = marginMs === undefined;
       // The wall clock keeps the sessions of a restarted coordinator apart.
       const session = `${peers.nodeId}/${Math.floor(clock.now())}/${++this.#attempts}`;
-      const hosts = group === META_GROUP ? [...state().nodes.keys()] : peers.hostsOf(group);
+      const hosts = group === META_GROUP ? [...state().nodes.keys()] : peers.membersOf(group);
       const reports: Reports = new Map(hosts.toSorted().map((nodeId) => [nodeId, replicaReport('waiting')]));
       let result: GroupCheck | undefined;
       try {

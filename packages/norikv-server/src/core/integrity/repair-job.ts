@@ -26,7 +26,7 @@ export interface RepairJobDependencies {
   readonly store: Store;
   readonly log: ReplicatedLog;
   readonly rebuild: ReplicaRebuild;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
   readonly clock: Clock;
@@ -120,7 +120,9 @@ export class RepairJob implements Damage {
   #candidates(): readonly string[] {
     const { peers } = this.#deps;
     const sources = this.request?.sources;
-    return peers.hostsOf(this.group).filter((nodeId) => nodeId !== peers.nodeId && (sources?.includes(nodeId) ?? true));
+    return peers
+      .membersOf(this.group)
+      .filter((nodeId) => nodeId !== peers.nodeId && (sources?.includes(nodeId) ?? true));
   }
 
   async #chooseSource(): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import { hostOf, hostsOf, onHostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
+import { distinctHosts, hostOf, onHostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { toHex } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type {
@@ -169,7 +169,7 @@ export class ClusterWatcher implements ClusterWatch {
     }));
     // The node is starting, and does not know the placement yet.
     if (groups.length === 0) return new Map();
-    return new Map(hostsOf(reports.keys()).map((id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
+    return new Map(distinctHosts(reports.keys()).map((id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
   }
 
   #newestMs(nodeId: string): number {

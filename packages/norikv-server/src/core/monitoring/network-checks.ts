@@ -1,5 +1,5 @@
 // The health checks of the network between nodes: missing links to leaders, and dropped UDP.
-import { hostsOf, isMainWorker } from '../../domain/cluster/hosts.js';
+import { distinctHosts, isMainWorker } from '../../domain/cluster/hosts.js';
 import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
 
@@ -38,7 +38,7 @@ export const networkConditions = (now: HealthInput): Condition[] => {
       subject: '',
       isCritical: false,
       message:
-        `Gossip between this node and ${describeNodes(hostsOf(udpBlocked).sort())} works over TCP, but not over UDP. ` +
+        `Gossip between this node and ${describeNodes(distinctHosts(udpBlocked).sort())} works over TCP, but not over UDP. ` +
         'Healthy nodes can be declared down.',
       advice:
         `Check that the firewall admits ${portsOf('gossip-addr', now)} over UDP in both directions. ` +

@@ -1,6 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { hostsOf } from '../../domain/cluster/hosts.js';
+import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 
 export const REPORT_INTERVAL_MS = 1_000;
@@ -76,7 +76,7 @@ export class FullDisks {
     if (full.length === 0 || 2 * (writable.length + 1) > others.length + 1) return undefined;
     return new NodeError(
       'RESOURCE_EXHAUSTED',
-      `The disk is full on ${hostsOf(full).join(', ')}, so no majority of Raft group ${group} can store the write. ` +
+      `The disk is full on ${distinctHosts(full).join(', ')}, so no majority of Raft group ${group} can store the write. ` +
         'It was not applied. Free some space to resume writes.',
     );
   }

@@ -85,7 +85,7 @@ export class FollowerReads {
       const group = groupIdAt(at);
       if (store.log.mayLead(group)) continue;
       if (store.isActive(group)) followed.add(group);
-      else if (!peers.hostsOf(group).includes(peers.nodeId)) return new Set();
+      else if (!peers.membersOf(group).includes(peers.nodeId)) return new Set();
     }
     return followed;
   }

@@ -41,7 +41,7 @@ export class ScanCoverage {
   /** Records that a node has never had a replica of the group. */
   blank(group: GroupId, nodeId: string): void {
     if (!this.open.has(group)) return;
-    const initialHosts = this.#peers.initialHostsOf(group);
+    const initialHosts = this.#peers.initialMembersOf(group);
     const at = initialHosts.indexOf(nodeId);
     if (at < 0) return;
     this.#blank[group]! |= 1 << at;

@@ -88,7 +88,7 @@ export class ScanGathering {
     const { peers, router } = this.#context;
     const chosen = new Map<string, GroupSet>();
     for (const group of open) {
-      const hosts = peers.hostsOf(group).filter((nodeId) => nodes.includes(nodeId));
+      const hosts = peers.membersOf(group).filter((nodeId) => nodes.includes(nodeId));
       const nodeId = hosts[this.#round % Math.max(1, hosts.length)];
       if (nodeId === undefined) continue;
       let groups = chosen.get(nodeId);

@@ -38,7 +38,7 @@ export interface PartContext {
  * that was added later would report every key as absent until it has caught up.
  */
 export const hasReplica = (group: GroupId, store: Store, peers: GroupPeers): boolean =>
-  store.isActive(group) || peers.initialHostsOf(group).includes(peers.nodeId);
+  store.isActive(group) || peers.initialMembersOf(group).includes(peers.nodeId);
 
 /** Whether this node may serve a stale read within `maxStalenessMs`. 0: no bound. */
 export const isFreshEnough = (group: GroupId, maxStalenessMs: number, store: Store, peers: GroupPeers): boolean =>
@@ -57,7 +57,7 @@ export const selectReadable = (
       consistency === 'stale_ok' ? isFreshEnough(group, maxStalenessMs, store, peers) : store.log.mayLead(group);
     if (isReadable && !isAvoided(group, consistency, store)) readable.push(group);
     // A coordinator whose meta state lags may take this node for the initial replica that it has replaced.
-    else if (store.isBlank(group) && peers.initialHostsOf(group).includes(peers.nodeId)) onBlank(group);
+    else if (store.isBlank(group) && peers.initialMembersOf(group).includes(peers.nodeId)) onBlank(group);
   }
   return readable;
 };

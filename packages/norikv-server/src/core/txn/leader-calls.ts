@@ -16,7 +16,7 @@ export interface KnownLeader {
 }
 
 export interface LeaderCallsDependencies {
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>;
   /** The calls of a node, which may be this one. */
   readonly callsOf: (nodeId: string) => TxnCalls;
   /** As the local replica knows it, if there is one. */
@@ -77,7 +77,7 @@ export class LeaderCalls implements TxnCalls {
   /** Any replica waits for an election or names the leader. The others take turns, because one may be frozen. */
   #guess(group: GroupId): KnownLeader {
     const { peers } = this.#deps;
-    const hosts = peers.hostsOf(group);
+    const hosts = peers.membersOf(group);
     const reachable = hosts.includes(peers.nodeId) ? [] : peers.reachable().filter((nodeId) => hosts.includes(nodeId));
     return { nodeId: reachable[this.#guesses++ % reachable.length] ?? peers.nodeId, term: 0 };
   }

@@ -250,7 +250,9 @@ export class ChangeStream implements Subscriber, QueuedReader {
     const group = this.groups[at]!;
     const leader = tail.leaders.leaderOf(group);
     if (fetched !== undefined || leader === undefined) return undefined;
-    const other = lacking.includes(leader) ? client.hostsOf(group).find((host) => !lacking.includes(host)) : undefined;
+    const other = lacking.includes(leader)
+      ? client.membersOf(group).find((host) => !lacking.includes(host))
+      : undefined;
     // If the remaining replicas have been removed, the leader's next refusal ends the stream.
     const nodeId = other ?? leader;
     return nodeId === asked ? undefined : nodeId;
@@ -330,7 +332,7 @@ export class ChangeStream implements Subscriber, QueuedReader {
     if (result?.status !== 'missing' && !(isFallback && ++catchUp.failures >= FOLLOWER_ATTEMPTS_MAX)) return false;
     catchUp.lacking = [...catchUp.lacking, nodeId];
     catchUp.failures = 0;
-    if (client.hostsOf(group).every((host) => catchUp.lacking.includes(host))) {
+    if (client.membersOf(group).every((host) => catchUp.lacking.includes(host))) {
       this.error = compacted(`No reachable replica of Raft group ${group} has the changes after the cursor any more.`);
     }
     return true;

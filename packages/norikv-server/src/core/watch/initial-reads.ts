@@ -22,7 +22,7 @@ export interface InitialReadsDependencies {
   readonly operations: Pick<KvOperations, 'get' | 'scan'>;
   /** Undefined: there are no other nodes. */
   readonly routes: PeerRoutes | undefined;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   readonly leaders: LeaderTracker;
   readonly router: Router;
   readonly clock: Clock;
@@ -67,7 +67,7 @@ export class InitialReads {
   #leaderToCall(group: GroupId): string | undefined {
     const { routes, peers, leaders } = this.#deps;
     const leader = leaders.leaderOf(group);
-    const isCut = peers.hostsOf(group).some((nodeId) => routes?.relayOf(nodeId) !== undefined);
+    const isCut = peers.membersOf(group).some((nodeId) => routes?.relayOf(nodeId) !== undefined);
     return isCut && leader !== peers.nodeId ? leader : undefined;
   }
 

@@ -106,7 +106,7 @@ export class LeaderTracker {
     const byNode = new Map<string, GroupId[]>();
     for (const [group, { leader, age }] of this.#groups) {
       if (leader !== undefined && age < CONFIRM_TICKS) continue;
-      const nodes = leader !== undefined && age < SEARCH_TICKS ? [leader] : this.#client.hostsOf(group);
+      const nodes = leader !== undefined && age < SEARCH_TICKS ? [leader] : this.#client.membersOf(group);
       for (const nodeId of nodes) {
         if (this.#asked.has(nodeId)) continue;
         if (!byNode.has(nodeId)) byNode.set(nodeId, []);

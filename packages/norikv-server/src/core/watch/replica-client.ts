@@ -29,7 +29,7 @@ const newWindow = (): ReadWindow => new ReadWindow(WINDOW_BYTES.min, WINDOW_BYTE
 export interface ReplicaClientDependencies {
   readonly server: Pick<ChangeServer, 'locate' | 'pin' | 'read'>;
   readonly clock: Clock;
-  readonly peers: Pick<GroupPeers, 'nodeId' | 'hostsOf'>;
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
   readonly routes: Pick<PeerRoutes, 'call' | 'probe'> | undefined;
 }
@@ -55,8 +55,8 @@ export class ReplicaClient {
     this.nodeId = deps.peers.nodeId;
   }
 
-  hostsOf(group: GroupId): readonly string[] {
-    return this.#deps.peers.hostsOf(group);
+  membersOf(group: GroupId): readonly string[] {
+    return this.#deps.peers.membersOf(group);
   }
 
   async locate(nodeId: string, groups: readonly GroupId[]): Promise<readonly GroupId[]> {

@@ -202,7 +202,7 @@ export class WatchService {
     // A node that has nothing to pin any more gets an empty request, which releases its pins.
     const byNode = new Map(this.#pinnedNodes.map((nodeId) => [nodeId, new Map<GroupId, number>()]));
     for (const [group, index] of lowest) {
-      for (const nodeId of client.hostsOf(group))
+      for (const nodeId of client.membersOf(group))
         byNode.set(nodeId, (byNode.get(nodeId) ?? new Map()).set(group, index));
     }
     // A pin that fails is tried again with the next renewal.

@@ -31,7 +31,7 @@ export const memberIdOf = (host: string, worker: number): string =>
   worker === 0 ? host : `${host}${SEPARATOR}${worker}`;
 
 /** The hosts of these members, each once, in the order of their first member. */
-export const hostsOf = (memberIds: Iterable<string>): string[] => [...new Set(Array.from(memberIds, hostOf))];
+export const distinctHosts = (memberIds: Iterable<string>): string[] => [...new Set(Array.from(memberIds, hostOf))];
 
 /** Names each host all of whose `members` are among `memberIds`, and the other workers one by one. */
 export const wholeHosts = (memberIds: readonly string[], members: readonly string[]): string[] => [

@@ -1,7 +1,7 @@
 // Decides whether the cluster may use a feature level, and explains why not: a member is too old, or holds the level.
 import { NodeError } from '../node-error.js';
 import { holdOf, levelOf, plainVersion, SHARED_GROUPS_LEVEL } from './features.js';
-import { hostsOf } from './hosts.js';
+import { distinctHosts } from './hosts.js';
 import type { NodeDescription } from './meta-command.js';
 import type { MetaState } from './meta-state.js';
 
@@ -28,7 +28,7 @@ export const describeHolds = (needed: number, members: readonly NodeVersion[]): 
   const holders = members.filter(({ version }) => holdsBelow(version, needed));
   if (holders.length === 0) return undefined;
   const level = Math.min(...holders.map(({ version }) => levelOf(version)));
-  const ids = hostsOf(holders.map(({ id }) => id)).sort();
+  const ids = distinctHosts(holders.map(({ id }) => id)).sort();
   return (
     `This needs feature level ${needed}, but the feature level is held at ${level} so that an upgrade can be rolled ` +
     `back. To release the hold, restart ${ids.join(', ')}${ids.length > 1 ? ' one at a time' : ''} without the ` +

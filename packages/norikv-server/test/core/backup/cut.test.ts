@@ -18,7 +18,7 @@ import { StoreCluster } from '../store-cluster.js';
 const NODES = ['a', 'b', 'c'];
 /** Node a leads A, b leads B, and c leads nothing. */
 const [A, B] = [asGroupId(1), asGroupId(2)];
-const hostsOf = (group: GroupId): string[] => (group === A ? NODES : ['b', 'c', 'a']);
+const membersOf = (group: GroupId): string[] => (group === A ? NODES : ['b', 'c', 'a']);
 const VALUE = Uint8Array.of(7);
 const NEVER = new Promise<void>(() => {});
 
@@ -49,7 +49,7 @@ const calls: PeerCalls = {
 const coordinatorOn = (nodeId: string, overrides: Partial<CutCoordinatorDependencies> = {}): CutCoordinator =>
   new CutCoordinator({
     participant: participants.get(nodeId)!,
-    peers: { nodeId, reachable: () => NODES.filter((other) => other !== nodeId), hostsOf },
+    peers: { nodeId, reachable: () => NODES.filter((other) => other !== nodeId), membersOf },
     calls,
     clock: cluster.clock,
     time: localTime(cluster.clock),
@@ -69,7 +69,7 @@ const complete = async <T>(work: Promise<T>): Promise<T> => {
 };
 
 const logEnds = (): Cut['positions'] =>
-  new Map([A, B].map((group) => [group, cluster.node(hostsOf(group)[0]!).history.lastPosition(group)!]));
+  new Map([A, B].map((group) => [group, cluster.node(membersOf(group)[0]!).history.lastPosition(group)!]));
 
 /** Writes to both groups every millisecond, until the test ends. */
 const startLoad = (): void => {
@@ -83,7 +83,7 @@ const startLoad = (): void => {
 };
 
 beforeEach(async () => {
-  cluster = new StoreCluster(hostsOf);
+  cluster = new StoreCluster(membersOf);
   await cluster.start(...NODES);
   participants = new Map(NODES.map((id) => [id, new CutParticipant({ ...cluster.node(id), clock: cluster.clock })]));
   onStep = () => undefined;
@@ -105,7 +105,7 @@ test('a cut of an idle cluster appends nothing and wakes no group', async () => 
   const [ends, beganMs] = [logEnds(), cluster.clock.now()];
   const isQuiesced = (): boolean[] =>
     [A, B].map((group) => {
-      const replica = cluster.node(hostsOf(group)[0]!).log.control(group)!.group;
+      const replica = cluster.node(membersOf(group)[0]!).log.control(group)!.group;
       return (replica as unknown as { quiescence: { isQuiesced: boolean } }).quiescence.isQuiesced;
     });
   expect(isQuiesced()).toEqual([true, true]);
@@ -123,7 +123,7 @@ test('under load, overlapping coordinators each succeed at once with committed p
   expect(steps.filter((step) => step === 'pause b')).toHaveLength(2);
   for (const [group, { index }] of cuts.flatMap(({ positions }) => [...positions])) {
     expect(index).toBeGreaterThanOrEqual(before.get(group)!.index);
-    expect(cluster.node(hostsOf(group)[0]!).store.position(group)!.index).toBeGreaterThanOrEqual(index);
+    expect(cluster.node(membersOf(group)[0]!).store.position(group)!.index).toBeGreaterThanOrEqual(index);
   }
   const write = cluster.put(A, VALUE);
   await cluster.pass(20);

@@ -84,7 +84,7 @@ const makeSimulation = (
   const peers = {
     nodeId: 'n1',
     reachable: () => Object.keys(others),
-    hostsOf: () => Object.keys(others),
+    membersOf: () => Object.keys(others),
     forward: async (nodeId: string, request: Uint8Array) => {
       asked.push(nodeId);
       const answer = await new ForwardedRequestHandler(others[nodeId] as unknown as KvOperations, clock).handle(

@@ -92,7 +92,7 @@ const run = async (request: Partial<CheckRequest>, nodeId = 'n2', signal = new A
   };
   const coordinator = new CheckCoordinator({
     participant: nodes.get(nodeId)!.participant,
-    peers: { nodeId, reachable: () => reachable, hostsOf: () => NODES },
+    peers: { nodeId, reachable: () => reachable, membersOf: () => NODES },
     calls: { reachable: () => reachable, call },
     state: () => ({ nodes: new Map(), groupIds: () => [GROUP, UNUSED].values() }),
     clock: cluster.clock,

@@ -56,7 +56,7 @@ beforeEach(async () => {
   for (const nodeId of HOSTS) {
     const repair = new ReplicaRepair({
       ...cluster.node(nodeId),
-      ...{ peers: { nodeId, hostsOf: () => HOSTS }, calls, nowMs: () => cluster.clock.now() },
+      ...{ peers: { nodeId, membersOf: () => HOSTS }, calls, nowMs: () => cluster.clock.now() },
       ...{ clock: cluster.clock, meter: noopMeter, logger: silentLogger },
     });
     repairs.set(nodeId, repair);

@@ -38,8 +38,8 @@ const start = async (holderTtlMs?: number) => {
     const peers: GroupPeers = {
       nodeId,
       reachable: () => IDS,
-      hostsOf: () => IDS,
-      initialHostsOf: () => IDS,
+      membersOf: () => IDS,
+      initialMembersOf: () => IDS,
       scanPart: unused,
       readIndexes: unused,
       forward: (to, body) => new ForwardedRequestHandler(services[IDS.indexOf(to)]!, clock).handle(body),

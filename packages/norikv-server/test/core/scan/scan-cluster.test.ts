@@ -23,8 +23,8 @@ afterEach(() => running?.close());
 /** Nodes n1, n2 and so on, with all of {@link KEYS}. Node n1 coordinates the scans. */
 const start = async (nodeCount: number, level?: number) => {
   const nodeIds = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`);
-  const hostsOf = (group: GroupId): string[] => [0, 1, 2].map((i) => nodeIds[(group + i) % nodeCount]!);
-  const cluster = new StoreCluster(hostsOf);
+  const membersOf = (group: GroupId): string[] => [0, 1, 2].map((i) => nodeIds[(group + i) % nodeCount]!);
+  const cluster = new StoreCluster(membersOf);
   running = cluster;
   cluster.level = level ?? cluster.level;
   await cluster.start(...nodeIds);
@@ -38,8 +38,8 @@ const start = async (nodeCount: number, level?: number) => {
   const peersOf = (self: string): GroupPeers => ({
     nodeId: self,
     reachable: () => nodeIds.filter((nodeId) => nodeId !== self),
-    hostsOf,
-    initialHostsOf: hostsOf,
+    membersOf,
+    initialMembersOf: membersOf,
     forward: () => Promise.reject(new Error('nothing is forwarded here')),
     readIndexes: async (nodeId, request) => {
       calls.indexes++;
@@ -80,7 +80,7 @@ const start = async (nodeCount: number, level?: number) => {
     while (!isDone) await cluster.pass(1);
     return work;
   };
-  const leaderOf = (key: string): string => hostsOf(router.groupOf(utf8(key)))[0]!;
+  const leaderOf = (key: string): string => membersOf(router.groupOf(utf8(key)))[0]!;
   const write = (keys: readonly string[], value: string, options?: PutOptions) =>
     complete(Promise.all(keys.map((key) => put(services.get(leaderOf(key))!, key, value, options))));
   const page = (query: Partial<ScanQuery>) => services.get('n1')!.scan(scanQuery(query));

@@ -85,8 +85,8 @@ test('a paged scan returns every live key once, with hedged and overlapping part
   const peers: GroupPeers = {
     nodeId: 'n1',
     reachable: () => OTHERS,
-    hostsOf: () => OTHERS,
-    initialHostsOf: () => OTHERS,
+    membersOf: () => OTHERS,
+    initialMembersOf: () => OTHERS,
     forward: () => Promise.reject(new Error('nothing is forwarded here')),
     readIndexes: () => Promise.reject(new Error('no replica is followed here')),
     scanPart: async (nodeId, body) => {

@@ -65,8 +65,8 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
     peers: {
       nodeId: 'n1',
       reachable: () => Object.keys(scripts),
-      hostsOf: () => ['n1', 'n2', 'n3'],
-      initialHostsOf: () => ['n1', 'n2', 'n3'],
+      membersOf: () => ['n1', 'n2', 'n3'],
+      initialMembersOf: () => ['n1', 'n2', 'n3'],
       forward: () => Promise.reject(new Error('nothing is passed on here')),
       readIndexes: () => Promise.reject(new Error('no replica is followed here')),
       scanPart: async (nodeId, request) => {

@@ -24,7 +24,7 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
       pin: () => {},
       read: async () => [{ group, status: 'missing', position, appliedIndex: 9, entries: [] }],
     },
-    peers: { nodeId: 'leader', hostsOf: () => hosts },
+    peers: { nodeId: 'leader', membersOf: () => hosts },
     routes: { call: removeFollower, probe: () => new Promise(() => {}) },
   });
   const context = { tail: new LiveTail(client, clock), client, budget: new ResponseBudget(clock), clock };

@@ -22,7 +22,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
     client: new ReplicaClient({
       clock: new VirtualClock(),
       server,
-      peers: { nodeId: 'n1', hostsOf: () => [] },
+      peers: { nodeId: 'n1', membersOf: () => [] },
       routes: undefined,
     }),
     routes: undefined,

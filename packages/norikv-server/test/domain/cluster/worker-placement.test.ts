@@ -8,7 +8,7 @@ const SEED = seedFromEnv();
 const ROUNDS = Number(process.env.NORI_ROUNDS ?? 60);
 
 const hostOf = (id) => id.split('~')[0];
-const hostsOf = (ids) => [...new Set(ids.map(hostOf))];
+const distinctHosts = (ids) => [...new Set(ids.map(hostOf))];
 const workersOf = ({ state }, host) => [...state.nodes.keys()].filter((id) => hostOf(id) === host);
 const refusalOf = (cluster, command) => cluster.state.apply(command, 1_000_000).code;
 
@@ -38,13 +38,13 @@ const flawsOf = (cluster) => {
   const loads = replicaLoads(state);
   const isMisplaced = (members) =>
     members.length !== replicationFactor ||
-    hostsOf(members).length !== replicationFactor ||
+    distinctHosts(members).length !== replicationFactor ||
     members.some((id) => !up.includes(id));
   const isUneven = (host) => {
     const counts = up.filter((id) => hostOf(id) === host).map((id) => loads.get(id));
     return Math.max(...counts) - Math.min(...counts) > 1;
   };
-  return [...layout.filter(isMisplaced).map(String), ...hostsOf(up).filter(isUneven), ...state.leavingNodes];
+  return [...layout.filter(isMisplaced).map(String), ...distinctHosts(up).filter(isUneven), ...state.leavingNodes];
 };
 
 test('random changes never leave two replicas on a host, and even out the workers of each', () => {
@@ -64,7 +64,7 @@ test('random changes never leave two replicas on a host, and even out the worker
       const changes = [() => addWorker(cluster, host), () => cluster.join(rng.pick(names))];
       if (id !== host) changes.push(leave(id));
       if (cluster.gone.size > 0) changes.push(() => cluster.gone.clear());
-      else if (hostsOf(cluster.up).length > 3) changes.push(leave(host), lose);
+      else if (distinctHosts(cluster.up).length > 3) changes.push(leave(host), lose);
       rng.pick(cluster.gone.size > 0 ? changes.slice(-1) : changes)();
     }
   }
@@ -94,7 +94,7 @@ describe('a lost host', () => {
   test('counts as one failure, and is replaced', () => {
     const cluster = withoutFirst([3, 1, 2, 1]);
     cluster.settle(new Rng(SEED));
-    expect([flawsOf(cluster), hostsOf(cluster.layout.flat()).sort()]).toEqual([[], ['n2', 'n3', 'n4']]);
+    expect([flawsOf(cluster), distinctHosts(cluster.layout.flat()).sort()]).toEqual([[], ['n2', 'n3', 'n4']]);
   });
 
   test('is not replaced by further workers of the other two', () => {

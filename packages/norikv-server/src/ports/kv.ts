@@ -40,8 +40,6 @@ export interface WriteRequest {
   cancelled: boolean;
   /** Undefined unless the write is traced. */
   readonly trace?: Trace | undefined;
-  /** Set only by the store, for a write that it reissues: the request that directly precedes it in its entry. */
-  readonly marker?: WriteRequest;
 }
 
 /** A transaction. The identity of a read-only one is ignored. */

@@ -7,7 +7,7 @@ import type { NodeError } from '../domain/node-error.js';
 import type { EntryTimeline } from './trace.js';
 
 /** An entry to append to a group's log. */
-export interface Proposal {
+export interface ProposedEntry {
   readonly group: GroupId;
   /** The log takes ownership of these bytes. */
   readonly data: Uint8Array;
@@ -160,7 +160,7 @@ export interface ReplicatedLog {
   /** True while a proposal of this node is in flight. */
   readonly busy: boolean;
   /** Proposes a batch. Never throws: a failure is reported through `onRefused` for each entry. */
-  propose(batch: readonly Proposal[]): void;
+  propose(batch: readonly ProposedEntry[]): void;
   /**
    * Resolves when the group's leader is known, or after a timeout. Returns undefined if there is nothing to wait for.
    * Creates this node's replica if it is the group's expected leader.

@@ -1,7 +1,7 @@
 // Bugs in transactions over several Raft groups. See mutants.ts.
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
-const PROPOSE = 'const write = new StepRequest(';
+const PROPOSE = 'const write: DecideProposal = {';
 
 export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(

@@ -29,7 +29,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'failed-decision-proposed-again',
     oneStore('has failed while it waited'),
     'A decision that has failed and met a lock commits after its attempt was aborted.',
-    patch('core/txn/coordinator', 'part.hasFailed = true;', ''),
+    patch('core/txn/coordinator', 'hasFailed = true;', ''),
   ),
   directed(
     'concluded-before-decided',
@@ -238,7 +238,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'prepare-shares-its-keys',
     oneStore('together with its prepare'),
     'A prepare shares an entry with a write of one of its keys.',
-    patch('core/proposals/entry-packer', '? keysOf(txnOf(request)!) :', '? [] :'),
+    patch('core/proposals/entry-packer', '...keysOf(txn), ', ''),
   ),
   directed(
     'resolve-needs-an-allowance',
@@ -246,15 +246,15 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'Pacing holds back a resolve.',
     patch(
       'core/proposals/entry-packer',
-      'bytes >= bytesMax && !isTimeRequest(request)',
-      'bytes >= bytesMax && (request.step || !isTimeRequest(request))',
+      'bytes >= bytesMax && !isUpkeep(request)',
+      'bytes >= bytesMax && (request.step || !isUpkeep(request))',
     ),
   ),
   directed(
     'resolve-behind-paced-writes',
     oneStore('paced writes fill the queue'),
     'A resolve waits behind the paced writes of its group.',
-    patch('core/proposals/group-queues', 'if (isTimeRequest(request))', 'if (isTimeRequest(request) && !request.step)'),
+    patch('core/proposals/group-queues', 'if (isUpkeep(request))', 'if (isUpkeep(request) && !request.step)'),
   ),
   directed(
     'resolve-refused-by-pacing',
@@ -262,19 +262,15 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'A resolve is refused while paced writes wait.',
     patch(
       'core/proposals/proposal-queue',
-      'if (isTimeRequest(request)) return undefined;',
-      'if (isTimeRequest(request) && !request.step) return undefined;',
+      'if (isUpkeep(request)) return undefined;',
+      'if (isUpkeep(request) && !request.step) return undefined;',
     ),
   ),
   directed(
     'resolve-refused-by-a-full-queue',
     oneStore('paced writes fill the queue'),
     'A resolve is refused while the queue is full of large writes.',
-    patch(
-      'core/proposals/proposal-queue',
-      'isTimeRequest(request) ? queues',
-      'isTimeRequest(request) && !request.step ? queues',
-    ),
+    patch('core/proposals/proposal-queue', 'isUpkeep(request) ? queues', 'isUpkeep(request) && !request.step ? queues'),
   ),
   directed(
     'resolve-not-deferred',

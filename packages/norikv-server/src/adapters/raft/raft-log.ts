@@ -13,7 +13,7 @@ import type { Placement } from '../../ports/placement.js';
 import type {
   LogStats,
   PeerLag,
-  Proposal,
+  ProposedEntry,
   ReplayReport,
   ReplicatedLog,
   ReplicatedStateMachine,
@@ -304,7 +304,7 @@ export class RaftLog implements ReplicatedLog {
     return this.#inFlight > 0;
   }
 
-  propose(batch: readonly Proposal[]): void {
+  propose(batch: readonly ProposedEntry[]): void {
     this.#inFlight += batch.length;
     for (let i = 0; i < batch.length; i++) {
       const { group, data, context, timeline } = batch[i]!;

@@ -20,7 +20,7 @@ export interface ReclaimedGroups {
   leads(group: GroupId): boolean;
   appliedTimeMs(group: GroupId): number;
   durableTimeMs(group: GroupId): number;
-  commitTime(group: GroupId, timeMs: number, settled: () => void): void;
+  advanceTime(group: GroupId, timeMs: number, settled: () => void): void;
 }
 
 /** By `timeMs`, about `bytes` of a table have expired. */
@@ -99,7 +99,7 @@ export class ExpiryReclaimer {
       expiredBytes += expired;
       undurableBytes += undurable;
     }
-    if (expiredBytes >= RECLAIM_BYTES_MIN) for (const [group, timeMs] of targetsMs) this.#commitTime(group, timeMs);
+    if (expiredBytes >= RECLAIM_BYTES_MIN) for (const [group, timeMs] of targetsMs) this.#advanceTime(group, timeMs);
     if (this.#isFlushDue(undurableBytes)) await this.#storage.flush();
   }
 
@@ -128,10 +128,10 @@ export class ExpiryReclaimer {
     return { expired, undurable };
   }
 
-  #commitTime(group: GroupId, timeMs: number): void {
+  #advanceTime(group: GroupId, timeMs: number): void {
     if (this.#committing.has(group)) return;
     this.#committing.add(group);
-    this.#groups.commitTime(group, timeMs, () => this.#committing.delete(group));
+    this.#groups.advanceTime(group, timeMs, () => this.#committing.delete(group));
   }
 
   #isFlushDue(undurableBytes: number): boolean {

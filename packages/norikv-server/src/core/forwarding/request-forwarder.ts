@@ -17,7 +17,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
-import { requestBytes } from '../proposals/entry-packer.js';
+import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
 import { type ForwardedRequest, ForwardingLoop, isRetryableRefusal, missingResult } from './forwarding-loop.js';
@@ -210,7 +210,7 @@ export class RequestForwarder implements KvOperations {
     return {
       group,
       key,
-      bytes: requestBytes(request),
+      bytes: proposalBytes(request),
       deadlineMs,
       isCancelled: () => request.cancelled,
       tryLocally: () =>

@@ -12,6 +12,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { Expiries } from '../expiry/expiries.js';
+import type { Proposer } from '../proposals/proposal-queue.js';
 import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.js';
 import type { EffectSink, GroupStateMachine } from '../state-machine/group-state-machine.js';
 
@@ -25,7 +26,7 @@ const RESOLVE_WAIT_MS = 750;
 export interface RecordedGroups {
   /** The group's state machine, unless its state is being replaced or deleted. */
   settledMachine(group: GroupId): GroupStateMachine | undefined;
-  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: (error: NodeError | undefined) => void): void;
+  readonly writes: Pick<Proposer, 'barrier'>;
   readonly reads: { barrier(group: GroupId): Promise<void> };
   readonly waits: Pick<LockedKeyQueue, 'untilResolved'>;
 }
@@ -83,7 +84,7 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       withExpiries ? this.expiriesSince(group) !== undefined : groups.settledMachine(group)?.recordsEffects === true;
     await groups.reads.barrier(group);
     if (!isActive() && level() >= (withExpiries ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL)) {
-      const error = await new Promise((settled) => groups.commitTime(group, 0, deadlineMs, settled));
+      const error = await new Promise((settled) => groups.writes.barrier(group, deadlineMs, settled));
       if (error !== undefined) throw error;
     }
     // A transaction is acknowledged before its participants have applied their parts.

@@ -108,7 +108,7 @@ export class CheckParticipant implements StoreObserver {
     if (step.kind === 'finish') return this.#finish(step.session, session, step.verdict);
     const { state } = session.report;
     if (state === 'waiting' && this.#deps.repairs.isDamaged(session.group)) return damaged();
-    if (state === 'waiting' && step.kind === 'poll') this.#commitTime(session);
+    if (state === 'waiting' && step.kind === 'poll') this.#advanceTime(session);
     if (state === 'captured' && step.kind === 'hash') void this.#hash(session, step.bytesPerSecond);
     return { ...session.report, ...session.totals };
   }
@@ -159,12 +159,12 @@ export class CheckParticipant implements StoreObserver {
   }
 
   /** Gives a group without writes an entry that reaches the session's time, once the clock has reached it. */
-  #commitTime(session: Session): void {
+  #advanceTime(session: Session): void {
     const { store, clock } = this.#deps;
     const { group, timeMs } = session;
     if (group === META_GROUP || session.isCommitting || !store.leads(group) || !store.hasReached(group, timeMs)) return;
     session.isCommitting = true;
-    store.commitTime(group, timeMs, clock.monotonic() + COMMIT_TIMEOUT_MS, () => {
+    store.writes.advanceTime(group, timeMs, clock.monotonic() + COMMIT_TIMEOUT_MS, () => {
       session.isCommitting = false;
     });
   }

@@ -2,7 +2,7 @@ import { keyText } from '../../domain/codec/byte-text.js';
 import { claimOf, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ResultSink, TxnRequest } from '../../ports/kv.js';
-import { TxnWriteRequest } from '../proposals/txn-result.js';
+import { txnProposal } from '../proposals/proposal.js';
 import type { Store } from '../store/store.js';
 import type { Leadership } from './leadership.js';
 
@@ -103,8 +103,6 @@ export class LockKey {
 
   #write(request: TxnRequest): Promise<TxnResult> {
     const { group } = this.leadership;
-    return new Promise((resolve, reject) =>
-      this.#store.writes.write(group, new TxnWriteRequest(request, resolve, reject)),
-    );
+    return new Promise((resolve, reject) => this.#store.writes.write(group, txnProposal(request, resolve, reject)));
   }
 }

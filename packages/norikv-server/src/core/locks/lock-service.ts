@@ -7,7 +7,7 @@ import { claimOf, isLongPoll, type TxnResult, txnBytes } from '../../domain/kv/t
 import { NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
-import { txnOf } from '../proposals/txn-result.js';
+import type { Proposal } from '../proposals/proposal.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
@@ -185,11 +185,11 @@ export class LockService {
     return queue;
   }
 
-  #onApplied(requests: readonly WriteRequest[], results: readonly ApplyResult[]): void {
+  #onApplied(requests: readonly Proposal[], results: readonly ApplyResult[]): void {
     if (this.#queues.size === 0) return;
     for (let i = 0; i < requests.length; i++) {
       const request = requests[i]!;
-      const txn = txnOf(request);
+      const { txn } = request;
       for (const { kind, key } of txn?.writes ?? request.operations) {
         // A plain put cannot free the key. The next poll reads its expiry.
         const queue = txn === undefined && kind === 'put' ? undefined : this.#queues.get(keyText(key));

@@ -12,7 +12,7 @@ import type {
   EntryPosition,
   GroupPosition,
   GroupSnapshot,
-  Proposal,
+  ProposedEntry,
   ReplicatedStateMachine,
   StagedGroup,
 } from '../../ports/replicated-log.js';
@@ -117,7 +117,7 @@ export class MetaGroup implements ReplicatedStateMachine {
     this.#notify();
   }
 
-  static proposal(command: MetaCommand, context: MetaProposal): Proposal {
+  static proposal(command: MetaCommand, context: MetaProposal): ProposedEntry {
     return { group: META_GROUP, data: encodeMetaCommand(command), context };
   }
 

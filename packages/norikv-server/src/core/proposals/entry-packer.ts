@@ -2,17 +2,16 @@ import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { type Command, type EntryFormat, encodeCommands, STEP_FORMAT } from '../../domain/kv/command.js';
-import { hasTouch, keysOf, type Txn, txnBytes } from '../../domain/kv/txn.js';
+import { type EntryFormat, encodeCommands, STEP_FORMAT } from '../../domain/kv/command.js';
+import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
-import { type DecideStep, nameOf, type TxnStep } from '../../domain/txn/step.js';
+import { type AttemptId, type DecideStep, nameOf } from '../../domain/txn/step.js';
 import { partBytes } from '../../domain/txn/txn-table.js';
-import type { WriteRequest } from '../../ports/kv.js';
-import type { Proposal } from '../../ports/replicated-log.js';
+import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
-import { failRequest, isTimeRequest, type TimeRequest } from './respond.js';
-import { txnOf } from './txn-result.js';
+import { isUpkeep, isWithdrawn, isWrite, type Proposal, proposalBytes } from './proposal.js';
+import { failRequest } from './respond.js';
 
 /** Bytes of entries in one proposal batch. Further writes wait for the next batch. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
@@ -27,7 +26,7 @@ const BUFFER_KEEP_BYTES_MAX = 8 * 1024 * 1024;
 const DECISION_ITEM_BYTES = 64;
 
 /** Requests that wait for the next batch, by group, in order of arrival. */
-export type PendingWrites = Map<GroupId, WriteRequest[]>;
+export type PendingWrites = Map<GroupId, Proposal[]>;
 
 /** The times and limits that apply to one batch. */
 export interface PackingContext {
@@ -46,19 +45,19 @@ export interface PackingContext {
  *
  * The writes of a group share an entry, but two writes to one key never do: a version identifies exactly one write
  * (docs/rules.md, 7). Nor does a write share an entry with a transaction that checks or reads its key. A prepare
- * counts as a write of all its keys. A write that is cancelled or past its deadline is never packed.
+ * counts as a write of all its keys. A write that is withdrawn or past its deadline is never packed.
  */
 export class EntryPacker {
   readonly #writer = new ByteWriter(256 * 1024);
 
   /**
    * Removes the requests that fit from `pending` and returns their entries, possibly none. Fails the requests that are
-   * cancelled or past their deadline.
+   * withdrawn or past their deadline.
    */
-  pack(pending: PendingWrites, context: PackingContext): Proposal[] {
+  pack(pending: PendingWrites, context: PackingContext): ProposedEntry[] {
     const writer = this.#writer;
     writer.reset(BUFFER_KEEP_BYTES_MAX);
-    const entries: { group: GroupId; requests: WriteRequest[]; start: number; end: number }[] = [];
+    const entries: { group: GroupId; requests: Proposal[]; start: number; end: number }[] = [];
     // A group with requests left over moves to the end of the map, so groups are served round-robin.
     let unvisited = pending.size;
     for (const [group, requests] of pending) {
@@ -74,7 +73,7 @@ export class EntryPacker {
       for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
-        encodeCommands(entryRequests, writer, entryRequests.some(stepOf) ? STEP_FORMAT : context.entryFormat);
+        encodeCommands(entryRequests, writer, entryRequests.some(hasStep) ? STEP_FORMAT : context.entryFormat);
         entries.push({ group, requests: entryRequests, start, end: writer.length });
       }
     }
@@ -90,7 +89,7 @@ export class EntryPacker {
 }
 
 /** Creates the timeline that the log fills in, if any write of the entry is traced. */
-const timelineOf = (requests: readonly WriteRequest[], sinceMs: number): EntryTimeline | undefined => {
+const timelineOf = (requests: readonly Proposal[], sinceMs: number): EntryTimeline | undefined => {
   let timeline: EntryTimeline | undefined;
   for (let i = 0; i < requests.length; i++) {
     const { trace } = requests[i]!;
@@ -101,21 +100,12 @@ const timelineOf = (requests: readonly WriteRequest[], sinceMs: number): EntryTi
   return timeline;
 };
 
-/** The total size of a request's keys and values. */
-export const requestBytes = (request: WriteRequest): number => {
-  const txn = txnOf(request);
-  if (txn !== undefined) return txnBytes(txn);
-  let bytes = 0;
-  for (const { key, value } of request.operations) bytes += key.length + value.length;
-  return bytes;
-};
-
 /**
- * Measures the requests at the head of a queue, until they reach `bytesMax`. Time entries, and requests that will only
+ * Measures the requests at the head of a queue, until they reach `bytesMax`. Upkeep, and requests that will only
  * be failed, do not need an allowance.
  */
 const headOf = (
-  requests: readonly WriteRequest[],
+  requests: readonly Proposal[],
   bytesMax: number,
   monotonicMs: number,
 ): { readonly count: number; readonly bytes: number } => {
@@ -123,23 +113,23 @@ const headOf = (
   let bytes = 0;
   for (; count < requests.length; count++) {
     const request = requests[count]!;
-    if (bytes >= bytesMax && !isTimeRequest(request) && !isLate(request, monotonicMs)) break;
-    bytes += requestBytes(request);
+    if (bytes >= bytesMax && !isUpkeep(request) && !isLate(request, monotonicMs)) break;
+    bytes += proposalBytes(request);
   }
   return { count, bytes };
 };
 
-const isLate = (request: WriteRequest, monotonicMs: number): boolean =>
-  request.cancelled || request.deadlineMs <= monotonicMs;
+const isLate = (request: Proposal, monotonicMs: number): boolean =>
+  isWithdrawn(request) || request.deadlineMs <= monotonicMs;
 
-/** Fails the requests that are cancelled or past their deadline, and returns the others. */
-const dropLate = (requests: WriteRequest[], monotonicMs: number): WriteRequest[] => {
+/** Fails the requests that are withdrawn or past their deadline, and returns the others. */
+const dropLate = (requests: Proposal[], monotonicMs: number): Proposal[] => {
   let late = false;
   for (const request of requests) late ||= isLate(request, monotonicMs);
   if (!late) return requests;
   return requests.filter((request) => {
     if (!isLate(request, monotonicMs)) return true;
-    const error = request.cancelled
+    const error = isWithdrawn(request)
       ? new NodeError('CANCELLED', 'The write was cancelled before it was proposed. It was not applied.')
       : new NodeError('DEADLINE_EXCEEDED', 'The deadline passed before the write was proposed. It was not applied.');
     failRequest(request, error);
@@ -159,14 +149,10 @@ const observedKeys = ({ checks, reads }: Txn): readonly string[] =>
 const storedBytesMax = (txn: Txn): number =>
   (txn.reads.length > 0 ? LIMITS.txnStoredReadBytesMax : 0) + (hasTouch(txn) ? LIMITS.requestBytesMax : 0);
 
-const stepOf = ({ step }: Command): TxnStep | undefined => step;
+const hasStep = ({ step }: Proposal): boolean => step !== undefined;
 
-/** The keys that a step locks or unlocks, and its attempt. That has a character which no `keyText` has. */
-const lockedKeys = (request: WriteRequest, step: Exclude<TxnStep, DecideStep>): readonly string[] => {
-  if (step.kind === 'forget') return NO_KEYS;
-  const keys = step.kind === 'prepare' ? keysOf(txnOf(request)!) : ((request as TimeRequest).part?.keys ?? NO_KEYS);
-  return [...keys, `\u0100${nameOf(step.attempt)}`];
-};
+/** Keeps the steps of one attempt in separate entries. It has a character which no `keyText` has. */
+const attemptKey = (attempt: AttemptId): string => `\u0100${nameOf(attempt)}`;
 
 const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideStep): number =>
   votes.reduce(
@@ -174,11 +160,54 @@ const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideSt
     DECISION_ITEM_BYTES * (checks.length + reads.length + writes.length),
   );
 
-/** What a step adds to its entry, or to the changes that a watch must send at once. */
-const stepBytesMax = (request: WriteRequest, step: TxnStep): number => {
-  if (step.kind === 'decide') return decisionBytesMax(step);
-  const { part } = request as TimeRequest;
-  return part === undefined ? 0 : partBytes(part);
+/** What a proposal takes up in an entry. */
+interface Footprint {
+  /** The keys that it writes, locks or unlocks. */
+  readonly writes: readonly string[];
+  /** The keys that it checks or reads. */
+  readonly observes: readonly string[];
+  /** What it adds to the entry, to the memory of the apply, or to the changes that a watch must send at once. */
+  readonly bytes: number;
+  readonly operations: number;
+}
+
+const footprint = (writes: readonly string[], observes: readonly string[], bytes: number): Footprint => ({
+  writes,
+  observes,
+  bytes,
+  operations: writes.length + observes.length,
+});
+
+const NO_FOOTPRINT = footprint(NO_KEYS, NO_KEYS, 0);
+
+const txnFootprint = (txn: Txn, bytes: number): Footprint =>
+  footprint(txn.writes.map(textOfKey), observedKeys(txn), bytes + storedBytesMax(txn));
+
+const footprintOf = (proposal: Proposal): Footprint => {
+  const bytes = proposalBytes(proposal);
+  if (isWrite(proposal)) return footprint(proposal.operations.map(textOfKey), NO_KEYS, bytes);
+  switch (proposal.kind) {
+    case 'txn':
+      return txnFootprint(proposal.txn, bytes);
+    case 'decide':
+      return txnFootprint(proposal.txn, bytes + decisionBytesMax(proposal.step));
+    case 'prepare': {
+      const { txn, step } = proposal;
+      return footprint([...keysOf(txn), attemptKey(step.attempt)], NO_KEYS, bytes + storedBytesMax(txn));
+    }
+    case 'resolve': {
+      const { part, step } = proposal;
+      return footprint([...(part?.keys ?? NO_KEYS), attemptKey(step.attempt)], NO_KEYS, part ? partBytes(part) : 0);
+    }
+    case 'sweep':
+      // A sweep changes only keys that the other requests find absent, so it conflicts with none.
+      return { ...NO_FOOTPRINT, operations: proposal.sweep.keys.length };
+    case 'barrier':
+    case 'time':
+    case 'forget':
+    case 'marker':
+      return NO_FOOTPRINT;
+  }
 };
 
 const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefined): boolean => {
@@ -186,22 +215,19 @@ const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefin
   return false;
 };
 
-const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
+const splitIntoEntries = (requests: Proposal[]): Proposal[][] => {
   if (requests.length === 0) return [];
   if (requests.length === 1 && requests[0]!.marker === undefined) return [requests];
-  const entries: WriteRequest[][] = [];
-  let entry: WriteRequest[] = [];
+  const entries: Proposal[][] = [];
+  let entry: Proposal[] = [];
   /** The keys that the entry writes, and those that its transactions check or read. */
   let written = new Set<string>();
   let observed: Set<string> | undefined;
   let bytes = 0;
   let operations = 0;
   for (const request of requests) {
-    const txn = txnOf(request);
-    const step = stepOf(request);
-    const locked = step === undefined || step.kind === 'decide' ? undefined : lockedKeys(request, step);
-    const writes = locked ?? (txn === undefined ? request.operations.map(textOfKey) : txn.writes.map(textOfKey));
-    const observes = txn === undefined || locked !== undefined ? NO_KEYS : observedKeys(txn);
+    const added = footprintOf(request);
+    const { writes, observes } = added;
     const conflicts = intersects(writes, written) || intersects(observes, written) || intersects(writes, observed);
     if (bytes >= ENTRY_BYTES_MAX || operations >= ENTRY_OPERATIONS_MAX || conflicts) {
       entries.push(entry);
@@ -211,11 +237,8 @@ const splitIntoEntries = (requests: WriteRequest[]): WriteRequest[][] => {
       bytes = 0;
       operations = 0;
     }
-    bytes += requestBytes(request) + (txn === undefined ? 0 : storedBytesMax(txn));
-    if (step !== undefined) bytes += stepBytesMax(request, step);
-    operations += writes.length + observes.length;
-    // A sweep changes only keys that the other requests find absent, so it conflicts with none.
-    if (isTimeRequest(request)) operations += request.sweep?.keys.length ?? 0;
+    bytes += added.bytes;
+    operations += added.operations;
     for (const key of writes) written.add(key);
     for (const key of observes) {
       observed ??= new Set();

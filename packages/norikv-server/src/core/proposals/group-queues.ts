@@ -1,8 +1,7 @@
 import { mustAscend } from 'nori-observe/invariants';
 import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
-import type { WriteRequest } from '../../ports/kv.js';
-import { type PendingWrites, requestBytes } from './entry-packer.js';
-import { isTimeRequest } from './respond.js';
+import type { PendingWrites } from './entry-packer.js';
+import { isUpkeep, type Proposal, proposalBytes } from './proposal.js';
 
 /** Bytes of keys and values in all queues. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -46,13 +45,13 @@ export class GroupQueues {
     return Math.min(this.#bytes, this.#bytesOf[group]! * this.#byGroup.size);
   }
 
-  /** Time entries go first: reads wait for them, and they are not held back with the writes of their group. */
-  add(group: GroupId, request: WriteRequest): void {
+  /** Upkeep goes first: reads wait for it, and it is not held back with the writes of its group. */
+  add(group: GroupId, request: Proposal): void {
     const queue = this.#byGroup.get(group);
     if (queue === undefined) this.#byGroup.set(group, [request]);
-    else if (isTimeRequest(request)) queue.unshift(request);
+    else if (isUpkeep(request)) queue.unshift(request);
     else queue.push(request);
-    const bytes = requestBytes(request);
+    const bytes = proposalBytes(request);
     this.#requests++;
     this.#bytes += bytes;
     this.#bytesOf[group]! += bytes;
@@ -62,15 +61,15 @@ export class GroupQueues {
    * Makes room for a write to `group` at the expense of longer queues. The queues stay full if there is no longer one.
    * @returns the evicted requests, which the caller must fail
    */
-  evictFor(group: GroupId): WriteRequest[] {
-    const evicted: WriteRequest[] = [];
+  evictFor(group: GroupId): Proposal[] {
+    const evicted: Proposal[] = [];
     while (this.isFull) {
       const longest = this.#longerThan(group);
       if (longest === undefined) break;
       const queue = this.#byGroup.get(longest)!;
       const request = queue.pop()!;
       if (queue.length === 0) this.#byGroup.delete(longest);
-      this.removed(longest, 1, requestBytes(request));
+      this.removed(longest, 1, proposalBytes(request));
       evicted.push(request);
     }
     return evicted;
@@ -95,7 +94,7 @@ export class GroupQueues {
   }
 
   /** Removes the queue of a group. */
-  take(group: GroupId): WriteRequest[] {
+  take(group: GroupId): Proposal[] {
     const queue = this.#byGroup.get(group) ?? [];
     this.#byGroup.delete(group);
     this.removed(group, queue.length, this.#bytesOf[group]!);
@@ -103,14 +102,14 @@ export class GroupQueues {
   }
 
   /** Removes the requests that match. */
-  takeWhere(matches: (request: WriteRequest) => boolean): WriteRequest[] {
-    const taken: WriteRequest[] = [];
+  takeWhere(matches: (request: Proposal) => boolean): Proposal[] {
+    const taken: Proposal[] = [];
     for (const [group, queue] of this.#byGroup) {
-      const kept: WriteRequest[] = [];
+      const kept: Proposal[] = [];
       for (const request of queue) {
         if (matches(request)) {
           taken.push(request);
-          this.removed(group, 1, requestBytes(request));
+          this.removed(group, 1, proposalBytes(request));
         } else kept.push(request);
       }
       if (kept.length === 0) this.#byGroup.delete(group);

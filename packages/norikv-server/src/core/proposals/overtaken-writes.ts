@@ -2,12 +2,12 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { EvictedOutcomes, type SharedUsage } from '../../domain/dedup/evicted-outcomes.js';
 import type { Command } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { WriteIdentity, WriteRequest } from '../../ports/kv.js';
+import type { WriteIdentity } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
+import { type ClientProposal, isUpkeep, isWithdrawn, isWrite, type Proposal, type UpkeepProposal } from './proposal.js';
 import type { ProposalQueue } from './proposal-queue.js';
-import { failRequest, isTimeRequest, respond, type TimeRequest } from './respond.js';
-import { NO_SINK, StepRequest, TxnWriteRequest } from './txn-result.js';
+import { failRequest, respond } from './respond.js';
 
 const RETRY_AFTER_MS = 50;
 /** So old that the table refuses a marker even after it has forgotten the client. */
@@ -15,7 +15,7 @@ const MARKER_AGE_MS = 2 ** 31 - 1;
 
 export interface OvertakenWritesDependencies {
   readonly log: Pick<ReplicatedLog, 'leaderTerm'>;
-  readonly writes: Pick<ProposalQueue, 'write' | 'commitTime'>;
+  readonly writes: Pick<ProposalQueue, 'write' | 'barrier'>;
   readonly machineOf: (group: GroupId) => GroupStateMachine | undefined;
 }
 
@@ -33,7 +33,7 @@ interface Refusal {
  * applied write gets its outcome. One that was never applied is *reissued*:
  *
  *  1. Claim the sequence, so that this node has one reissue of it at a time.
- *  2. Wait for a time entry. Earlier reissues, and earlier writes that raise the client's floor, are applied by then.
+ *  2. Wait for a barrier. Earlier reissues, and earlier writes that raise the client's floor, are applied by then.
  *  3. Queue the write without its identity, behind a *marker* in the same entry: the identity without operations.
  *  4. When the entry is packed, check that the replica has applied all entries of earlier terms, that the write is
  *     still not applied, and that no later request has raised the floor past it.
@@ -64,7 +64,7 @@ export class OvertakenWrites {
   }
 
   /** Sees each write before it is queued. */
-  onWrite(group: GroupId, { identity }: WriteRequest): void {
+  onWrite(group: GroupId, { identity }: ClientProposal): void {
     if (this.#claims.size === 0 || identity === undefined) return;
     this.#deps.machineOf(group)?.dedup.recent?.raiseFloor(identity.clientId, identity.floor);
   }
@@ -83,13 +83,13 @@ export class OvertakenWrites {
   }
 
   /** Responds, now or later, to a request whose result among `results` is `unknown`. */
-  complete(request: WriteRequest, results: readonly ApplyResult[]): void {
+  complete(request: Proposal, results: readonly ApplyResult[]): void {
     const refusal = this.#refusals.get(results);
-    if (refusal === undefined || isTimeRequest(request)) respond(request, 'unknown');
+    if (refusal === undefined || isUpkeep(request)) respond(request, 'unknown');
     else this.#resolve(request, request.identity!, refusal);
   }
 
-  #resolve(request: WriteRequest, identity: WriteIdentity, refusal: Refusal): void {
+  #resolve(request: ClientProposal, identity: WriteIdentity, refusal: Refusal): void {
     const { writes, machineOf } = this.#deps;
     const { group, timeMs } = refusal;
     const finding = machineOf(group)?.dedup.reconsider(identity, timeMs) ?? 'unknown';
@@ -98,7 +98,7 @@ export class OvertakenWrites {
     else respond(request, finding);
   }
 
-  #reissue(request: WriteRequest, identity: WriteIdentity, refusal: Refusal): void {
+  #reissue(request: ClientProposal, identity: WriteIdentity, refusal: Refusal): void {
     const { log, writes, machineOf } = this.#deps;
     const { group, timeMs } = refusal;
     const claim = `${group} ${identity.clientId} ${identity.sequence}`;
@@ -113,9 +113,9 @@ export class OvertakenWrites {
       if (machine === undefined || machine.term !== log.leaderTerm(group)) return false;
       return machine.dedup.reconsider(identity, timeMs) === 'overtaken';
     };
-    writes.commitTime(group, 0, request.deadlineMs, (error) => {
+    writes.barrier(group, request.deadlineMs, (error) => {
       if (error === undefined && hasClaim && isSafe()) {
-        writes.write(group, Object.assign(copyOf(request, undefined, isSafe, release), { marker: markerOf(identity) }));
+        writes.write(group, { ...copyOf(request, undefined, isSafe, release), marker: markerOf(identity) });
         return;
       }
       release();
@@ -125,29 +125,22 @@ export class OvertakenWrites {
   }
 }
 
-const markerOf = (identity: WriteIdentity): TimeRequest => ({
+const markerOf = (identity: WriteIdentity): UpkeepProposal => ({
+  kind: 'marker',
   operations: [],
   identity: { ...identity, ageMs: MARKER_AGE_MS },
   deadlineMs: Number.POSITIVE_INFINITY,
-  sink: NO_SINK,
-  cancelled: false,
   settled: () => {},
 });
 
-/** The same write with another identity. The packer reads `cancelled` just before it proposes, which runs `isSafe`. */
+/** The same write with another identity, and with `isSafe` as a further precondition. */
 const copyOf = (
-  request: WriteRequest,
+  request: ClientProposal,
   identity: WriteIdentity | undefined,
   isSafe: () => boolean = () => true,
   onSettled: () => void = () => {},
-): WriteRequest => {
-  const common = {
-    identity,
-    deadlineMs: request.deadlineMs,
-    get cancelled(): boolean {
-      return request.cancelled || !isSafe();
-    },
-  };
+): ClientProposal => {
+  const precondition = (): boolean => !isWithdrawn(request) && isSafe();
   const settling =
     <Args extends unknown[]>(report: (...args: Args) => void) =>
     (...args: Args): void => {
@@ -155,19 +148,19 @@ const copyOf = (
       report(...args);
     };
   const explain = (error: NodeError): NodeError =>
-    error.code === 'CANCELLED' && !request.cancelled ? outdated() : error;
-  if (request instanceof TxnWriteRequest) {
+    error.code === 'CANCELLED' && !isWithdrawn(request) ? outdated() : error;
+  if (!isWrite(request)) {
     const fail = settling((error: NodeError) => request.fail(explain(error)));
-    const copy = Object.assign(common, { txn: request.txn });
-    if (request instanceof StepRequest) return new StepRequest(copy, request.step, settling(request.onOutcome), fail);
-    return new TxnWriteRequest(copy, settling(request.resolve), fail);
+    return { ...request, identity, precondition, trace: undefined, onOutcome: settling(request.onOutcome), fail };
   }
-  const { operations, sink } = request;
-  const failed = settling((tag: number, error: NodeError) => sink.failed(tag, explain(error)));
-  return Object.assign(common, {
-    operations,
-    sink: { ...NO_SINK, written: settling(sink.written.bind(sink)), failed },
-  });
+  const { operations, deadlineMs } = request;
+  const sink = {
+    value() {},
+    absent() {},
+    written: settling(request.sink.written.bind(request.sink)),
+    failed: settling((tag: number, error: NodeError) => request.sink.failed(tag, explain(error))),
+  };
+  return { operations, identity, deadlineMs, sink, cancelled: false, precondition };
 };
 
 const outdated = (): NodeError =>

@@ -2,18 +2,24 @@ import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
 import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { EntryFormat } from '../../domain/kv/command.js';
+import { type EntryFormat, NO_OPERATIONS } from '../../domain/kv/command.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import type { WriteRequest } from '../../ports/kv.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Storage } from '../../ports/storage.js';
 import type { GroupClocks } from '../state-machine/group-clocks.js';
-import type { WriteScreen } from '../store/write-screen.js';
 import { EntryPacker } from './entry-packer.js';
 import type { FullDisks } from './full-disks.js';
 import { GroupQueues } from './group-queues.js';
-import { failRequest, isTimeRequest, type TimeRequest, type Upkeep, unblocksReads } from './respond.js';
-import { NO_SINK, txnOf } from './txn-result.js';
+import {
+  type ClientProposal,
+  isUpkeep,
+  type Proposal,
+  type Settled,
+  type Upkeep,
+  type UpkeepProposal,
+  unblocksReads,
+} from './proposal.js';
+import { failRequest } from './respond.js';
 
 const RETRY_AFTER_MS = 50;
 /** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */
@@ -29,11 +35,11 @@ const entryFormatAt = (level: number): EntryFormat => {
   return level >= EVICTED_CLIENTS_LEVEL ? 2 : 1;
 };
 
-const hasTtl = (request: WriteRequest): boolean =>
-  txnOf(request)?.writes.some((write) => write.kind !== 'delete' && write.ttlMs > 0) ??
+const hasTtl = (request: Proposal): boolean =>
+  request.txn?.writes.some((write) => write.kind !== 'delete' && write.ttlMs > 0) ??
   request.operations.some(({ ttlMs }) => ttlMs > 0);
 
-const isRefusable = (request: WriteRequest): boolean => !unblocksReads(request);
+const isRefusable = (request: Proposal): boolean => !unblocksReads(request);
 
 const timeUnconfirmed = (): NodeError =>
   new NodeError(
@@ -49,10 +55,20 @@ export interface ProposalQueueDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly clocks: GroupClocks;
-  readonly screen: Pick<WriteScreen, 'refusalOf' | 'stallRefusal'>;
+  /** Refuses what a damaged replica could not apply (core/store/write-screen.ts). */
+  readonly screen: {
+    refusalOf(group: GroupId, proposal: Proposal): NodeError | undefined;
+    readonly stallRefusal: NodeError | undefined;
+  };
   /** The lowest feature level of any node that may apply the entries. */
   readonly level: () => number;
 }
+
+/** What other subsystems use of the {@link ProposalQueue}. */
+export type Proposer = Pick<
+  ProposalQueue,
+  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'readOnlyReason'
+>;
 
 /**
  * Admission control and batching for writes on their way to the log.
@@ -81,8 +97,8 @@ export class ProposalQueue {
   readonly #awaitingLeader = new GroupQueues();
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
-  /** Time entries that are queued or in flight. */
-  readonly #timeRequests = new Set<TimeRequest>();
+  /** Upkeep that is queued or in flight. */
+  readonly #upkeep = new Set<UpkeepProposal>();
   #isBatchScheduled = false;
   #waitingForStorage = false;
   #waitingForTime = false;
@@ -97,7 +113,7 @@ export class ProposalQueue {
   /** The requests that have left the queue for the log, and their size. */
   readonly proposed = { writes: 0, writtenBytes: 0 };
   /** Sees each write before it is queued. */
-  observer: { onWrite(group: GroupId, request: WriteRequest): void } | undefined;
+  observer: { onWrite(group: GroupId, request: Proposal): void } | undefined;
   /** Undefined on a node without peers. */
   fullDisks: FullDisks | undefined;
 
@@ -128,7 +144,7 @@ export class ProposalQueue {
     this.#failPending(error, isRefusable);
   }
 
-  /** Why a group that this node leads serves only reads. {@link WriteScreen} reports damage. */
+  /** Why a group that this node leads serves only reads. The screen reports damage. */
   readOnlyReason(group: GroupId): NodeError | undefined {
     const refusal = this.#refusal ?? this.#log.refusal ?? this.fullDisks?.refusalOf(group);
     if (refusal !== undefined) return refusal;
@@ -145,30 +161,36 @@ export class ProposalQueue {
     };
   }
 
+  /** Queues a client's write or transaction for the next batch, or fails it. */
+  write(group: GroupId, proposal: ClientProposal): void {
+    this.observer?.onWrite(group, proposal);
+    this.#admit(group, proposal);
+  }
+
+  /** Calls `settled` once every entry that is in the group's log now has been applied. It overtakes queued writes. */
+  barrier(group: GroupId, deadlineMs: number, settled: Settled): void {
+    this.propose(group, { kind: 'barrier' }, settled, deadlineMs);
+  }
+
   /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(
-    group: GroupId,
-    timeMs: number,
-    deadlineMs: number,
-    settled: TimeRequest['settled'],
-    upkeep?: Upkeep,
-  ): void {
-    this.#clocks.advanceTo(group, timeMs);
-    const request: TimeRequest = {
-      operations: [],
-      sweep: upkeep?.sweep,
-      step: upkeep?.step,
-      part: upkeep?.part,
+  advanceTime(group: GroupId, timeMs: number, deadlineMs: number, settled: Settled): void {
+    this.propose(group, { kind: 'time', timeMs }, settled, deadlineMs);
+  }
+
+  /** Queues a command of the leader's own, ahead of the clients' writes. */
+  propose(group: GroupId, upkeep: Upkeep, settled: Settled, deadlineMs: number = Number.POSITIVE_INFINITY): void {
+    if ('timeMs' in upkeep) this.#clocks.advanceTo(group, upkeep.timeMs);
+    const proposal: UpkeepProposal = {
+      operations: NO_OPERATIONS,
       identity: undefined,
       deadlineMs,
-      sink: NO_SINK,
-      cancelled: false,
       settled: (error) => {
-        if (this.#timeRequests.delete(request)) settled(error);
+        if (this.#upkeep.delete(proposal)) settled(error);
       },
+      ...upkeep,
     };
-    this.#timeRequests.add(request);
-    this.write(group, request);
+    this.#upkeep.add(proposal);
+    this.#admit(group, proposal);
   }
 
   /** Called when the log's disk may have filled up, or has space again. */
@@ -178,12 +200,10 @@ export class ProposalQueue {
     if (refusal === undefined) return;
     this.#failPending(refusal, isRefusable);
     // The reads behind the time entries in flight must not wait for disk space.
-    if (isBlocked) for (const request of this.#timeRequests) request.settled(refusal);
+    if (isBlocked) for (const request of this.#upkeep) request.settled(refusal);
   }
 
-  /** Queues a write for the next batch, or fails it. */
-  write(group: GroupId, request: WriteRequest): void {
-    this.observer?.onWrite(group, request);
+  #admit(group: GroupId, request: Proposal): void {
     const refusal = this.#stopReason ?? (unblocksReads(request) ? undefined : this.#refusal);
     if (refusal !== undefined) {
       failRequest(request, refusal);
@@ -218,7 +238,7 @@ export class ProposalQueue {
     this.#checkDrained();
   }
 
-  #write(group: GroupId, request: WriteRequest): void {
+  #write(group: GroupId, request: Proposal): void {
     const refusal = this.#refusalOf(group, request) ?? this.#pacingRefusalOf(group, request);
     if (refusal !== undefined) {
       failRequest(request, refusal);
@@ -230,7 +250,7 @@ export class ProposalQueue {
   }
 
   /** Adds a request. If the queues are full, either it or the newest writes of a longer queue are refused. */
-  #enqueue(queues: GroupQueues, group: GroupId, request: WriteRequest): void {
+  #enqueue(queues: GroupQueues, group: GroupId, request: Proposal): void {
     if (!queues.isFull) {
       queues.add(group, request);
       return;
@@ -240,14 +260,14 @@ export class ProposalQueue {
       `Too many writes are waiting for ${awaited} (${queues.requests} requests, ${queues.bytes} bytes). ` +
       'The write was not applied. Retry later.';
     const refused = queues.evictFor(group);
-    // A time entry has no bytes, so a queue that is full of large writes has room for it.
-    if (isTimeRequest(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
+    // Upkeep has no bytes, so a queue that is full of large writes has room for it.
+    if (isUpkeep(request) ? queues.hasTooManyRequests : queues.isFull) refused.push(request);
     else queues.add(group, request);
     const error = new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
     for (const each of refused) failRequest(each, error);
   }
 
-  #refusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
+  #refusalOf(group: GroupId, request: Proposal): NodeError | undefined {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#log.leaderTerm(group) === undefined) return this.#log.notLeader(group);
     if (this.#log.isBlocked) return this.#log.refusal;
@@ -255,8 +275,8 @@ export class ProposalQueue {
   }
 
   /** A write that timed out in the queue would leave its client unsure whether it was applied. A refusal does not. */
-  #pacingRefusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
-    if (isTimeRequest(request)) return undefined;
+  #pacingRefusalOf(group: GroupId, request: Proposal): NodeError | undefined {
+    if (isUpkeep(request)) return undefined;
     const rate = this.#log.pacedRate(group);
     if (rate === Number.POSITIVE_INFINITY) return undefined;
     const waitMs = (1000 * this.#pending.bytesAhead(group)) / rate;
@@ -348,7 +368,7 @@ export class ProposalQueue {
   }
 
   /** Fails the writes that wait for the log, by default all. */
-  #failPending(error: NodeError, fails: (request: WriteRequest) => boolean = () => true): void {
+  #failPending(error: NodeError, fails: (request: Proposal) => boolean = () => true): void {
     const waiting = this.#pending.takeWhere(fails);
     this.#pendingGauge.set(this.#pending.requests);
     for (const request of waiting) failRequest(request, error);

@@ -1,60 +1,30 @@
-// Turns the state machine's results into responses on a request's sink.
-import type { Sweep } from '../../domain/kv/command.js';
+// Turns the state machine's results into responses to the proposers.
+import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { ForgetStep, ResolveStep } from '../../domain/txn/step.js';
-import type { PreparedPart } from '../../domain/txn/txn-table.js';
-import type { WriteRequest } from '../../ports/kv.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
-import { sequenceReused, TxnWriteRequest } from './txn-result.js';
+import { isUpkeep, isWrite, type Proposal, type WriteProposal } from './proposal.js';
+import { sequenceReused } from './txn-result.js';
 
 const RETRY_AFTER_MS = 50;
 
-/** The upkeep that a time entry may carry. Like that entry, it is exempt from the limits that clients' writes have. */
-export interface Upkeep {
-  readonly sweep?: Sweep | undefined;
-  readonly step?: ResolveStep | ForgetStep | undefined;
-  /** The part that a resolve is expected to end, so that the packer knows its keys and its size. */
-  readonly part?: PreparedPart | undefined;
-}
-
-/** A write without operations. It advances its group's time, and then calls `settled`. */
-export interface TimeRequest extends WriteRequest, Upkeep {
-  settled(error: NodeError | undefined): void;
-}
-
-export const isTimeRequest = (request: WriteRequest): request is TimeRequest =>
-  request.operations.length === 0 && !(request instanceof TxnWriteRequest);
-
-/** Whether reads may wait for a request: it only advances the time, or it unlocks the keys of a prepared part. */
-export const unblocksReads = (request: WriteRequest): boolean =>
-  isTimeRequest(request) && request.sweep === undefined && (request.step === undefined || request.part !== undefined);
-
-/** Fails every operation of a request with the same error. */
-export const failRequest = (request: WriteRequest, error: NodeError): void => {
-  if (request instanceof TxnWriteRequest) request.fail(error);
-  else if (isTimeRequest(request)) request.settled(error);
-  for (const operation of request.operations) request.sink.failed(operation.tag, error);
+/** Fails a proposal. Every operation of a write gets the same error. */
+export const failRequest = (proposal: Proposal, error: NodeError): void => {
+  if (isWrite(proposal)) for (const { tag } of proposal.operations) proposal.sink.failed(tag, error);
+  else if (isUpkeep(proposal)) proposal.settled(error);
+  else proposal.fail(error);
 };
 
-/** Reports the result of an applied request. */
-export const respond = (request: WriteRequest, result: Exclude<ApplyResult, 'locked'>): void => {
+/** Reports the result of an applied proposal. */
+export const respond = (proposal: Proposal, result: Exclude<ApplyResult, 'locked'>): void => {
+  if (result instanceof NodeError) failRequest(proposal, result);
+  else if (isUpkeep(proposal)) proposal.settled(undefined);
+  else if (typeof result === 'string') failRequest(proposal, REFUSALS[result]());
+  else if (isWrite(proposal)) respondToWrite(proposal, result);
+  else proposal.onOutcome(result);
+};
+
+const respondToWrite = (request: WriteProposal, result: Outcome): void => {
   const { operations, sink } = request;
-  if (isTimeRequest(request)) {
-    request.settled(result instanceof NodeError ? result : undefined);
-    return;
-  }
-  if (result instanceof NodeError) {
-    failRequest(request, result);
-    return;
-  }
-  if (typeof result === 'string') {
-    failRequest(request, REFUSALS[result]());
-    return;
-  }
-  if (operations.length === 0) {
-    (request as TxnWriteRequest).settle(result);
-    return;
-  }
   if (result.status === 'done') {
     for (let i = 0; i < operations.length; i++) {
       sink.written(operations[i]!.tag, result.term, result.index, result.existed[i] ?? true);

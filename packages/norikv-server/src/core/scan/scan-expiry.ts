@@ -57,7 +57,7 @@ export class GroupExpiry {
 
   /** Keeps later entries from being stamped before an expiry that was reported without being committed. */
   pin(deadlineMs: number): void {
-    if (this.#expiredToMs > 0) this.#store.commitTime(this.#group, this.#expiredToMs, deadlineMs, () => {});
+    if (this.#expiredToMs > 0) this.#store.writes.advanceTime(this.#group, this.#expiredToMs, deadlineMs, () => {});
   }
 }
 

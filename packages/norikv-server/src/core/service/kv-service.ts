@@ -21,8 +21,8 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { LockService } from '../locks/lock-service.js';
+import { txnProposal } from '../proposals/proposal.js';
 import { failRequest } from '../proposals/respond.js';
-import { TxnWriteRequest } from '../proposals/txn-result.js';
 import type { Router } from '../requests/router.js';
 import { shardOfTxn, txnProblem } from '../requests/txn-validation.js';
 import { crossShard, freshnessProblem, identityProblem, keyProblem, operationProblem } from '../requests/validation.js';
@@ -200,7 +200,7 @@ export class KvService implements KvNode {
       return store.reads.txns.read(group, txn, deadlineMs);
     }
     const write = (): Promise<TxnResult> =>
-      new Promise((resolve, reject) => store.writes.write(group, new TxnWriteRequest(request, resolve, reject)));
+      new Promise((resolve, reject) => store.writes.write(group, txnProposal(request, resolve, reject)));
     return txn.lock === undefined ? write() : locks.claim(group, request, write);
   }
 

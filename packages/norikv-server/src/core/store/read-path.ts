@@ -23,7 +23,7 @@ export interface ReadPathDependencies {
   readonly clock: Clock;
   readonly clocks: GroupClocks;
   /** Commits the time entries that make an expiry final. */
-  readonly writes: ProposalQueue;
+  readonly writes: Pick<ProposalQueue, 'advanceTime'>;
   readonly damage: ReplicaDamage;
   readonly waits: LockedKeyQueue;
   readonly tableOf: (group: GroupId) => TxnTable | undefined;
@@ -54,7 +54,7 @@ export class ReadPath {
   readonly #log: ReplicatedLog;
   readonly #storage: Storage;
   readonly #clocks: GroupClocks;
-  readonly #writes: ProposalQueue;
+  readonly #writes: Pick<ProposalQueue, 'advanceTime'>;
   readonly #damage: ReplicaDamage;
   readonly #waiting: WaitingGets;
   readonly #waits: LockedKeyQueue;
@@ -254,7 +254,7 @@ export class ReadPath {
     absent: () => void,
     failed: (error: unknown) => void,
   ): void {
-    this.#writes.commitTime(group, expiresAtMs, deadlineMs, (error) => {
+    this.#writes.advanceTime(group, expiresAtMs, deadlineMs, (error) => {
       if (error === undefined) again();
       else if (error.code === 'RESOURCE_EXHAUSTED' && this.#log.isSoleVoter(group)) absent();
       else failed(error);

@@ -12,7 +12,6 @@ import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import type { ChangeHistory } from '../../ports/change-history.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
-import type { WriteRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaFile } from '../../ports/meta-file.js';
@@ -33,12 +32,11 @@ import { ExpiryReclaimer } from '../expiry/expiry-reclaimer.js';
 import { GroupTimelines } from '../history/group-timelines.js';
 import { HistoryRetention } from '../history/history-retention.js';
 import { ReplicaChanges } from '../history/replica-changes.js';
-import { requestBytes } from '../proposals/entry-packer.js';
 import type { FullDisks } from '../proposals/full-disks.js';
 import { OvertakenWrites } from '../proposals/overtaken-writes.js';
-import { ProposalQueue } from '../proposals/proposal-queue.js';
-import { failRequest, respond, type TimeRequest } from '../proposals/respond.js';
-import { StepRequest, txnOf } from '../proposals/txn-result.js';
+import { type ClientProposal, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
+import { ProposalQueue, type Proposer } from '../proposals/proposal-queue.js';
+import { failRequest, respond } from '../proposals/respond.js';
 import { type DecodedEntry, decodeEntry } from '../state-machine/decoded-entry.js';
 import { GroupClocks } from '../state-machine/group-clocks.js';
 import { type ApplyResult, GroupStateMachine } from '../state-machine/group-state-machine.js';
@@ -161,7 +159,7 @@ export class Store implements StoreStateMachine {
   #maintenance: TimerHandle | undefined;
   observer: StoreObserver | undefined;
   /** Called when an entry that this node proposed has been applied. It must not throw. */
-  onProposalApplied: ((requests: readonly WriteRequest[], results: readonly ApplyResult[]) => void) | undefined;
+  onProposalApplied: ((requests: readonly Proposal[], results: readonly ApplyResult[]) => void) | undefined;
   /** Called when a group may have got prepared parts or commit records. It must not throw. */
   onTxnState: ((group: GroupId) => void) | undefined;
 
@@ -220,7 +218,7 @@ export class Store implements StoreStateMachine {
       propose: (group, timeMs, sweep) =>
         new Promise((resolve, reject) => {
           const settled = (error: NodeError | undefined): void => (error === undefined ? resolve() : reject(error));
-          writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, settled, { sweep });
+          writes.propose(group, { kind: 'sweep', timeMs, sweep }, settled);
         }),
     });
     store.#expiries = expiries;
@@ -232,8 +230,8 @@ export class Store implements StoreStateMachine {
       leads: (group) => store.leads(group),
       appliedTimeMs: (group) => store.#groups[group]?.horizonMs ?? 0,
       durableTimeMs: (group) => store.#durability.durableTimeMs(group),
-      commitTime: (group, timeMs, settled) =>
-        writes.commitTime(group, timeMs, Number.POSITIVE_INFINITY, () => {
+      advanceTime: (group, timeMs, settled) =>
+        writes.advanceTime(group, timeMs, Number.POSITIVE_INFINITY, () => {
           expiries.raiseHorizon(group);
           settled();
         }),
@@ -284,7 +282,7 @@ export class Store implements StoreStateMachine {
     return this.#log;
   }
 
-  get writes(): Pick<ProposalQueue, 'write' | 'pause' | 'commitTime' | 'readOnlyReason'> {
+  get writes(): Proposer {
     return this.#writes;
   }
 
@@ -374,11 +372,6 @@ export class Store implements StoreStateMachine {
   /** The groups that have applied state on this node, ascending. */
   *activeGroups(): IterableIterator<GroupId> {
     for (const machine of this.#groups) if (machine !== undefined) yield machine.group;
-  }
-
-  /** Advances a group's time to at least `timeMs` through its log, then calls `settled`. */
-  commitTime(group: GroupId, timeMs: number, deadlineMs: number, settled: TimeRequest['settled']): void {
-    this.#writes.commitTime(group, timeMs, deadlineMs, settled);
   }
 
   // --- StoreStateMachine
@@ -566,38 +559,38 @@ export class Store implements StoreStateMachine {
   }
 
   onApplied(context: unknown, result: unknown): void {
-    const requests = context as readonly WriteRequest[];
+    const requests = context as readonly Proposal[];
     const results = result as readonly ApplyResult[];
     for (let i = 0; i < requests.length; i++) {
       const each = results[i]!;
       if (each === 'unknown') this.#overtaken.complete(requests[i]!, results);
-      else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i]!);
+      else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i] as ClientProposal);
       else respond(requests[i]!, each);
     }
     this.onProposalApplied?.(requests, results);
   }
 
   /** Queues a write for the log once its keys are unlocked. */
-  writeWhenUnlocked(group: GroupId, request: WriteRequest): void {
-    if (request instanceof StepRequest && request.onLocked !== undefined) {
+  writeWhenUnlocked(group: GroupId, request: ClientProposal): void {
+    if (request.kind === 'prepare') {
       request.onLocked();
       return;
     }
-    const txn = txnOf(request);
+    const { txn } = request;
     this.waits.add({
       group,
       mode: 'write',
       keys: txn === undefined ? [...new Set(request.operations.map(({ key }) => keyText(key)))] : keysOf(txn),
-      bytes: requestBytes(request),
+      bytes: proposalBytes(request),
       deadlineMs: request.deadlineMs,
-      isCancelled: () => request.cancelled,
+      isCancelled: () => isWithdrawn(request),
       run: () => this.#writes.write(group, request),
       fail: (error) => failRequest(request, error),
     });
   }
 
   onRefused(context: unknown, error: NodeError): void {
-    for (const request of context as readonly WriteRequest[]) failRequest(request, error);
+    for (const request of context as readonly Proposal[]) failRequest(request, error);
   }
 
   onCapacity(): void {

@@ -2,10 +2,8 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { readsKey } from '../../domain/kv/operation.js';
 import { forEachLookup, type Txn } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
-import type { WriteRequest } from '../../ports/kv.js';
 import type { Storage } from '../../ports/storage.js';
-import { unblocksReads } from '../proposals/respond.js';
-import { txnOf } from '../proposals/txn-result.js';
+import { type Proposal, unblocksReads } from '../proposals/proposal.js';
 import type { ReplicaDamage } from './replica-damage.js';
 
 export interface WriteScreenDependencies {
@@ -32,12 +30,12 @@ export class WriteScreen {
   }
 
   /** Why a group that this node leads must not take the write; undefined if it may. */
-  refusalOf(group: GroupId, request: WriteRequest): NodeError | undefined {
+  refusalOf(group: GroupId, request: Proposal): NodeError | undefined {
     const { storage, damage } = this.#deps;
     const isStalled = storage.isStalledByDamage && !unblocksReads(request);
     let refusal = isStalled ? damage.stallRefusal(group) : damage.leaderRefusal(group);
     if (refusal !== undefined) return refusal;
-    const txn = txnOf(request);
+    const { txn } = request;
     if (damage.of(group) !== undefined && this.#deps.hasExpiryEvents(group)) {
       for (const { key } of txn?.writes ?? request.operations) refusal ??= this.#readRefusal(group, key);
     }

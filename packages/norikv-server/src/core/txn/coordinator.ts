@@ -2,16 +2,17 @@ import type { Clock } from 'nori-io';
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
-import { keysOf, type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { NO_OPERATIONS } from '../../domain/kv/command.js';
+import { keysOf, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
-import type { Trace } from '../../ports/trace.js';
 import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
+import type { DecideProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
-import { resultOfOutcome, resultOfVerdict, StepRequest } from '../proposals/txn-result.js';
+import { resultOfOutcome, resultOfVerdict } from '../proposals/txn-result.js';
 import type { Store } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { Resolver } from './resolver.js';
@@ -45,29 +46,9 @@ interface Attempt extends SplitTxn {
   readonly asked: Set<GroupId>;
 }
 
-/** The home's part of a request. */
-class HomePart implements TxnRequest {
-  readonly txn: Txn;
-  readonly identity: WriteIdentity | undefined;
-  readonly deadlineMs: number;
-  readonly trace: Trace | undefined;
-  /** A decision that has failed and then met a lock must not be proposed again: its attempt may have been aborted. */
-  hasFailed = false;
-  readonly #request: TxnRequest;
-
-  constructor({ request, parts, arrivedMs }: Attempt, nowMs: number) {
-    const { identity } = request;
-    this.txn = parts.at(-1)!.txn;
-    this.identity = identity?.ageMs ? { ...identity, ageMs: identity.ageMs + Math.round(nowMs - arrivedMs) } : identity;
-    this.deadlineMs = request.deadlineMs;
-    this.trace = request.trace;
-    this.#request = request;
-  }
-
-  get cancelled(): boolean {
-    return this.hasFailed || this.#request.cancelled;
-  }
-}
+/** A retry grows older while its votes are collected. */
+const agedBy = (identity: WriteIdentity | undefined, elapsedMs: number): WriteIdentity | undefined =>
+  identity?.ageMs ? { ...identity, ageMs: identity.ageMs + Math.round(elapsedMs) } : identity;
 
 const notPrepared = (group: GroupId, cause: unknown): NodeError => {
   const error = asNodeError(cause);
@@ -213,20 +194,32 @@ export class Coordinator {
   /** A rejection is logged too. Otherwise a delayed copy of the request could commit after its caller was told. */
   #decide(attempt: Attempt, votes: readonly Vote[]): Promise<TxnResult | NodeError> {
     const { store, clock } = this.#deps;
-    const { id, request, layout } = attempt;
-    const part = new HomePart(attempt, clock.monotonic());
+    const { id, request, parts, layout, arrivedMs } = attempt;
+    let hasFailed = false;
     return new Promise((respond) => {
       const applied = (outcome: Outcome): void => {
         this.#conclude(attempt);
         respond(resultOfOutcome(request.txn, outcome));
       };
       const failed = (error: NodeError): void => {
-        part.hasFailed = true;
+        hasFailed = true;
         void this.#untilDecided(id).then(() => this.#conclude(attempt));
         respond(error);
       };
-      const step = { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) } as const;
-      const write = new StepRequest(part, step, applied, failed);
+      const write: DecideProposal = {
+        kind: 'decide',
+        step: { kind: 'decide', attempt: id, layout, votes: withinReadLimit(layout, votes) },
+        operations: NO_OPERATIONS,
+        txn: parts.at(-1)!.txn,
+        identity: agedBy(request.identity, clock.monotonic() - arrivedMs),
+        deadlineMs: request.deadlineMs,
+        trace: request.trace,
+        caller: request,
+        // A decision that has failed and then met a lock must not be proposed again: its attempt may have been aborted.
+        precondition: () => !hasFailed,
+        onOutcome: applied,
+        fail: failed,
+      };
       if (store.waits.areFree(id.home, keysOf(write.txn))) store.writes.write(id.home, write);
       else store.writeWhenUnlocked(id.home, write);
     });
@@ -236,7 +229,7 @@ export class Coordinator {
   async #untilDecided(id: AttemptId): Promise<void> {
     const { store, clock } = this.#deps;
     while (this.#isInTerm(id) && !store.isStopped) {
-      const error = await new Promise((settled) => store.commitTime(id.home, 0, Number.POSITIVE_INFINITY, settled));
+      const error = await new Promise((settled) => store.writes.barrier(id.home, Number.POSITIVE_INFINITY, settled));
       if (error === undefined) return;
       await sleepUnref(clock, RETRY_AFTER_MS);
     }

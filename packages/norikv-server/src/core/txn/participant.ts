@@ -1,15 +1,15 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
-import { keysOf, type Txn, txnBytes } from '../../domain/kv/txn.js';
+import { NO_OPERATIONS } from '../../domain/kv/command.js';
+import { keysOf, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
-import type { TxnRequest } from '../../ports/kv.js';
 import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { KeyWaiter } from '../contention/locked-key-queue.js';
+import { isWithdrawn, type PrepareProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
-import { StepRequest } from '../proposals/txn-result.js';
 import type { PrepareOutcome } from '../state-machine/entry-steps.js';
 import type { Store } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
@@ -31,22 +31,9 @@ export interface ParticipantDependencies {
 }
 
 /** A prepare that is not applied yet. Dropping one is always safe: its attempt then aborts. */
-class PendingPrepare implements TxnRequest {
-  readonly identity = undefined;
-  readonly txn: Txn;
+interface PendingPrepare {
   readonly deadlineMs: number;
-  isAborted = false;
-  readonly #isOutdated: () => boolean;
-
-  constructor(txn: Txn, deadlineMs: number, isOutdated: () => boolean) {
-    this.txn = txn;
-    this.deadlineMs = deadlineMs;
-    this.#isOutdated = isOutdated;
-  }
-
-  get cancelled(): boolean {
-    return this.isAborted || this.#isOutdated();
-  }
+  isAborted: boolean;
 }
 
 /**
@@ -67,11 +54,11 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
 
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
     const { store, clock, preparedBytes } = this.#deps;
-    const { group, attempt, txn, timeoutMs } = request;
+    const { group, attempt, timeoutMs } = request;
     if (preparedBytes() > NODE_BYTES_MAX) throw tooManyPrepared('on one of its nodes');
     this.#noteTerm(attempt.home, attempt.term);
     const name = `${group} ${nameOf(attempt)}`;
-    const pending = new PendingPrepare(txn, clock.monotonic() + timeoutMs, () => this.#isOutdated(attempt));
+    const pending = { deadlineMs: clock.monotonic() + timeoutMs, isAborted: false };
     this.#pending.set(name, pending);
     try {
       // A follower's locks are no reason to wait.
@@ -99,15 +86,25 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         const { term, index, verdict, bytes } = outcome as PrepareOutcome;
         end({ group, term, index, verdict: verdict!, bytes });
       };
-      const write = new StepRequest(pending, { kind: 'prepare', attempt }, vote, fail);
-      write.onLocked = () => (mayWait ? waits.requeue(waiter) : end('busy'));
+      const write: PrepareProposal = {
+        kind: 'prepare',
+        step: { kind: 'prepare', attempt },
+        operations: NO_OPERATIONS,
+        txn,
+        identity: undefined,
+        deadlineMs: pending.deadlineMs,
+        precondition: () => !pending.isAborted && !this.#isOutdated(attempt),
+        onOutcome: vote,
+        onLocked: () => (mayWait ? waits.requeue(waiter) : end('busy')),
+        fail,
+      };
       const waiter: KeyWaiter = {
         group,
         mode: 'prepare',
         keys,
         bytes: txnBytes(txn),
         deadlineMs: pending.deadlineMs,
-        isCancelled: () => pending.cancelled,
+        isCancelled: () => isWithdrawn(write),
         run: () => writes.write(group, write),
         fail: reject,
       };
@@ -136,7 +133,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
       };
       const step = { kind: 'resolve', attempt, index, commits } as const;
       const propose = (): void => {
-        writes.commitTime(group, 0, Number.POSITIVE_INFINITY, settled, { step, part });
+        writes.propose(group, { kind: 'resolve', step, part }, settled);
         if (part !== undefined && !isSettled) waits.setReleasing(group, part, true);
       };
       if (part === undefined) propose();

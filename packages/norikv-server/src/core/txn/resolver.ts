@@ -70,7 +70,7 @@ export class Resolver {
       for (const record of resolved) this.#states.set(record, 'resolved');
     };
     const step = { kind: 'forget', attempts: resolved.map(({ attempt }) => attempt) } as const;
-    store.writes.commitTime(home, 0, Number.POSITIVE_INFINITY, settled, { step });
+    store.writes.propose(home, { kind: 'forget', step }, settled);
   }
 
   #send(group: GroupId, resolution: Resolution): Promise<void> {

@@ -176,12 +176,12 @@ test('a late or repeated sweep repeats no event, also after a restart', async ()
 
 test('after a burst of writes, one sweep of 1,000 keys is in flight', async () => {
   await open({ memtableBytes: 2 ** 23, logSegmentBytes: 2 ** 23 });
-  const proposals = vi.spyOn(group.fixture.store.writes, 'commitTime');
+  const proposals = vi.spyOn(group.fixture.store.writes, 'propose');
   pauseSweeps();
   await append(putsOf(1100, 10));
   await group.until(() => proposals.mock.calls.length > 0);
   await group.pass(10_000);
-  expect(proposals.mock.calls.map((call) => call.at(-1).sweep.keys.length)).toEqual([1000]);
+  expect(proposals.mock.calls.map((call) => call[1].sweep.keys.length)).toEqual([1000]);
 });
 
 test('sweeps count as late while the leader has no confirmed time', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { EntryPacker, type PendingWrites } from '../../../src/core/proposals/entry-packer.js';
-import { TxnWriteRequest } from '../../../src/core/proposals/txn-result.js';
+import { txnProposal } from '../../../src/core/proposals/proposal.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { WriteRequest } from '../../../src/ports/kv.js';
 import { utf8 } from '../fixture.js';
@@ -25,7 +25,7 @@ const put = (key: string): WriteRequest => ({
 });
 
 const txn = (parts: TxnParts): WriteRequest =>
-  new TxnWriteRequest(
+  txnProposal(
     requestOf(parts),
     () => {},
     () => {},

@@ -29,7 +29,7 @@ test('writes and time entries wait until the last of overlapping pauses ends', a
   const write = cluster.put(GROUP, VALUE);
   const [first, second] = [store.writes.pause(), store.writes.pause()];
   const settled: unknown[] = [];
-  store.commitTime(GROUP, 1, Number.POSITIVE_INFINITY, (error) => settled.push(error));
+  store.writes.advanceTime(GROUP, 1, Number.POSITIVE_INFINITY, (error) => settled.push(error));
   await cluster.pass(100);
   first();
   await cluster.pass(100);

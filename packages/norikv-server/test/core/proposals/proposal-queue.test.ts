@@ -66,7 +66,7 @@ test('the pending-writes gauge counts queued writes', () => {
     screen,
     level: () => 2,
   });
-  for (let i = 0; i < 3; i++) writes.commitTime(asGroupId(1), i, Number.POSITIVE_INFINITY, () => {});
+  for (let i = 0; i < 3; i++) writes.advanceTime(asGroupId(1), i, Number.POSITIVE_INFINITY, () => {});
   expect(meter.value('kv_pending_writes')).toBe(3);
   writes.stop(new NodeError('UNAVAILABLE', 'The log has failed.'));
   expect(meter.value('kv_pending_writes')).toBe(0);

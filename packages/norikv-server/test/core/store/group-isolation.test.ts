@@ -78,7 +78,7 @@ test('a held write is failed after its deadline, and a time entry does not queue
   const { log, store } = cluster.node('n1');
   const lastIndex = (): number => log.control(asGroupId(group))!.group.status().lastIndex;
   const before = lastIndex();
-  store.commitTime(asGroupId(group), cluster.clock.now(), Number.POSITIVE_INFINITY, () => {});
+  store.writes.advanceTime(asGroupId(group), cluster.clock.now(), Number.POSITIVE_INFINITY, () => {});
   await cluster.pass(10);
   expect(lastIndex()).toBe(before + 1);
 });

@@ -1,7 +1,7 @@
 // Unreadable data on one replica must not make it decide a write differently from the others.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { afterEach, expect, test, vi } from 'vitest';
-import { TxnWriteRequest } from '../../../src/core/proposals/txn-result.js';
+import { txnProposal } from '../../../src/core/proposals/proposal.js';
 import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { WriteScreen } from '../../../src/core/store/write-screen.js';
 import { votersOnly } from '../../../src/domain/cluster/group-config.js';
@@ -88,8 +88,7 @@ test('a leader refuses a transaction that would read a corrupt key, but not one 
     throw new NodeError('CORRUPTION', 'A block is corrupt.');
   });
   const screen = new WriteScreen({ storage, damage, hasOtherReplicas: () => true, hasExpiryEvents: () => false });
-  const codeOf = (parts: TxnParts) =>
-    screen.refusalOf(GROUP, new TxnWriteRequest(requestOf(parts), vi.fn(), vi.fn()))?.code;
+  const codeOf = (parts: TxnParts) => screen.refusalOf(GROUP, txnProposal(requestOf(parts), vi.fn(), vi.fn()))?.code;
   const writes = [putOf('k', 'v')];
   const reading = [{ checks: [check('k', 'absent')], writes }, { reads: ['k'], writes }, { writes: [touchOf('k')] }];
   expect([{ writes }, ...reading].map(codeOf)).toEqual([undefined, 'CORRUPTION', 'CORRUPTION', 'CORRUPTION']);

@@ -59,7 +59,7 @@ const open = async (options: FixtureOptions = {}) => {
   const settle = async (): Promise<void> => {
     for (let round = 0; round < 3; round++) {
       await Promise.all(
-        [...store.activeGroups()].map((group) => new Promise((done) => store.commitTime(group, 0, Infinity, done))),
+        [...store.activeGroups()].map((group) => new Promise((done) => store.writes.barrier(group, Infinity, done))),
       );
     }
   };

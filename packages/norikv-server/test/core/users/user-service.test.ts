@@ -11,7 +11,7 @@ import { encodeMetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
-import type { Proposal, ReplicatedLog } from '../../../src/ports/replicated-log.js';
+import type { ProposedEntry, ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import { add, bootstrapCommands, token } from '../../domain/users/samples.js';
 
 const NEW = registeredVersion('0.1.0');
@@ -33,7 +33,7 @@ const start = async (versions: readonly string[] = [NEW], stored?: Uint8Array) =
   };
   if (stored === undefined) for (const command of bootstrapCommands(...versions)) apply(encodeMetaCommand(command));
   const log = {
-    propose: ([proposal]: readonly Proposal[]) => {
+    propose: ([proposal]: readonly ProposedEntry[]) => {
       node.entries++;
       meta.onApplied(proposal!.context, apply(proposal!.data));
     },

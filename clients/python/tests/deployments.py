@@ -84,6 +84,29 @@ def patch_late() -> None:
         in_child(lambda: db.put("child", "1"))
 
 
+def fork_beside_a_slow_thread() -> None:
+    """The native thread that waits for gRPC's callbacks is slow to finish, as on a busy machine."""
+    import gevent.monkey
+
+    gevent.monkey.patch_all()
+    pools, sleep, waiting = type(gevent.get_hub().threadpool), gevent.monkey.get_original("time", "sleep"), []
+    apply = pools.apply
+
+    def slowly(wait):
+        waiting.append(wait)
+        callback = wait()
+        sleep(0.3)
+        waiting.pop()
+        return callback
+
+    pools.apply = lambda pool, work, *rest: apply(pool, slowly, (work,)) if rest == ((),) else apply(pool, work, *rest)
+    with connect() as db:
+        db.put("parent", "1")
+        while not waiting:
+            gevent.sleep(0.01)
+        in_child(lambda: sys.exit(len(waiting)))
+
+
 if __name__ == "__main__":
     # If threads or gRPC do not stop before a fork, exceed the test's timeout instead of carrying on.
     norikv._process._WAIT_MAX = 1000

@@ -36,6 +36,9 @@ class DeploymentsTest(unittest.TestCase):
         keys = [key for _, _, key in writes]
         self.assertEqual([keys.count(key) for key in (b"green 19", b"after", b"child")], [2, 2, 1])
 
+    def test_a_fork_under_gevent_waits_for_the_thread_that_may_hold_a_mutex_of_grpcio(self) -> None:
+        self.assertIn(b"parent", self.run_program("fork_beside_a_slow_thread").keys())
+
 
 if __name__ == "__main__":
     unittest.main()

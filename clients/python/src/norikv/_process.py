@@ -172,7 +172,11 @@ class Process:
 
 
 def _is_grpc_running() -> bool:
-    """Looks for gRPC's threads, because it has no API for this. Always false without Linux's /proc."""
+    """Looks for gRPC's threads, because it has no API for this. Only Linux's /proc shows the native ones."""
+    # Under gevent, a greenlet of this group waits for callbacks in a pool thread. After the last channel has closed,
+    # that thread holds a mutex until it gets the GIL. A child that inherited the mutex could not open a channel.
+    if getattr(sys.modules.get("grpc._cython.cygrpc"), "g_gevent_pool", None):
+        return True
     for path in glob.glob("/proc/self/task/*/comm"):
         with contextlib.suppress(OSError), open(path, "rb") as name:
             if name.read().decode(errors="replace").startswith(_GRPC_THREADS):

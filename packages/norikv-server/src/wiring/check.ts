@@ -38,7 +38,7 @@ export const serveCheck = async (deps: CheckDependencies): Promise<ServedCheck> 
     createHasher: () => createHash('sha256'),
     clock,
   });
-  store.observer = participant;
+  store.subscribe(participant);
   cluster.serve(PEER_METHOD.check, (body) => participant.handle(body));
   const state = () => cluster.meta.state;
   const { peers } = cluster;

@@ -50,12 +50,12 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'membership',
     'A replica restored from a snapshot has an empty deduplication table.',
     patch(
-      'core/store/store',
-      'const machine = GroupStateMachine.fromAppliedState(group, appliedState);\n        this.#installing',
+      'core/store/replica-snapshots',
+      'const machine = GroupStateMachine.fromAppliedState(group, appliedState);\n        replicas.installing',
       'const whole = GroupStateMachine.fromAppliedState(group, appliedState); ' +
-        'const machine = new GroupStateMachine(group, this.#dedupLimits); ' +
+        'const machine = new GroupStateMachine(group, replicas.dedupLimits); ' +
         'machine.timeMs = whole.timeMs; ' +
-        'machine.moveTo(whole.term, whole.index, whole.config!);\n        this.#installing',
+        'machine.moveTo(whole.term, whole.index, whole.config!);\n        replicas.installing',
     ),
   ),
   mutant(
@@ -64,8 +64,8 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'After a restart a replica replays its whole log onto newer tables.',
     patch(
       'core/store/store',
-      'position(group: GroupId): GroupPosition | undefined {\n    return this.#groups[group];',
-      'position(group: GroupId): GroupPosition | undefined {\n    return this.#groups[-1 - group];',
+      'position(group: GroupId): GroupPosition | undefined {\n    return this.#replicas.get(group);',
+      'position(group: GroupId): GroupPosition | undefined {\n    return this.#replicas.get(-1 - group);',
     ),
   ),
   mutant(
@@ -106,7 +106,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     patch(
       'core/store/durability-tracker',
       'const index = this.#durableIndexes[group]!;',
-      'const index = this.#groups[group]?.index ?? 0;',
+      'const index = this.#replicas.get(group)?.index ?? 0;',
     ),
   ),
   mutant(

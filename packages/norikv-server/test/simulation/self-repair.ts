@@ -97,9 +97,9 @@ export class SelfRepair implements NodeObserver {
     const { storage } = store;
     if (storage.integrity.damage().length > 0) this.#sim.count('found at start');
     storage.read = this.#countingCorruption('found by read', storage.read.bind(storage));
-    store.applyAll = this.#countingCorruption('found by apply', store.applyAll.bind(store));
-    const stage = store.stage.bind(store);
-    store.stage = async (group, chunks) => {
+    store.applier.applyAll = this.#countingCorruption('found by apply', store.applier.applyAll.bind(store.applier));
+    const stage = store.snapshots.stage.bind(store.snapshots);
+    store.snapshots.stage = async (group, chunks) => {
       const staged = await stage(group, chunks);
       return { ...staged, install: () => this.#install(node, group, () => staged.install()) };
     };

@@ -232,7 +232,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'snapshot-locks-not-inquired',
     oneStore('came with a snapshot'),
     'A replica never asks about the locks that it got from a snapshot.',
-    patch('core/store/store', 'machine?.txns.isEmpty === false', 'false'),
+    patch('core/store/replica-snapshots', 'machine?.txns.isEmpty === false', 'false'),
   ),
   directed(
     'prepare-shares-its-keys',

@@ -45,7 +45,7 @@ test('a new leader serves no read before it has applied the acknowledged writes'
   const { cluster, leader, leads } = await start();
   const successor = IDS.find((id) => id !== leader);
   const { service, parts } = cluster.nodes[successor];
-  const stalled = vi.spyOn(parts.opened.store, 'writable');
+  const stalled = vi.spyOn(parts.opened.store.applier, 'writable');
   stalled.mockReturnValue(new Promise((resolve) => cluster.clock.setTimer(800, () => resolve(stalled.mockRestore()))));
   await cluster.put(leader, ['new']);
   cluster.nodes[leader].parts.opened.log

@@ -45,12 +45,13 @@ const moveLeader = async (group, to) => {
 /** Kills a group's leader as it applies its next proposal, and returns its successor at the instant of the election. */
 const failOverAtNextApply = async (group) => {
   const id = leaderOf(group);
-  opened(id).store.onProposalApplied = () => {
+  const onProposalApplied = () => {
     // The followers must not learn that the entry is committed.
     for (const other of othersOf(id)) cluster.wires.reset(id, other);
     cluster.nodes[id].kill();
     running = othersOf(id);
   };
+  opened(id).store.subscribe({ onProposalApplied });
   await cluster.until(() => !running.includes(id) && leaderOf(group) !== undefined, 1);
   return leaderOf(group);
 };
@@ -82,7 +83,8 @@ const interceptDecision = (intercept) => {
 
 const refuseProposals = ({ log, store }) =>
   vi.spyOn(log, 'propose').mockImplementation((batch) => {
-    for (const { context } of batch) store.onRefused(context, new NodeError('RESOURCE_EXHAUSTED', 'The log is busy.'));
+    for (const { context } of batch)
+      store.responder.onRefused(context, new NodeError('RESOURCE_EXHAUSTED', 'The log is busy.'));
   });
 
 /** Returns a function that lists the aborts which coordinators have sent since, delivered or not. */
@@ -158,7 +160,7 @@ test.each([
   interceptDecision((proposal, propose) => {
     propose([{ ...proposal, context: [] }]);
     stopWrites(opened(coordinator));
-    store.onRefused(proposal.context, new NodeError('COMMIT_TIMEOUT', 'The commit was not confirmed.'));
+    store.responder.onRefused(proposal.context, new NodeError('COMMIT_TIMEOUT', 'The commit was not confirmed.'));
   });
   expect(await cluster.settle(incrementBoth())).toMatchObject({ code: 'COMMIT_TIMEOUT' });
   await pass(200);

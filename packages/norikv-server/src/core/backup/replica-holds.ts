@@ -147,7 +147,7 @@ export class ReplicaHolds implements ReplicaAccess {
     const applied = appliedPosition(this.#deps, group);
     // While a Raft snapshot is being installed, the log no longer contains the applied position.
     if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
-    const snapshot = new HeldSnapshot(store.snapshot(group, applied, true));
+    const snapshot = new HeldSnapshot(store.snapshots.take(group, applied, true));
     this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
     const { position } = snapshot;
     const timeMs = store.groupTimeMs(group);
@@ -277,7 +277,7 @@ export class ReplicaHolds implements ReplicaAccess {
   #snapshotSizes(): (group: GroupId) => number {
     const { store } = this.#deps;
     const share = Math.floor(store.storage.stats().memtableBytes / Math.max(1, [...store.activeGroups()].length));
-    return (group) => Math.round(store.snapshotBytes(group)) + share;
+    return (group) => Math.round(store.snapshots.bytesOf(group)) + share;
   }
 
   get #isDiskFull(): boolean {

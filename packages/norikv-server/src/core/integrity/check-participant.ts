@@ -13,7 +13,8 @@ import { asClause } from '../../domain/punctuation.js';
 import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
-import type { Store, StoreObserver } from '../store/store.js';
+import type { Store } from '../store/store.js';
+import type { StoreListener } from '../store/store-listener.js';
 import { type Capture, captureGroup, captureMeta, type Hasher } from './check-hash.js';
 import type { CheckRecord } from './check-record.js';
 import { ExpiringSessions } from './expiring-sessions.js';
@@ -65,7 +66,7 @@ interface Session {
  *  - Sessions are independent of each other, limited in number, and expire.
  *  - Without a session, applying an entry costs one test of an empty map.
  */
-export class CheckParticipant implements StoreObserver {
+export class CheckParticipant implements StoreListener {
   readonly #deps: CheckParticipantDependencies;
   readonly #sessions: ExpiringSessions<string, Session>;
   #isClosed = false;

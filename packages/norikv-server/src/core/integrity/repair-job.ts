@@ -172,7 +172,9 @@ export class RepairJob implements Damage {
 
   async #replace(paused: PausedReplica, source: string): Promise<void> {
     const snapshot = await this.#client.open(source, paused.appliedIndex);
-    const staged = await this.#deps.store.stage(this.group, this.#counted(snapshot.chunks())).finally(snapshot.close);
+    const staged = await this.#deps.store.snapshots
+      .stage(this.group, this.#counted(snapshot.chunks()))
+      .finally(snapshot.close);
     if (this.#abort.signal.aborted) {
       await staged.discard();
       this.#abort.signal.throwIfAborted();

@@ -72,7 +72,7 @@ export class LockService {
     this.#gauge = deps.meter.gauge('norikv_lock_waiters', undefined, {
       help: 'Waiters in the lock queues of this node.',
     });
-    deps.store.onProposalApplied = (requests, results) => this.#onApplied(requests, results);
+    deps.store.subscribe({ onProposalApplied: (requests, results) => this.#onApplied(requests, results) });
   }
 
   /** @param unqueued executes the claim as an ordinary transaction */

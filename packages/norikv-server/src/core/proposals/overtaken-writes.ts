@@ -1,5 +1,4 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { EvictedOutcomes, type SharedUsage } from '../../domain/dedup/evicted-outcomes.js';
 import type { Command } from '../../domain/kv/command.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { WriteIdentity } from '../../ports/kv.js';
@@ -29,7 +28,7 @@ interface Refusal {
  * Completes the writes that the deduplication table refuses as `unknown` (docs/rules.md, 9).
  *
  * A change of leader reorders a client's writes. A few dozen large results fill the table, which then refuses every
- * sequence up to the greatest evicted one, applied or not. The leader's {@link EvictedOutcomes} tell the two apart. An
+ * sequence up to the greatest evicted one, applied or not. The leader's `EvictedOutcomes` tell the two apart. An
  * applied write gets its outcome. One that was never applied is *reissued*:
  *
  *  1. Claim the sequence, so that this node has one reissue of it at a time.
@@ -44,23 +43,12 @@ interface Refusal {
  */
 export class OvertakenWrites {
   readonly #deps: OvertakenWritesDependencies;
-  readonly #usage: SharedUsage = { bytes: 0 };
   readonly #claims = new Set<string>();
   /** By the results of an entry. */
   readonly #refusals = new WeakMap<readonly ApplyResult[], Refusal>();
 
   constructor(deps: OvertakenWritesDependencies) {
     this.#deps = deps;
-  }
-
-  /** Starts to follow the evictions of a new state machine. */
-  attach({ dedup }: GroupStateMachine): void {
-    dedup.recent = new EvictedOutcomes(this.#usage);
-  }
-
-  /** Releases old outcomes, and the share of state machines that were replaced. */
-  age(machines: readonly (GroupStateMachine | undefined)[], elapsedMs: number): void {
-    this.#usage.bytes = machines.reduce((bytes, each) => bytes + (each?.dedup.recent?.age(elapsedMs) ?? 0), 0);
   }
 
   /** Sees each write before it is queued. */

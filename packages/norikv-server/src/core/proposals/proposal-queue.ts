@@ -62,6 +62,8 @@ export interface ProposalQueueDependencies {
   };
   /** The lowest feature level of any node that may apply the entries. */
   readonly level: () => number;
+  /** Sees each client's write before it is queued. */
+  readonly onWrite?: (group: GroupId, proposal: ClientProposal) => void;
 }
 
 /** What other subsystems use of the {@link ProposalQueue}. */
@@ -89,6 +91,7 @@ export class ProposalQueue {
   readonly #clock: Clock;
   readonly #level: () => number;
   readonly #screen: ProposalQueueDependencies['screen'];
+  readonly #onWrite: ProposalQueueDependencies['onWrite'];
   readonly #pendingGauge: Gauge;
   readonly #packer = new EntryPacker();
   /** Writes that wait for the log. */
@@ -112,18 +115,17 @@ export class ProposalQueue {
   #drained: (() => void) | undefined;
   /** The requests that have left the queue for the log, and their size. */
   readonly proposed = { writes: 0, writtenBytes: 0 };
-  /** Sees each write before it is queued. */
-  observer: { onWrite(group: GroupId, request: Proposal): void } | undefined;
   /** Undefined on a node without peers. */
   fullDisks: FullDisks | undefined;
 
-  constructor({ log, storage, clock, meter, clocks, screen, level }: ProposalQueueDependencies) {
+  constructor({ log, storage, clock, meter, clocks, screen, level, onWrite }: ProposalQueueDependencies) {
     this.#log = log;
     this.#storage = storage;
     this.#clock = clock;
     this.#clocks = clocks;
     this.#level = level;
     this.#screen = screen;
+    this.#onWrite = onWrite;
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
 
@@ -163,7 +165,7 @@ export class ProposalQueue {
 
   /** Queues a client's write or transaction for the next batch, or fails it. */
   write(group: GroupId, proposal: ClientProposal): void {
-    this.observer?.onWrite(group, proposal);
+    this.#onWrite?.(group, proposal);
     this.#admit(group, proposal);
   }
 

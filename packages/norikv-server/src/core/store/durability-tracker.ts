@@ -28,7 +28,7 @@ export class DurabilityTracker implements StorageHooks {
   /** Group times that compaction must not pass, because a snapshot still needs the keys that were live then. */
   readonly #pins = new Set<{ readonly group: GroupId; readonly timeMs: number }>();
 
-  /** @param groups the store's own array, indexed by group ID */
+  /** @param groups the replica table's own array, indexed by group ID */
   constructor(groups: readonly (GroupStateMachine | undefined)[]) {
     this.#groups = groups;
   }

@@ -221,7 +221,7 @@ export class Coordinator {
         fail: failed,
       };
       if (store.waits.areFree(id.home, keysOf(write.txn))) store.writes.write(id.home, write);
-      else store.writeWhenUnlocked(id.home, write);
+      else store.responder.writeWhenUnlocked(id.home, write);
     });
   }
 

@@ -60,7 +60,7 @@ export class CrossGroupTxns {
     this.#ageGauge = meter.gauge('norikv_txn_oldest_lock_age_seconds', undefined, {
       help: 'Age of the oldest key lock of a transaction, in the Raft groups that this node leads.',
     });
-    store.onTxnState = (group) => this.#track(group);
+    store.subscribe({ onTxnState: (group) => this.#track(group) });
     for (const group of store.activeGroups()) if (!store.tableOf(group)!.isEmpty) this.#track(group);
   }
 

@@ -1,6 +1,6 @@
 // Corruption that a sole voter meets while it replays its log at startup.
 import { expect, test, vi } from 'vitest';
-import { Store } from '../../../src/core/store/store.js';
+import { Applier } from '../../../src/core/store/applier.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { openFixture, put } from '../../core/fixture.js';
 
@@ -11,7 +11,7 @@ test('the store opens with the group halted, and can restart from a state flushe
   const [group] = first.store.activeGroups();
   await first.store.close({ flush: false });
 
-  const applyAll = vi.spyOn(Store.prototype, 'applyAll').mockImplementation(function (this: Store, id, entries) {
+  const applyAll = vi.spyOn(Applier.prototype, 'applyAll').mockImplementation(function (this: Applier, id, entries) {
     return entries.map(({ term, index: at, data }) => {
       if (at === index) throw new NodeError('CORRUPTION', 'A block has a wrong checksum.');
       return this.apply({ group: id, term, index: at }, data);

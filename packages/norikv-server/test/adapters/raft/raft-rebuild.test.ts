@@ -32,8 +32,8 @@ const copy = async (from: string, to: string): Promise<Parameters<PausedReplica[
   const { store, log } = cluster.node(from);
   const { term, index } = store.position(GROUP)!;
   const position = { term, index, config: log.control(GROUP)!.config };
-  const snapshot = store.snapshot(GROUP, position);
-  const staged = await cluster.complete(cluster.node(to).store.stage(GROUP, snapshot.read(0)));
+  const snapshot = store.snapshots.take(GROUP, position);
+  const staged = await cluster.complete(cluster.node(to).store.snapshots.stage(GROUP, snapshot.read(0)));
   snapshot.release();
   return [position, staged];
 };
@@ -41,8 +41,8 @@ const copy = async (from: string, to: string): Promise<Parameters<PausedReplica[
 /** Makes the next apply on a node find corruption, after it has applied `intactEntries`. */
 const corruptNextApply = (nodeId: string, intactEntries = 0): void => {
   const { store } = cluster.node(nodeId);
-  vi.spyOn(store, 'applyAll').mockImplementationOnce((group, entries) => {
-    store.applyAll(group, entries.slice(0, intactEntries));
+  vi.spyOn(store.applier, 'applyAll').mockImplementationOnce((group, entries) => {
+    store.applier.applyAll(group, entries.slice(0, intactEntries));
     throw new NodeError('CORRUPTION', 'A block has a wrong checksum.');
   });
 };
@@ -99,7 +99,7 @@ test('a copy is refused if it is older than the entries that a failed batch has 
 
 test('a replica is replaced while the storage holds back its applies', async () => {
   const { store } = cluster.node('n3');
-  vi.spyOn(store, 'writable').mockReturnValue(new Promise(() => {}));
+  vi.spyOn(store.applier, 'writable').mockReturnValue(new Promise(() => {}));
   cluster.put(GROUP, VALUE);
   await cluster.pass(500);
   expect(indexOn('n3')).toBeLessThan(indexOn('n1'));

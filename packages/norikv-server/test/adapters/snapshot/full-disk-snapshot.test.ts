@@ -18,8 +18,8 @@ test('a received snapshot is installed once there is space', async () => {
   const { group } = [...log.localReplicas()].find((each) => each.group !== META_GROUP)!;
   const { term, index } = store.position(group)!;
   const config = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  const source = store.snapshot(group, { term, index, config });
-  const staged = await store.stage(group, source.read(0));
+  const source = store.snapshots.take(group, { term, index, config });
+  const staged = await store.snapshots.stage(group, source.read(0));
   await put(node, 'k', 'two');
   const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
   let isInstalled = false;

@@ -34,20 +34,20 @@ const apply = (
   to.varint(timeMs);
   const put = { kind: 'put', key: utf8(key), value: utf8(`at ${timeMs}`), ttlMs, ifAbsent: false, tag: 0 } as const;
   encodeCommands([{ identity: undefined, operations: [{ ...put, ifVersion }] }], to, 2);
-  const [verdict] = store.apply({ group: GROUP, term: 1, index }, to.view());
-  store.advance(GROUP, { term: 1, index, config });
+  const [verdict] = store.applier.apply({ group: GROUP, term: 1, index }, to.view());
+  store.applier.advance(GROUP, { term: 1, index, config });
   return verdict;
 };
 
 test('a snapshot contains keys that expire between its capture and its transfer', async () => {
   const [leader, follower] = [await open(), await open()];
   apply(leader, 1, 1_000, 'lock', { ttlMs: 100 });
-  const snapshot = leader.store.snapshot(GROUP, { term: 1, index: 1, config });
+  const snapshot = leader.store.snapshots.take(GROUP, { term: 1, index: 1, config });
   const renew = (replica: Fixture) =>
     apply(replica, 2, 1_050, 'lock', { ttlMs: 5_000, ifVersion: { term: 1, index: 1 } });
   expect(renew(leader)).toMatchObject({ status: 'done' });
   apply(leader, 3, 2_000, 'other');
-  const staged = await follower.store.stage(GROUP, snapshot.read(0));
+  const staged = await follower.store.snapshots.stage(GROUP, snapshot.read(0));
   await staged.install();
   snapshot.release();
   expect(renew(follower)).toMatchObject({ status: 'done' });

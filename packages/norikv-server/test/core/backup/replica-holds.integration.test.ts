@@ -95,7 +95,7 @@ const install = async (group: GroupId, chunks: readonly Uint8Array[]): Promise<v
     yield* chunks;
   }
   await done(node.log.retire(group));
-  await done(node.store.stage(group, source()).then((staged) => staged.install()));
+  await done(node.store.snapshots.stage(group, source()).then((staged) => staged.install()));
 };
 
 const temporaryBytes = async (): Promise<number> => {

@@ -132,14 +132,14 @@ export class RecordedGroup {
 
   snapshot(): GroupSnapshot {
     const { term, index, config } = this.fixture.store.position(GROUP)!;
-    return this.fixture.store.snapshot(GROUP, { term, index, config: config! });
+    return this.fixture.store.snapshots.take(GROUP, { term, index, config: config! });
   }
 
   /** Replaces the state and keeps the log, as a repair does. */
   async repair(snapshot: GroupSnapshot): Promise<void> {
     const { store, rebuild } = this.fixture;
     const paused = await this.complete(rebuild.pause(GROUP));
-    const staged = await this.complete(store.stage(GROUP, snapshot.read(0)));
+    const staged = await this.complete(store.snapshots.stage(GROUP, snapshot.read(0)));
     snapshot.release();
     expect(await this.complete(paused!.replace(snapshot, staged))).toBe(true);
   }

@@ -153,7 +153,7 @@ test('a repair that skips entries never turns their failed writes into changes, 
   persist();
   const paused = await group.complete(pausing);
   expect(paused!.appliedIndex).toBe(snapshot.index - 1);
-  const staged = await source.complete(store.stage(GROUP, snapshot.read(0)));
+  const staged = await source.complete(store.snapshots.stage(GROUP, snapshot.read(0)));
   snapshot.release();
   await source.close();
   const crashes: MemoryFileSystem[] = [];

@@ -49,9 +49,10 @@ const startParticipant = async (nodeId: string): Promise<void> => {
   const { record, minority } = await openRecord(nodeId);
   const repairs = { isDamaged: () => damaged.has(nodeId), rebuild: unused, status: unused };
   const createHasher = () => createHash('sha256');
-  store.observer = new CheckParticipant({ store, meta: store, repairs, record, createHasher, clock: cluster.clock });
+  const participant = new CheckParticipant({ store, meta: store, repairs, record, createHasher, clock: cluster.clock });
+  store.subscribe(participant);
   nodes.get(nodeId)?.participant.close();
-  nodes.set(nodeId, { participant: store.observer as CheckParticipant, record, minority });
+  nodes.set(nodeId, { participant, record, minority });
 };
 
 const unused = (): never => {
@@ -255,8 +256,8 @@ test('a replica whose node restarts during the check is compared in another atte
 const installSnapshotOnN3 = async (): Promise<void> => {
   const { store } = cluster.node('n1');
   const { term, index } = store.position(GROUP)!;
-  const snapshot = store.snapshot(GROUP, { term, index, config: votersOnly([1, 2, 3]) });
-  await (await cluster.node('n3').store.stage(GROUP, snapshot.read(0))).install();
+  const snapshot = store.snapshots.take(GROUP, { term, index, config: votersOnly([1, 2, 3]) });
+  await (await cluster.node('n3').store.snapshots.stage(GROUP, snapshot.read(0))).install();
   snapshot.release();
 };
 

@@ -113,7 +113,7 @@ test.each([
 });
 
 test('a replica that halts although no table is known to be corrupt is rebuilt', async () => {
-  vi.spyOn(cluster.node('n3').store, 'applyAll').mockImplementationOnce(() => {
+  vi.spyOn(cluster.node('n3').store.applier, 'applyAll').mockImplementationOnce(() => {
     throw new NodeError('CORRUPTION', 'A stored value cannot be decoded.');
   });
   await put(Uint8Array.of(8));

@@ -117,7 +117,7 @@ describe('limits on stored values', () => {
     const onEntryApplied = (): void => {
       memtablesMax = Math.max(memtablesMax, store.storage.stats().memtables);
     };
-    store.observer = { onEntryApplied, onStateReplaced: () => {} };
+    store.subscribe({ onEntryApplied });
     const results = await Promise.all(Array.from({ length: 12 }, () => transact(node, { writes: [touchOf('k')] })));
     expect(results.every(({ ok }) => ok)).toBe(true);
     expect(memtablesMax).toBeLessThan(6);

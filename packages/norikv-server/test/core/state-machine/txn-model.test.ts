@@ -84,8 +84,8 @@ const randomTxn = (rng: Rng, model: Model, writeCount: number): Txn => {
 const reinstall = async (store: Store): Promise<void> => {
   for (const group of [...store.activeGroups()]) {
     const { term, index, config } = store.position(group)!;
-    const snapshot = store.snapshot(group, { term, index, config: config! });
-    await (await store.stage(group, snapshot.read(0))).install();
+    const snapshot = store.snapshots.take(group, { term, index, config: config! });
+    await (await store.snapshots.stage(group, snapshot.read(0))).install();
     snapshot.release();
   }
 };

@@ -260,13 +260,13 @@ describe('restarts', () => {
     vi.spyOn(storage, 'stalled', 'get').mockImplementation(() => isStalled);
     vi.spyOn(storage, 'isFull', 'get').mockImplementation(() => isFull);
     const wait = vi.spyOn(storage, 'whenWritable').mockRejectedValue(new Error('Cannot compact tables'));
-    const waiting = store.writable();
+    const waiting = store.applier.writable();
     await expect.poll(() => wait.mock.calls.length).toBeGreaterThan(2);
     isStalled = false;
     await waiting;
     isStalled = true;
     isFull = false;
-    await expect(store.writable()).rejects.toThrow('Cannot compact tables');
+    await expect(store.applier.writable()).rejects.toThrow('Cannot compact tables');
     isStalled = false;
   });
 });

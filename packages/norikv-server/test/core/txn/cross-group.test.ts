@@ -321,8 +321,8 @@ describe('a locked key', () => {
     await source.prepare(A, { writes: [putOf(A, '')] });
     // Both logs now end at the same position.
     await put(node, A, '');
-    const snapshot = source.store.snapshot(group, source.store.position(group));
-    await (await rebuild.pause(group)).replace(snapshot, await store.stage(group, snapshot.read(0)));
+    const snapshot = source.store.snapshots.take(group, source.store.position(group));
+    await (await rebuild.pause(group)).replace(snapshot, await store.snapshots.stage(group, snapshot.read(0)));
     snapshot.release();
     expect(held()).toHaveLength(1);
     await pass(1000);
@@ -332,11 +332,11 @@ describe('a locked key', () => {
   test('does not let a decision commit that has failed while it waited', async () => {
     const { node, store, prepare, pass } = await open();
     const { end } = await prepare(D, { reads: [D] });
-    const waiting = vi.spyOn(store, 'writeWhenUnlocked');
+    const waiting = vi.spyOn(store.responder, 'writeWhenUnlocked');
     const result = transact(node, { writes: [putOf(A, ''), putOf(D, '')] }).catch((error) => error);
     await pass(100);
     // The log settles each proposal once, so it cannot cause this. The coordinator does not rely on that.
-    store.onRefused([waiting.mock.calls[0][1]], new NodeError('COMMIT_TIMEOUT', 'Not confirmed.'));
+    store.responder.onRefused([waiting.mock.calls[0][1]], new NodeError('COMMIT_TIMEOUT', 'Not confirmed.'));
     expect(await result).toMatchObject(failure('COMMIT_TIMEOUT'));
     await pass(200);
     await end(false);

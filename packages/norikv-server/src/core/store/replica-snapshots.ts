@@ -1,0 +1,145 @@
+import { SNAPSHOT_PARTS_LEVEL } from '../../domain/cluster/features.js';
+import type { GroupConfig } from '../../domain/cluster/group-config.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { GroupPosition, GroupSnapshot, StagedGroup } from '../../ports/replicated-log.js';
+import type { Storage } from '../../ports/storage.js';
+import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
+import type { Expiries } from '../expiry/expiries.js';
+import type { GroupTimelines } from '../history/group-timelines.js';
+import type { ReplicaChanges } from '../history/replica-changes.js';
+import type { GroupClocks } from '../state-machine/group-clocks.js';
+import { GroupStateMachine } from '../state-machine/group-state-machine.js';
+import type { ReadPath } from './read-path.js';
+import type { ReplicaTable } from './replica-table.js';
+import { receiveSnapshot, takeSnapshot } from './snapshot-format.js';
+import type { StoreListener } from './store-listener.js';
+
+export interface ReplicaSnapshotsDependencies {
+  readonly storage: Storage;
+  readonly logger: Logger;
+  readonly level: () => number;
+  readonly replicas: ReplicaTable;
+  readonly clocks: Pick<GroupClocks, 'advanceTo'>;
+  readonly reads: Pick<ReadPath, 'groupDropped'>;
+  readonly expiries: Pick<Expiries, 'open' | 'remove'>;
+  readonly timelines: Pick<GroupTimelines, 'onStateReplaced'>;
+  readonly changes: Pick<ReplicaChanges, 'onStateReplaced'>;
+  readonly waits: Pick<LockedKeyQueue, 'failGroup'>;
+  readonly listeners: readonly StoreListener[];
+}
+
+/** Handles a replica's state as a whole: loads it at startup, takes and installs snapshots of it, and deletes it. */
+export class ReplicaSnapshots {
+  readonly #deps: ReplicaSnapshotsDependencies;
+  readonly #storage: Storage;
+
+  constructor(deps: ReplicaSnapshotsDependencies) {
+    this.#deps = deps;
+    this.#storage = deps.storage;
+  }
+
+  /** Restores each group from its durable applied state. @throws NodeError `CORRUPTION` */
+  loadAll(): void {
+    for (const [group, appliedState] of this.#storage.appliedStates()) {
+      let machine: GroupStateMachine;
+      try {
+        machine = GroupStateMachine.fromAppliedState(group, appliedState);
+      } catch (cause) {
+        const message =
+          `Cannot decode the applied state of Raft group ${group}: ${(cause as Error).message}. ` +
+          'It is corrupt or was written by another version.';
+        throw new NodeError('CORRUPTION', message, { cause });
+      }
+      this.#restoreGroup(machine);
+      this.#onStateReplaced(group);
+    }
+  }
+
+  /** @param inParts whether the reader understands a snapshot in parts. Default: whether all nodes do */
+  take(
+    group: GroupId,
+    position: GroupPosition & { readonly config: GroupConfig },
+    inParts: boolean = this.#deps.level() >= SNAPSHOT_PARTS_LEVEL,
+  ): GroupSnapshot {
+    const { term, index, config } = position;
+    const machine = this.#deps.replicas.getOrCreate(group);
+    // A group that has applied nothing yet has no position of its own.
+    if (machine.index < index) machine.moveTo(term, index, config);
+    const snapshot = takeSnapshot(machine, config, this.#storage, { inParts });
+    // The snapshot is read later, when more of its keys may have expired.
+    const unpin = this.#deps.replicas.durability.pin(group);
+    return {
+      ...snapshot,
+      release: () => {
+        unpin();
+        snapshot.release();
+      },
+    };
+  }
+
+  bytesOf(group: GroupId): number {
+    return this.#storage.snapshots.bytesOf(group);
+  }
+
+  /** Receives a snapshot. The group does not change until it is installed. */
+  async stage(group: GroupId, chunks: AsyncIterable<Uint8Array>): Promise<StagedGroup> {
+    const { appliedState, received } = await receiveSnapshot(group, chunks, this.#storage).catch((error: unknown) => {
+      if (error instanceof NodeError && error.code === 'RESOURCE_EXHAUSTED')
+        this.#deps.logger.warn({ group }, error.message);
+      throw error;
+    });
+    return {
+      install: async () => {
+        const { replicas, expiries, timelines, listeners } = this.#deps;
+        const machine = GroupStateMachine.fromAppliedState(group, appliedState);
+        replicas.installing.add(group);
+        expiries.remove(group);
+        try {
+          await received.install(appliedState);
+          this.#restoreGroup(machine);
+          timelines.onStateReplaced(machine);
+        } finally {
+          replicas.installing.delete(group);
+          this.#onStateReplaced(group);
+        }
+        for (const listener of listeners) listener.onStateReplaced?.(group);
+      },
+      discard: () => received.discard(),
+    };
+  }
+
+  /** Durably deletes all state of the group. */
+  async drop(group: GroupId): Promise<void> {
+    const { replicas, expiries, reads, listeners } = this.#deps;
+    if (replicas.get(group) === undefined) return;
+    replicas.dropping.add(group);
+    expiries.remove(group);
+    reads.groupDropped(group);
+    try {
+      // Keep the state machine until the keys are gone: a concurrent flush still stores its applied state.
+      await this.#storage.snapshots.drop(group);
+      replicas.delete(group);
+      for (const listener of listeners) listener.onStateReplaced?.(group);
+    } finally {
+      replicas.dropping.delete(group);
+      this.#onStateReplaced(group);
+    }
+  }
+
+  #restoreGroup(machine: GroupStateMachine): void {
+    this.#deps.replicas.restore(machine);
+    this.#deps.clocks.advanceTo(machine.group, machine.timeMs);
+  }
+
+  /** The group's state was loaded, replaced or deleted, or an attempt to do so has failed. */
+  #onStateReplaced(group: GroupId): void {
+    const { replicas, expiries, changes, waits, listeners } = this.#deps;
+    const machine = replicas.settledMachine(group);
+    if (machine !== undefined) expiries.open(machine);
+    changes.onStateReplaced(group);
+    waits.failGroup(group);
+    if (machine?.txns.isEmpty === false) for (const listener of listeners) listener.onTxnState?.(group);
+  }
+}

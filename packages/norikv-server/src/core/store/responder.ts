@@ -1,0 +1,72 @@
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { keysOf } from '../../domain/kv/txn.js';
+import type { NodeError } from '../../domain/node-error.js';
+import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
+import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
+import { type ClientProposal, isWithdrawn, type Proposal, proposalBytes } from '../proposals/proposal.js';
+import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import { failRequest, respond } from '../proposals/respond.js';
+import type { ApplyResult } from '../state-machine/group-state-machine.js';
+import type { StoreListener } from './store-listener.js';
+
+export interface ResponderDependencies {
+  readonly writes: Pick<ProposalQueue, 'write'>;
+  readonly waits: Pick<LockedKeyQueue, 'add'>;
+  readonly overtaken: Pick<OvertakenWrites, 'complete'>;
+  readonly listeners: readonly StoreListener[];
+}
+
+/**
+ * Completes the proposals of the entries that this node has proposed. Most get their response at once. One that has met
+ * a lock is proposed again once its keys are free, and one that the deduplication table could not judge goes to
+ * {@link OvertakenWrites}.
+ */
+export class Responder {
+  readonly #deps: ResponderDependencies;
+  /** The groups of the entries in which a request has met a lock, by the results of the entry. */
+  readonly #lockedIn = new WeakMap<readonly ApplyResult[], GroupId>();
+
+  constructor(deps: ResponderDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Some of an entry's results are `locked`. */
+  onLocksMet(group: GroupId, results: readonly ApplyResult[]): void {
+    this.#lockedIn.set(results, group);
+  }
+
+  onApplied(requests: readonly Proposal[], results: readonly ApplyResult[]): void {
+    for (let i = 0; i < requests.length; i++) {
+      const each = results[i]!;
+      if (each === 'unknown') this.#deps.overtaken.complete(requests[i]!, results);
+      else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i] as ClientProposal);
+      else respond(requests[i]!, each);
+    }
+    for (const listener of this.#deps.listeners) listener.onProposalApplied?.(requests, results);
+  }
+
+  /** Queues a write for the log once its keys are unlocked. */
+  writeWhenUnlocked(group: GroupId, request: ClientProposal): void {
+    if (request.kind === 'prepare') {
+      request.onLocked();
+      return;
+    }
+    const { txn } = request;
+    this.#deps.waits.add({
+      group,
+      mode: 'write',
+      keys: txn === undefined ? [...new Set(request.operations.map(({ key }) => keyText(key)))] : keysOf(txn),
+      bytes: proposalBytes(request),
+      deadlineMs: request.deadlineMs,
+      isCancelled: () => isWithdrawn(request),
+      run: () => this.#deps.writes.write(group, request),
+      fail: (error) => failRequest(request, error),
+    });
+  }
+
+  /** The log has refused an entry, or cannot confirm its commit. */
+  onRefused(requests: readonly Proposal[], error: NodeError): void {
+    for (const request of requests) failRequest(request, error);
+  }
+}

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
 import { countGroups, evenRanges } from '../domain/cluster/groups.js';
-import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
+import { asHostId, distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { writeError, writeResult } from './output.js';
@@ -104,7 +104,7 @@ const readGroupsOn = async (session: SessionOptions, nodeId: string): Promise<nu
 /** The shards with a replica on the node, among those whose replicas pass a test. */
 const shardsOn = (view: ClusterView, nodeId: string, test = (_nodeIds: readonly string[]) => true): number[] =>
   replicasByShard(view).flatMap((nodeIds, shard) =>
-    distinctHosts(nodeIds).includes(nodeId) && test(nodeIds) ? [shard] : [],
+    distinctHosts(nodeIds).includes(asHostId(nodeId)) && test(nodeIds) ? [shard] : [],
   );
 
 /** The view lists replicas per shard. Operators count them per Raft group, as the metrics do. */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView } from 'norikv-protocol';
 import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
 import { type MemberStatus, type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
-import { distinctHosts, memberIdOf } from '../domain/cluster/hosts.js';
+import { asHostId, distinctHosts, memberIdOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
 import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
@@ -13,7 +13,7 @@ import type { SessionOptions } from './session.js';
 /** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
   const groups = replicasByShard(view).map((replicas, firstShard) => ({ shards: 1, firstShard, replicas }));
-  return stopObstacles({ nodes: view.nodes, groups }, statuses, nodeId);
+  return stopObstacles({ nodes: view.nodes, groups }, statuses, asHostId(nodeId));
 };
 
 interface Survey {
@@ -35,7 +35,7 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
       found.responding.push(endpoint);
       for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
         const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
-        found.statuses.set(memberIdOf(host, number), { ready, problems, votingShards, unlinkedMembers });
+        found.statuses.set(memberIdOf(asHostId(host), number), { ready, problems, votingShards, unlinkedMembers });
       }
     } catch (error) {
       if (!(error instanceof CommandFailure)) throw error;
@@ -50,7 +50,7 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
 export const checkSafeToStop = async (session: SessionOptions, nodeId: string): Promise<string[]> => {
   const view = await readView(session);
   const ids = distinctHosts(view.nodes.map((node) => node.nodeId));
-  if (!ids.includes(nodeId)) {
+  if (!ids.includes(asHostId(nodeId))) {
     throw usageFailure(`--safe-to-stop: the cluster has no node ${JSON.stringify(nodeId)}. Nodes: ${ids.join(', ')}.`);
   }
   const startMs = performance.now();

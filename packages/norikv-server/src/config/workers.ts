@@ -1,5 +1,5 @@
 // Decides how many workers a node has, and divides its ports, memory and disk bandwidth among them.
-import { MEMBERS_MAX, memberIdOf } from '../domain/cluster/hosts.js';
+import { hostOf, MEMBERS_MAX, memberIdOf } from '../domain/cluster/hosts.js';
 import type { SeedSettings } from '../domain/cluster/seeds.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
@@ -184,7 +184,7 @@ export const workerConfig = (config: NodeConfig, placement: WorkerPlacement): No
     ...rest,
     ...addresses,
     ...memory,
-    nodeId: memberIdOf(config.nodeId, number),
+    nodeId: memberIdOf(hostOf(config.nodeId), number),
     dataDir,
     rpcAdvertise: atPort(config.rpcAdvertise, advertisedPort(config, addresses.rpcAddr)),
     ...(isTranslated && { localPorts: localPorts(config, placement) }),

@@ -3,6 +3,7 @@
 // they need no storage credentials and no scheduler. All data passes through the command.
 
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { TimeRange } from '../domain/kv/timed-position.js';
 
 /** A position in one group's log. By log matching, it also identifies all earlier entries. */
@@ -19,7 +20,7 @@ export interface LogEntry extends LogPosition {
 /** The cluster, according to one node's meta state. */
 export interface ClusterLayout {
   /** The node that responded. */
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   /** As hex. */
   readonly clusterId: string;
   readonly featureLevel: number;
@@ -27,7 +28,7 @@ export interface ClusterLayout {
   readonly groupOfShard: Readonly<Uint16Array>;
   readonly groupCount: number;
   /** All members, including those that are down. */
-  readonly members: readonly string[];
+  readonly members: readonly MemberId[];
   /** The time of the cluster's latest backup, if the node knows of one. */
   readonly lastBackupMs?: number | undefined;
 }
@@ -70,7 +71,7 @@ export interface NodeSurvey {
   /** The meta group's voters in the node's applied configuration, outgoing ones included. '' for a removed node. */
   readonly metaVoters: readonly string[];
   /** The members that this node is connected to. */
-  readonly connected: readonly string[];
+  readonly connected: readonly MemberId[];
   /** `UserTable.encode()` of the node's own copy. */
   readonly users: Uint8Array;
   /** See {@link BackupNode.setFence}. */
@@ -183,7 +184,7 @@ export interface BackupSource {
    * @throws NodeError `UNAVAILABLE` or `QUORUM_UNAVAILABLE`, naming the group or node; the caller may retry
    */
   cut(): Promise<Cut>;
-  node(nodeId: string): BackupNode;
+  node(nodeId: MemberId): BackupNode;
   /** Reports the time of a completed backup to all reachable members, for their metrics. */
   recordBackup(timeMs: number): Promise<void>;
 }

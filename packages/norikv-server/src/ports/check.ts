@@ -1,5 +1,6 @@
 // The interface to the consistency check, which compares the replicas of each Raft group.
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { ReplicaVerdict } from '../domain/peer-calls/check-step.js';
 
 export interface CheckRequest {
@@ -12,7 +13,7 @@ export interface CheckRequest {
 }
 
 export interface ReplicaCheck {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly verdict: ReplicaVerdict;
   /** SHA-256, as hex. Empty if the replica was not checked, or its group has never been started. */
   readonly hash: string;

@@ -1,11 +1,12 @@
 // What a node observes of its contact with peers and leaders (core/monitoring/contact-monitor.ts).
 import type { GroupConfig } from '../domain/cluster/group-config.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 
 /** `ContactReport` of contact.proto, which explains the fields. */
 export interface ContactReport {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly unlinked: string[];
-  readonly leaders: { readonly nodeId: string; readonly groups: number[] }[];
+  readonly leaders: { readonly nodeId: MemberId; readonly groups: number[] }[];
   readonly leaderless: number[];
   readonly isDiskStalled: boolean;
 }
@@ -14,7 +15,7 @@ export interface ContactReport {
 export interface ObservedReplica {
   readonly groupId: number;
   readonly replicaId: number;
-  readonly leaderNode: string | undefined;
+  readonly leaderNode: MemberId | undefined;
   readonly stalenessMs: number;
   readonly config: Pick<GroupConfig, 'voters' | 'votersOutgoing'>;
   readonly applyState: 'running' | 'paused' | 'halted';

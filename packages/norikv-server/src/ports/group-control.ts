@@ -1,4 +1,5 @@
 import type { GroupConfig } from '../domain/cluster/group-config.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 
 /** The leadership and membership of one Raft group, as seen and changed through its local replica. */
 export interface GroupControl {
@@ -7,7 +8,7 @@ export interface GroupControl {
   /** Whether the local replica is damaged, halted or diverged. It then leads only if no other replica can. */
   readonly isDamaged: boolean;
   /** Undefined if no leader is known. */
-  readonly leaderNode: string | undefined;
+  readonly leaderNode: MemberId | undefined;
   /** The configuration that the local replica has applied. */
   readonly config: GroupConfig;
   /** At the leader: whether a replica has all, or nearly all, committed entries. */
@@ -27,5 +28,5 @@ export interface GroupControl {
   /** Removes a replica from the configuration. @throws NodeError */
   remove(replicaId: number): Promise<void>;
   /** Records which node hosts a replica. */
-  setPeer(replicaId: number, nodeId: string): void;
+  setPeer(replicaId: number, nodeId: MemberId): void;
 }

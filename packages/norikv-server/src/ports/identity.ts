@@ -1,5 +1,7 @@
 // The port to a node's durable record of which cluster it belongs to.
 
+import type { MemberId } from '../domain/cluster/hosts.js';
+
 /** `accepted`: has accepted a bootstrap proposal; `formed`: is a member; `joining`: has asked to become one. */
 export type IdentityPhase = 'accepted' | 'formed' | 'joining';
 
@@ -9,7 +11,7 @@ export interface Identity {
   /** Absent in the oldest directories, where it means `formed`. */
   readonly phase?: IdentityPhase;
   /** The initial members, if this node is one of them. If `phase` is absent too, this node was the only one. */
-  readonly members?: readonly string[];
+  readonly members?: readonly MemberId[];
   /** The number of data groups. Absent if each shard has its own. */
   readonly groups?: number;
   /** The node's number in the meta group. Present only if it has taken over the id of a lost or removed member. */

@@ -1,6 +1,7 @@
 // The interface between the transports (pipeline, unary RPC, REST) and the node. Operations are submitted synchronously
 // and results arrive on a sink by tag, so a frame of hundreds needs no promise or closure per operation.
 
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { WriteIdentity, WriteOperation } from '../domain/kv/operation.js';
 import type { ReadConsistency, ScanPage, ScanSelection } from '../domain/kv/read.js';
 import type { Txn, TxnResult } from '../domain/kv/txn.js';
@@ -76,7 +77,7 @@ export interface ClusterSnapshot {
   readonly shardCount: number;
   readonly replicationFactor: number;
   readonly nodes: readonly ClusterMember[];
-  readonly stores: readonly { readonly nodeId: string; readonly store: number; readonly address: string }[];
+  readonly stores: readonly { readonly nodeId: MemberId; readonly store: number; readonly address: string }[];
   /** Per shard: the leader's position in `stores`, plus one. 0: unknown. */
   readonly shardLeaders: readonly number[];
   /** Per shard: the leader's Raft term. 0: the entry is only the expected leader. */
@@ -89,7 +90,7 @@ export interface ClusterSnapshot {
 
 /** What `Admin.Status`, `/health` and the CLI show. */
 export interface NodeStatus {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly version: string;
   readonly uptimeMs: number;
   readonly ready: boolean;
@@ -100,7 +101,7 @@ export interface NodeStatus {
   /** See `NodeReport.votingShards`. */
   readonly votingShards?: readonly number[] | undefined;
   /** See `NodeReport.unlinkedMembers`. */
-  readonly unlinkedMembers?: readonly string[] | undefined;
+  readonly unlinkedMembers?: readonly MemberId[] | undefined;
   readonly clusterId: Uint8Array;
   readonly shardCount: number;
   /** Shards in the groups that `activeGroups` counts. A counted shard may itself hold no key. */
@@ -173,7 +174,7 @@ export interface KvNode extends KvOperations {
    * Starts or cancels the permanent removal of a node, and returns its progress.
    * @throws NodeError
    */
-  decommission(nodeId: string, isLeaving: boolean): Promise<Departure>;
+  decommission(nodeId: MemberId, isLeaving: boolean): Promise<Departure>;
   /**
    * Compares the replicas of Raft groups across the cluster. The check runs as its events are consumed.
    * @throws NodeError, also while iterating

@@ -1,8 +1,10 @@
 // What a node needs in order to judge how well it can lead. `peer/v1/placement.proto` describes the messages.
 
+import type { MemberId } from '../domain/cluster/hosts.js';
+
 /** How well a node can lead, by its own account. */
 export interface Standing {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly penalty: number;
   readonly waivesPacing: boolean;
 }
@@ -17,15 +19,15 @@ export interface ProbeResponse {
 }
 
 export interface ReachedNode {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly connectedMs: number;
   readonly hostsMissing: number;
 }
 
 /** Both calls fail as `PeerCalls.call` does, and with `UNIMPLEMENTED` at an older release. */
 export interface Probes {
-  probe(nodeId: string, request: ProbeRequest, timeoutMs: number): Promise<ProbeResponse>;
-  probeIndirectly(via: string, targets: string[], timeoutMs: number): Promise<readonly ReachedNode[]>;
+  probe(nodeId: MemberId, request: ProbeRequest, timeoutMs: number): Promise<ProbeResponse>;
+  probeIndirectly(via: MemberId, targets: string[], timeoutMs: number): Promise<readonly ReachedNode[]>;
 }
 
 export interface LinkState {
@@ -37,9 +39,9 @@ export interface LinkState {
 
 export interface PeerLinks {
   /** Undefined unless there is a connection in each direction. */
-  linkTo(nodeId: string): LinkState | undefined;
+  linkTo(nodeId: MemberId): LinkState | undefined;
   /** While its link is broken, a peer does not count as reachable, and all calls to it but probes fail at once. */
-  setBroken(nodeId: string, isBroken: boolean): void;
+  setBroken(nodeId: MemberId, isBroken: boolean): void;
 }
 
 /** A reason for which a node leaves leadership to others. */

@@ -1,6 +1,8 @@
+import type { MemberId } from '../domain/cluster/hosts.js';
+
 /** What a node tells the meta group's leader. `peer/v1/placement.proto` describes the fields. */
 export interface LoadReport {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly load: number;
   readonly isOverloaded: boolean;
   readonly isImpaired: boolean;

@@ -1,8 +1,10 @@
 // The port to gossip: the liveness and the descriptors of other nodes.
 
+import type { MemberId } from '../domain/cluster/hosts.js';
+
 /** Another node. */
 export interface Peer {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   /** Its gossip address, as IP:port. */
   readonly address: string;
   /** `suspect`: missed a probe and may still refute that; `dead`: did not refute it; `left`: stopped gracefully. */
@@ -16,9 +18,9 @@ export interface Peer {
 /** Resolves conflicts between two processes that claim one id. */
 export interface MembershipPolicy {
   /** Whether the meta group has this node at this gossip address. Such a process wins. */
-  isRegisteredAt(nodeId: string, gossipAddress: string): boolean;
+  isRegisteredAt(nodeId: MemberId, gossipAddress: string): boolean;
   /** Whether this node has a peer connection to that node. No other process replaces it meanwhile. */
-  isConnected(nodeId: string): boolean;
+  isConnected(nodeId: MemberId): boolean;
   /** Whether this process exits if another one has its id. */
   isNewcomer(): boolean;
 }

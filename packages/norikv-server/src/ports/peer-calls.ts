@@ -1,4 +1,6 @@
 // The port for calls between nodes: all peer traffic other than Raft and gossip (docs/formats/peer-call.md).
+
+import type { MemberId } from '../domain/cluster/hosts.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 
 /** The number on the wire of each call in {@link PEER_CALLS}. */
@@ -12,12 +14,12 @@ export type PeerMethod = (typeof PEER_METHOD)[keyof typeof PEER_METHOD];
 
 export interface PeerCalls {
   /** The nodes that this one is connected to. */
-  reachable(): readonly string[];
+  reachable(): readonly MemberId[];
   /**
    * @throws NodeError the callee's error, or `UNAVAILABLE` if no response arrives. `isLost` is set if the callee may
    *   have received the request.
    */
-  call(nodeId: string, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  call(nodeId: MemberId, method: PeerMethod, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 }
 
 /** Serves the calls of one method. @throws NodeError, which is sent to the caller */

@@ -1,3 +1,4 @@
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { PeerMethod } from './peer-calls.js';
 
 export interface RelayedCall {
@@ -13,9 +14,9 @@ export interface RelayedCall {
  */
 export interface PeerRelay {
   /** Only for reads of changes, and forwarded reads. */
-  call(via: string, call: RelayedCall): Promise<Uint8Array>;
+  call(via: MemberId, call: RelayedCall): Promise<Uint8Array>;
   /** Fails unless that node is in contact with the meta group's leader. */
-  usersRevision(via: string): Promise<number>;
+  usersRevision(via: MemberId): Promise<number>;
   /** Raises the feature level for a watch. Resolves with the reason if a member is too old or holds the level. */
-  enableWatch(via: string, expiries: boolean): Promise<string | undefined>;
+  enableWatch(via: MemberId, expiries: boolean): Promise<string | undefined>;
 }

@@ -1,5 +1,6 @@
 // The port to placement: which groups have a replica on this node, and where their other replicas are.
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 
 /** What a node needs to create its replica of a group. */
 export interface ReplicaDescriptor {
@@ -23,5 +24,5 @@ export interface Placement {
   /** The node that should lead a group while no leader is known. Undefined if there is none. */
   expectedLeader(group: GroupId): string | undefined;
   /** A node's client address as host:port. Undefined if it is unknown or the node is down. */
-  clientAddressOf(nodeId: string): string | undefined;
+  clientAddressOf(nodeId: MemberId): string | undefined;
 }

@@ -3,6 +3,7 @@
 
 import type { GroupConfig } from '../domain/cluster/group-config.js';
 import type { GroupId } from '../domain/cluster/groups.js';
+import type { MemberId } from '../domain/cluster/hosts.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { EntryTimeline } from './trace.js';
 
@@ -109,7 +110,7 @@ export interface LogStats {
 
 /** How far a peer node is behind, over the groups that this node leads. */
 export interface PeerLag {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   /** Committed bytes that the peer lacks, snapshots included. */
   readonly bytes: number;
   /** This node slows writes so that the peer can catch up. */
@@ -126,7 +127,7 @@ export interface PeerLag {
 
 /** A replica whose snapshot takes so long that the sender's disk is short of space for the log. */
 export interface TroubledCopy {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly group: GroupId;
   /** The snapshots that were wasted so far. 0: writes are paced to avoid that. */
   readonly overruns: number;

@@ -18,7 +18,11 @@ export const WORKER_MUTANTS = [
     'workers-raise-replication',
     'workers',
     'The replication factor rises with the workers instead of the hosts.',
-    patch('domain/cluster/placement-plan', 'countHosts(up) >= REPLICATION_FACTOR', 'up.length >= REPLICATION_FACTOR'),
+    patch(
+      'domain/cluster/placement-plan',
+      'canHold(countHosts(up), REPLICATION_FACTOR)',
+      'up.length >= REPLICATION_FACTOR',
+    ),
     patch('domain/cluster/meta-state', 'const staying = this.stayingHosts();', 'const staying = this.#nodes.size;'),
   ),
   mutant(
@@ -32,7 +36,7 @@ export const WORKER_MUTANTS = [
     'workers',
     'Each worker has a vote on the time.',
     patch('core/time/cluster-clock', 'const hosts = countHosts(members);', 'const hosts = members.length;'),
-    patch('core/time/cluster-clock', ' && isMainWorker(nodeId) && nodeId !== ownHost', ''),
+    patch('core/time/cluster-clock', ' && isMainWorker(nodeId) && nodeId !== ownMain', ''),
   ),
   mutant(
     'lost-host-is-many-failures',

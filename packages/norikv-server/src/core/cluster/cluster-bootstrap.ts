@@ -7,7 +7,7 @@ import {
   nextStep,
 } from '../../domain/cluster/bootstrap.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
-import { isMainWorker, MEMBERS_MAX } from '../../domain/cluster/hosts.js';
+import { isMainWorker, MEMBERS_MAX, type MemberId } from '../../domain/cluster/hosts.js';
 import { clusterOf, noticeOf, PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { type ResolvedSeed, silentSeeds } from '../../domain/cluster/seeds.js';
 import { StartupError } from '../../domain/startup-error.js';
@@ -35,7 +35,7 @@ export interface BootstrapDependencies {
   readonly isSettledMember: boolean;
   readonly expect: number;
   /** The only nodes that may bootstrap. Empty: those that `join` leads to. */
-  readonly initialMembers: readonly string[];
+  readonly initialMembers: readonly MemberId[];
   readonly mayBootstrap: boolean;
   /** The number of Raft groups of a new cluster. Undefined: one per shard. */
   readonly groups: number | undefined;
@@ -50,7 +50,7 @@ export interface BootstrapDependencies {
 export interface BootstrapResult {
   readonly clusterId: string;
   /** Ascending. Undefined if the node joined later, or is joining. */
-  readonly initialMembers: readonly string[] | undefined;
+  readonly initialMembers: readonly MemberId[] | undefined;
   /** The meta group has not admitted this node yet. */
   readonly isJoining: boolean;
 }

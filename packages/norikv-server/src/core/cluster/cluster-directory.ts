@@ -1,4 +1,5 @@
 import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import { effectiveHold, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
 import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
@@ -14,7 +15,7 @@ import type { Membership, Peer } from '../../ports/membership.js';
 export type Presence = Peer['state'] | 'unknown';
 
 export interface DirectoryDependencies {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly descriptor: NodeDescriptor;
   /** Undefined: the node runs alone, without gossip. */
   readonly membership: Membership | undefined;
@@ -26,7 +27,7 @@ export interface DirectoryDependencies {
 
 /** Another node's gossip record. */
 export interface SeenNode {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly address: string;
   readonly presence: Presence;
   readonly descriptor: NodeDescriptor | undefined;
@@ -44,7 +45,7 @@ const seenNode = ({ nodeId, address, state, descriptor }: Peer): SeenNode => ({
  * that gossip lacks. A death takes effect as soon as gossip reports it, without consensus.
  */
 export class ClusterDirectory {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly membership: Membership | undefined;
   readonly #featureLevel: number | undefined;
   readonly #holdFeatureLevel: number;
@@ -63,7 +64,7 @@ export class ClusterDirectory {
   #ignored: readonly string[] = [];
 
   /** Each says whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
-  readonly #unresponsiveTests: ((nodeId: string) => boolean)[] = [];
+  readonly #unresponsiveTests: ((nodeId: MemberId) => boolean)[] = [];
 
   constructor({ nodeId, descriptor, membership, featureLevel, holdFeatureLevel = 0 }: DirectoryDependencies) {
     this.#holdFeatureLevel = holdFeatureLevel;
@@ -138,17 +139,17 @@ export class ClusterDirectory {
     this.#ignored = gossipAddresses;
   }
 
-  #stored(nodeId: string): MetaNode | undefined {
+  #stored(nodeId: MemberId): MetaNode | undefined {
     const node = this.#state?.().nodes.get(nodeId);
     return node === undefined || this.#ignored.includes(node.gossip) ? undefined : node;
   }
 
   /** A member's registered gossip address. Empty if it is unknown or ignored. */
-  storedGossipOf(nodeId: string): string {
+  storedGossipOf(nodeId: MemberId): string {
     return this.#stored(nodeId)?.gossip ?? '';
   }
 
-  presence(nodeId: string): Presence {
+  presence(nodeId: MemberId): Presence {
     if (nodeId === this.nodeId) return 'alive';
     const seen = this.#seen.get(nodeId);
     if (seen === undefined) return this.#dropped.get(nodeId) ?? 'unknown';
@@ -158,23 +159,23 @@ export class ClusterDirectory {
   }
 
   /** Adds a test for nodes that are {@link isUnresponsive} without being gone. */
-  addUnresponsiveTest(isUnresponsive: (nodeId: string) => boolean): void {
+  addUnresponsiveTest(isUnresponsive: (nodeId: MemberId) => boolean): void {
     this.#unresponsiveTests.push(isUnresponsive);
   }
 
   /** Whether this node should stop expecting another one to start a group. Other nodes may still reach it. */
-  isUnresponsive(nodeId: string): boolean {
+  isUnresponsive(nodeId: MemberId): boolean {
     return this.isGone(nodeId) || this.#unresponsiveTests.some((test) => test(nodeId));
   }
 
   /** Whether a node is dead or has left. */
-  isGone(nodeId: string): boolean {
+  isGone(nodeId: MemberId): boolean {
     const presence = this.presence(nodeId);
     return presence === 'dead' || presence === 'left';
   }
 
   /** A node's descriptor, if it names this node's cluster. */
-  #descriptorOf(nodeId: string): NodeDescriptor | undefined {
+  #descriptorOf(nodeId: MemberId): NodeDescriptor | undefined {
     if (nodeId === this.nodeId) return this.#descriptor;
     const descriptor = this.#seen.get(nodeId)?.descriptor;
     return descriptor !== undefined &&
@@ -184,29 +185,29 @@ export class ClusterDirectory {
       : undefined;
   }
 
-  storesOf(nodeId: string): NodeDescriptor['stores'] {
+  storesOf(nodeId: MemberId): NodeDescriptor['stores'] {
     const stores = this.#descriptorOf(nodeId)?.stores;
     return stores !== undefined && stores.length > 0 ? stores : (this.#stored(nodeId)?.stores ?? []);
   }
 
-  httpOf(nodeId: string): string {
+  httpOf(nodeId: MemberId): string {
     return this.#descriptorOf(nodeId)?.http ?? this.#stored(nodeId)?.http ?? '';
   }
 
   /** The zone that a node gossips, which it may not have recorded yet. Undefined without a descriptor. */
-  announcedZoneOf(nodeId: string): string | undefined {
+  announcedZoneOf(nodeId: MemberId): string | undefined {
     const descriptor = nodeId === this.nodeId ? this.#descriptor : this.#seen.get(nodeId)?.descriptor;
     return descriptor === undefined ? undefined : (descriptor.zone ?? '');
   }
 
-  versionOf(nodeId: string): string {
+  versionOf(nodeId: MemberId): string {
     return this.#descriptorOf(nodeId)?.version ?? plainVersion(this.#state?.().nodes.get(nodeId)?.version ?? '');
   }
 
   /** The peer addresses of the other members and of the nodes that are joining, by node id. */
   peerAddresses(): ReadonlyMap<string, string> {
     const addresses = new Map<string, string>();
-    const add = (nodeId: string) => {
+    const add = (nodeId: MemberId) => {
       const peer = this.storesOf(nodeId)[0]?.peer ?? '';
       if (peer !== '' && nodeId !== this.nodeId) addresses.set(nodeId, peer);
     };

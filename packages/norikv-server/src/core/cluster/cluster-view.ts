@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import { asGroupId, type GroupId, groupIdAt, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { hexToBytes } from '../../domain/codec/hex.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
@@ -17,7 +18,7 @@ export interface ClusterViewDependencies {
   readonly state: () => MetaState;
   readonly directory: ClusterDirectory;
   readonly placement: MetaPlacement;
-  readonly leaderOf: (group: GroupId) => { readonly nodeId: string; readonly term: number } | undefined;
+  readonly leaderOf: (group: GroupId) => { readonly nodeId: MemberId; readonly term: number } | undefined;
   /** The numbers of the nodes that vote in the meta group. */
   readonly metaVoters: () => readonly number[];
   /** Called for each new revision. */

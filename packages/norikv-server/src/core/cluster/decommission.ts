@@ -1,5 +1,5 @@
 import { asGroupId } from '../../domain/cluster/groups.js';
-import { hostOf } from '../../domain/cluster/hosts.js';
+import { hostOf, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.js';
 import { successorNumber } from '../../domain/cluster/incarnation.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -16,7 +16,7 @@ const DECOMMISSION_TIMEOUT_MS = 5_000;
 export const decommission = async (
   client: Pick<MetaClient, 'propose'>,
   known: MetaState,
-  nodeId: string,
+  nodeId: MemberId,
   isLeaving: boolean,
 ): Promise<Departure> => {
   const successor = successorNumber(known.nodes.get(nodeId)?.incarnation ?? '');
@@ -28,9 +28,9 @@ export const decommission = async (
 };
 
 /** The number of shards whose groups have a replica on a node, in any of its workers. */
-const shardsOn = (state: MetaState, nodeId: string): number =>
+const shardsOn = (state: MetaState, nodeId: MemberId): number =>
   state.groupOfShard.filter((group) =>
     state
       .descriptorOf(asGroupId(group))!
-      .replicas.some((replica) => [replica.nodeId, hostOf(replica.nodeId)].includes(nodeId)),
+      .replicas.some((replica) => [replica.nodeId, mainWorkerOf(hostOf(replica.nodeId))].includes(nodeId)),
   ).length;

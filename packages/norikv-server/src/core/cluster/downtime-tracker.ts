@@ -1,11 +1,12 @@
 import type { Clock } from 'nori-io';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
 export interface DowntimeDependencies {
   readonly clock: Clock;
   readonly directory: ClusterDirectory;
   /** Other nodes that this one is connected to. */
-  readonly connected: () => readonly string[];
+  readonly connected: () => readonly MemberId[];
 }
 
 /**
@@ -21,7 +22,7 @@ export class DowntimeTracker {
   }
 
   /** Samples the state of these nodes. */
-  update(nodeIds: Iterable<string>): void {
+  update(nodeIds: Iterable<MemberId>): void {
     const { clock, directory, connected } = this.#deps;
     const reached = new Set([directory.nodeId, ...connected()]);
     for (const id of nodeIds) {
@@ -32,7 +33,7 @@ export class DowntimeTracker {
   }
 
   /** How long a node has been down. Undefined if it was up at the last sample. */
-  downtimeMs(nodeId: string): number | undefined {
+  downtimeMs(nodeId: MemberId): number | undefined {
     const sinceMs = this.#sinceMs.get(nodeId);
     return sinceMs === undefined ? undefined : this.#deps.clock.monotonic() - sinceMs;
   }

@@ -1,6 +1,7 @@
 // The GroupPeers port, over the meta state and the peer transport.
 
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -15,7 +16,7 @@ export interface GroupPeersDependencies {
 }
 
 export class ClusterGroupPeers implements GroupPeers {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly #deps: GroupPeersDependencies;
 
   constructor(deps: GroupPeersDependencies) {
@@ -23,12 +24,12 @@ export class ClusterGroupPeers implements GroupPeers {
     this.nodeId = deps.directory.nodeId;
   }
 
-  reachable(): readonly string[] {
+  reachable(): readonly MemberId[] {
     const { nodes } = this.#deps.state();
     return (this.#deps.calls()?.reachable() ?? []).filter((nodeId) => nodes.has(nodeId));
   }
 
-  membersOf(group: GroupId): readonly string[] {
+  membersOf(group: GroupId): readonly MemberId[] {
     return (
       this.#deps
         .state()
@@ -37,26 +38,26 @@ export class ClusterGroupPeers implements GroupPeers {
     );
   }
 
-  initialMembersOf(group: GroupId): readonly string[] {
+  initialMembersOf(group: GroupId): readonly MemberId[] {
     const descriptor = this.#deps.state().descriptorOf(group);
     if (descriptor === undefined) return [];
     const { initialReplicas, replicas } = descriptor;
     return initialReplicas.map((id) => replicas.find(({ replicaId }) => replicaId === id)?.nodeId ?? '');
   }
 
-  scanPart(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  scanPart(nodeId: MemberId, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#call(nodeId, PEER_METHOD.scanPart, request, timeoutMs);
   }
 
-  readIndexes(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  readIndexes(nodeId: MemberId, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#call(nodeId, PEER_METHOD.readIndexes, request, timeoutMs);
   }
 
-  forward(nodeId: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  forward(nodeId: MemberId, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return this.#call(nodeId, PEER_METHOD.forward, request, timeoutMs);
   }
 
-  #call(nodeId: string, method: PeerMethod, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  #call(nodeId: MemberId, method: PeerMethod, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const calls = this.#deps.calls();
     if (calls === undefined) return Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.'));
     return calls.call(nodeId, method, request, timeoutMs);

@@ -4,6 +4,7 @@
 // wins over any other, and a start that the meta group has confirmed never exits because of a single peer.
 // A successor, which the meta group has admitted under the id of a lost or removed member, wins over that member.
 import type { Clock } from 'nori-io';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import {
   descendsFrom,
   isApplicant,
@@ -27,15 +28,15 @@ const REPLACED = 'REPLACED:';
 /** The running node, as the guard sees it. */
 export interface GuardedNode {
   /** The peers to which this node has a connection. */
-  connected(): readonly string[];
-  metaLeader(): string | undefined;
+  connected(): readonly MemberId[];
+  metaLeader(): MemberId | undefined;
   /** Where gossip last saw a member. */
-  gossipAddressOf(nodeId: string): string | undefined;
+  gossipAddressOf(nodeId: MemberId): string | undefined;
   fail(error: StartupError): void;
 }
 
 export interface IdentityGuardOptions {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly clock: Clock;
   /** Undefined while the data directory is blank. */
   readonly state: () => MetaState | undefined;
@@ -114,11 +115,11 @@ export class IdentityGuard implements MembershipPolicy {
     return this.#isConfirmed;
   }
 
-  isRegisteredAt(nodeId: string, gossipAddress: string): boolean {
+  isRegisteredAt(nodeId: MemberId, gossipAddress: string): boolean {
     return this.#options.state()?.nodes.get(nodeId)?.gossip === gossipAddress;
   }
 
-  isConnected(nodeId: string): boolean {
+  isConnected(nodeId: MemberId): boolean {
     return this.#node?.connected().includes(nodeId) ?? false;
   }
 
@@ -144,7 +145,7 @@ export class IdentityGuard implements MembershipPolicy {
    * Why a start of a peer has to wait; undefined if it does not.
    * @param connected the start of that peer to which this node is connected
    */
-  deferral(peer: string, shown: string, connected: string | undefined): string | undefined {
+  deferral(peer: string, shown: string, connected: MemberId | undefined): string | undefined {
     const registered = this.#options.state()?.nodes.get(peer)?.incarnation ?? '';
     if (shown === connected || registered === '') return undefined;
     const succession = successorNumber(shown) - successorNumber(registered);

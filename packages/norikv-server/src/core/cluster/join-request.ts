@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import { levelOf, plainVersion, TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import { isStartOf, logOf, type NodeStart, successorNumber } from '../../domain/cluster/incarnation.js';
 import { describeHolds, membersWith } from '../../domain/cluster/level-gate.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
@@ -23,7 +24,7 @@ export interface JoinRequestDependencies {
   readonly directory: ClusterDirectory;
   readonly client: Pick<MetaClient, 'fetch' | 'propose'>;
   /** The members that this node is connected to. */
-  readonly reachable: () => readonly string[];
+  readonly reachable: () => readonly MemberId[];
   /** This process's incarnation as an applicant. */
   readonly incarnation: string;
   /** What an earlier process has stored, if it was interrupted while it joined. */
@@ -147,7 +148,7 @@ export class JoinRequest {
 }
 
 /** The refusal of an applicant by a cluster with a member below {@link TOPOLOGY_LEVEL}. */
-export const cannotReuseId = (nodeId: string, clusterId: string, member: string): StartupError =>
+export const cannotReuseId = (nodeId: MemberId, clusterId: string, member: string): StartupError =>
   new StartupError(
     'NODE_ID_KNOWN',
     `Cluster ${clusterId} has or had a node ${nodeId}, but this data directory is blank, and ${member} is too old ` +

@@ -2,19 +2,20 @@
 // from the initial members at first, and from the current members later.
 
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
+import { countHosts, type MemberId } from '../../domain/cluster/hosts.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
 export class MetaPlacement implements Placement {
-  readonly #nodeId: string;
+  readonly #nodeId: MemberId;
   readonly #state: () => MetaState;
   readonly #directory: ClusterDirectory;
   /** Ascending. Undefined if this node joined later. */
-  readonly #initialMembers: readonly string[] | undefined;
+  readonly #initialMembers: readonly MemberId[] | undefined;
 
-  constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly string[] | undefined) {
+  constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly MemberId[] | undefined) {
     this.#nodeId = directory.nodeId;
     this.#state = state;
     this.#directory = directory;
@@ -43,7 +44,7 @@ export class MetaPlacement implements Placement {
     const at = initialMembers.indexOf(this.#nodeId);
     if (at < 0) return undefined;
     const numbers = initialMembers.map((_, i) => i + 1);
-    const voters = metaVoters(initialMembers.length);
+    const voters = metaVoters(countHosts(initialMembers));
     return {
       replicaId: at + 1,
       voters: numbers.slice(0, voters),
@@ -83,7 +84,7 @@ export class MetaPlacement implements Placement {
     return (initial ?? present[0])?.nodeId;
   }
 
-  clientAddressOf(nodeId: string): string | undefined {
+  clientAddressOf(nodeId: MemberId): string | undefined {
     return this.#directory.isGone(nodeId) ? undefined : this.#directory.storesOf(nodeId)[0]?.client;
   }
 }

@@ -1,5 +1,6 @@
 import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import { zonedLayout } from '../../domain/cluster/layout.js';
 import { holdsBelow } from '../../domain/cluster/level-gate.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
@@ -19,7 +20,7 @@ export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, Do
   readonly state: () => MetaState;
   readonly control: () => GroupControl | undefined;
   /** Undefined unless this node is one of the initial members. */
-  readonly initialMembers: readonly string[] | undefined;
+  readonly initialMembers: readonly MemberId[] | undefined;
   /** The number of data groups to bootstrap. */
   readonly groupCount: number;
   /** Identifies this node's log and start. */

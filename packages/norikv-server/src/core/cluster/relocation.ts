@@ -7,7 +7,7 @@
 // A name that stands for all nodes counts as naming this address, because DNS may add the record only later. A further
 // worker that has moved contacts only its main worker, and so follows that one's decision. A main worker that has moved
 // waits for its own workers to contact it.
-import { hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
+import { hostOf, isMainWorker, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.js';
 import type { MetaNode, MetaState } from '../../domain/cluster/meta-state.js';
 import { hasSharedName, type SeedSettings } from '../../domain/cluster/seeds.js';
 import type { Logger } from '../../ports/logger.js';
@@ -15,7 +15,7 @@ import type { Membership } from '../../ports/membership.js';
 import type { ClusterDirectory } from './cluster-directory.js';
 
 export interface RelocationFacts {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly state: MetaState | undefined;
   /** Where this node gossips now. */
   readonly address: string;
@@ -40,7 +40,7 @@ export const addressesToIgnore = (facts: RelocationFacts): readonly string[] => 
   const isMoved = hasMoved(facts);
   const isRelocated = isMoved && (facts.hasSharedName || named?.has(address) || !isMainWorker(nodeId));
   const isIgnored = ({ id, gossip }: MetaNode): boolean =>
-    hostOf(id) === nodeId
+    mainWorkerOf(hostOf(id)) === nodeId
       ? isMoved || ignored.includes(gossip)
       : named !== undefined && (isRelocated || ignored.includes(gossip));
   return [...state.nodes.values()]
@@ -49,7 +49,7 @@ export const addressesToIgnore = (facts: RelocationFacts): readonly string[] => 
 };
 
 export interface RelocationDependencies {
-  readonly settings: SeedSettings & { readonly nodeId: string };
+  readonly settings: SeedSettings & { readonly nodeId: MemberId };
   /** Undefined while the data directory is blank. */
   readonly state: MetaState | undefined;
   /** Undefined: there are no other nodes. */

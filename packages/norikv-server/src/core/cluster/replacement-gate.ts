@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import { describeGroups, type GroupId } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
 import {
@@ -28,7 +29,7 @@ export interface ReplacementGateDependencies {
   readonly state: () => MetaState;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf' | 'initialMembersOf'>;
   /** Undefined: there are no other nodes. */
-  readonly calls: () => (PeerCalls & { absentMs(nodeId: string): number }) | undefined;
+  readonly calls: () => (PeerCalls & { absentMs(nodeId: MemberId): number }) | undefined;
   /** Undefined until the log runs. */
   readonly log: () => Pick<ReplicatedLog, 'mayLead' | 'isBlank' | 'readBarrier'> | undefined;
 }
@@ -52,7 +53,7 @@ export class ReplacementGate {
   }
 
   /** Why a member cannot be replaced now. Undefined if it can. @throws NodeError if a member does not respond */
-  async obstacle(nodeId: string): Promise<string | undefined> {
+  async obstacle(nodeId: MemberId): Promise<string | undefined> {
     const { peers, calls } = this.#deps;
     if (nodeId === peers.nodeId || peers.reachable().includes(nodeId)) return connected(peers.nodeId, nodeId);
     const request = new TextEncoder().encode(nodeId);
@@ -78,7 +79,7 @@ export class ReplacementGate {
     return encodeAbsenceSurvey(await this.#survey(new TextDecoder().decode(body)));
   }
 
-  async #survey(nodeId: string): Promise<AbsenceSurvey> {
+  async #survey(nodeId: MemberId): Promise<AbsenceSurvey> {
     const log = this.#deps.log();
     if (log === undefined) throw new NodeError('UNAVAILABLE', `Node ${this.#deps.peers.nodeId} is starting.`);
     // A barrier wakes its group, so none is requested while the node would be refused anyway.
@@ -91,11 +92,11 @@ export class ReplacementGate {
     return { absentMs: this.#absentMs(nodeId), confirmed, blank: groups.filter((group) => log.isBlank(group)) };
   }
 
-  #absentMs(nodeId: string): number {
+  #absentMs(nodeId: MemberId): number {
     return this.#deps.calls()?.absentMs(nodeId) ?? 0;
   }
 
-  #groupsOf(nodeId: string): GroupId[] {
+  #groupsOf(nodeId: MemberId): GroupId[] {
     return [...this.#deps.state().groupIds()].filter((group) => this.#deps.peers.membersOf(group).includes(nodeId));
   }
 
@@ -106,5 +107,5 @@ export class ReplacementGate {
   }
 }
 
-const connected = (member: string, nodeId: string): string =>
+const connected = (member: string, nodeId: MemberId): string =>
   `node ${member} is connected to another process with the ID ${nodeId}. Stop that process, or use another --node-id`;

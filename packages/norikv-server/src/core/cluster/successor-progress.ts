@@ -1,5 +1,5 @@
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
-import { isMainWorker } from '../../domain/cluster/hosts.js';
+import { isMainWorker, type MemberId } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import { hasSurplus } from '../../domain/cluster/placement-plan.js';
@@ -11,7 +11,7 @@ import type { GroupControl } from '../../ports/group-control.js';
  * @param controlOf the local replica of a group, if there is one
  */
 export const votesWhereNeeded = (
-  nodeId: string,
+  nodeId: MemberId,
   state: MetaState,
   controlOf: (group: GroupId) => Pick<GroupControl, 'config'> | undefined,
 ): boolean => {

@@ -1,4 +1,4 @@
-import { countHosts, MEMBERS_MAX, onHostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
+import { countHosts, MEMBERS_MAX, type MemberId, onHostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { WorkerAdmission } from '../../ports/workers.js';
@@ -12,7 +12,7 @@ const PATIENCE_MS = 10_000;
 
 export interface WorkerReconcilerDependencies extends PeriodicTaskDependencies {
   /** Of the main worker. */
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   /** The setting `workers`. */
   readonly workers: number;
   /** Whether the node runs fewer than `workers` if the other nodes need their share of the members. */

@@ -6,6 +6,7 @@ import {
   plainVersion,
   registeredVersion,
 } from '../../domain/cluster/features.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import { holdsBelow, levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaRefusal, type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
@@ -35,7 +36,7 @@ export interface MetaClientDependencies {
   /** The error of the node's `WriteFence`, while that is active. */
   readonly fenceError?: () => NodeError | undefined;
   /** On the leader: why an empty node cannot replace this member now. Undefined if it can. */
-  readonly replacementObstacle?: (nodeId: string) => Promise<string | undefined>;
+  readonly replacementObstacle?: (nodeId: MemberId) => Promise<string | undefined>;
 }
 
 /** The result of a command, and the meta state after it. A state from another node has no users. */
@@ -136,7 +137,7 @@ export class MetaClient {
   }
 
   /** Fetches another node's meta state, without the users. @throws NodeError */
-  async fetch(nodeId: string): Promise<MetaState> {
+  async fetch(nodeId: MemberId): Promise<MetaState> {
     const { calls } = this.#deps;
     if (calls === undefined) throw new NodeError('UNAVAILABLE', 'This node has no peers.');
     return MetaState.decode(await calls.call(nodeId, PEER_METHOD.fetchMeta, new Uint8Array(0), CALL_TIMEOUT_MS));

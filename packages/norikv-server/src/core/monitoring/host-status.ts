@@ -1,5 +1,5 @@
 // Combines what the workers of a node report about themselves into the status of the node.
-import { hostOf } from '../../domain/cluster/hosts.js';
+import { hostOf, mainWorkerOf } from '../../domain/cluster/hosts.js';
 import { asClause } from '../../domain/punctuation.js';
 import type { NodeStatus } from '../../ports/kv.js';
 import type { ClusterMember, Problem } from '../../ports/monitoring.js';
@@ -86,7 +86,7 @@ export const hostStatus = (own: NodeStatus): NodeStatus => {
   return {
     ...own,
     ...combineStorage(all),
-    nodeId: hostOf(own.nodeId),
+    nodeId: mainWorkerOf(hostOf(own.nodeId)),
     uptimeMs: Math.max(...all.map(({ uptimeMs }) => uptimeMs)),
     problems: combineProblems(new Map(Array.from(statuses, ([number, { problems }]) => [number, problems]))),
     // Two workers have the same group while it moves between them.

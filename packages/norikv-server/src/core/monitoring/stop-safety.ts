@@ -1,6 +1,6 @@
 // Decides whether every Raft group keeps a caught-up majority without one node, for the CLI and the dashboard.
 import { asGroupId, type GroupId } from '../../domain/cluster/groups.js';
-import { hostOf, onHostOf } from '../../domain/cluster/hosts.js';
+import { type HostId, hostOf, type MemberId, mainWorkerOf, onHostOf } from '../../domain/cluster/hosts.js';
 import type { ClusterMember, NodeReport, Problem } from '../../ports/monitoring.js';
 import { withNodeId } from './merge.js';
 
@@ -13,7 +13,7 @@ interface Placement {
   readonly groups: readonly {
     readonly shards: number;
     readonly firstShard: number;
-    readonly replicas: readonly string[];
+    readonly replicas: readonly MemberId[];
   }[];
 }
 
@@ -23,7 +23,7 @@ export interface MemberStatus extends Pick<NodeReport, 'votingShards' | 'unlinke
 }
 
 /** The status of each member; undefined if it did not respond. */
-export type MemberStatuses = ReadonlyMap<string, MemberStatus | undefined>;
+export type MemberStatuses = ReadonlyMap<MemberId, MemberStatus | undefined>;
 
 /** The shards of the selected groups, in the form of `NodeReport.votingShards`. */
 export const shardBounds = (groupOfShard: Readonly<Uint16Array>, isSelected: (group: GroupId) => boolean): number[] => {
@@ -42,10 +42,10 @@ const isLearner = (status: MemberStatus | undefined, shard: number): boolean =>
   status?.votingShards !== undefined && status.votingShards.findLastIndex((bound) => bound <= shard) % 2 !== 0;
 
 /** Why stopping the node with all its workers would make data unavailable, as sentences. Empty: it is safe to stop. */
-export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId: string): string[] => {
-  const isReady = (id: string): boolean => statuses.get(id)?.ready === true;
-  const stops = (id: string): boolean => hostOf(id) === nodeId;
-  const losesMajority = (ids: readonly string[]): boolean =>
+export const stopObstacles = (view: Placement, statuses: MemberStatuses, host: HostId): string[] => {
+  const isReady = (id: MemberId): boolean => statuses.get(id)?.ready === true;
+  const stops = (id: MemberId): boolean => hostOf(id) === host;
+  const losesMajority = (ids: readonly MemberId[]): boolean =>
     ids.some(stops) && 2 * ids.filter((id) => !stops(id) && isReady(id)).length <= ids.length;
   // A learner may have been promoted without knowing it yet, so the majority must hold with and without learners.
   const atRisk = view.groups.filter(
@@ -70,7 +70,7 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
   }
   // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
   if (!view.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
-  obstacles.push(...metaObstacles(view, nodeId, isReady));
+  obstacles.push(...metaObstacles(view, host, isReady));
   const reports = new Set<string>();
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {
@@ -83,7 +83,7 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, nodeId:
 };
 
 /** Both ends of a missing link are ready while a third node leads, and report the link only after some seconds. */
-const linkObstacles = (statuses: MemberStatuses, remains: (id: string) => boolean): string[] => {
+const linkObstacles = (statuses: MemberStatuses, remains: (id: MemberId) => boolean): string[] => {
   for (const [id, status] of statuses) {
     const peer = remains(id) ? status?.unlinkedMembers?.find(remains) : undefined;
     if (peer !== undefined) return [`Node ${hostOf(id)} has no working peer link with node ${peer}.`];
@@ -91,12 +91,14 @@ const linkObstacles = (statuses: MemberStatuses, remains: (id: string) => boolea
   return [];
 };
 
-const metaObstacles = ({ nodes }: Placement, nodeId: string, isReady: (id: string) => boolean): string[] => {
+const metaObstacles = ({ nodes }: Placement, host: HostId, isReady: (id: MemberId) => boolean): string[] => {
   const voters = nodes.filter(({ metaVoter }) => metaVoter).map((node) => node.nodeId);
   const down = (voters.length > 0 ? voters : nodes.map((node) => node.nodeId)).filter((id) => !isReady(id));
   // An older node does not name the voters, of which there are at most five.
   const isAtRisk =
-    voters.length === 0 ? down.length >= 2 : voters.includes(nodeId) && 2 * (down.length + 1) >= voters.length;
+    voters.length === 0
+      ? down.length >= 2
+      : voters.includes(mainWorkerOf(host)) && 2 * (down.length + 1) >= voters.length;
   if (!isAtRisk) return [];
   if (down.length === 0) return [`The meta group would lose its majority: its only voters are ${voters.join(', ')}.`];
   return [`The meta group could lose its majority: ${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} not ready.`];

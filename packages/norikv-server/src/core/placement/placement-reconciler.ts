@@ -1,7 +1,7 @@
 import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
-import { countHosts, sharingHosts } from '../../domain/cluster/hosts.js';
+import { canHold, countHosts, sharingHosts } from '../../domain/cluster/hosts.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
 import {
   hasSurplus,
@@ -175,7 +175,8 @@ export class PlacementReconciler extends PeriodicTask {
     const { nodes, leavingNodes, settings } = this.#deps.state();
     const isUsable = (id: string): boolean =>
       !this.#slowNodes.has(id) && !leavingNodes.has(id) && this.#downtime.downtimeMs(id) === undefined;
-    return countHosts([...nodes.keys()].filter(isUsable)) >= Math.max(REPLICATION_FACTOR, settings!.replicationFactor);
+    const hosts = countHosts([...nodes.keys()].filter(isUsable));
+    return canHold(hosts, Math.max(REPLICATION_FACTOR, settings!.replicationFactor));
   }
 
   /** Gives each local replica the nodes of its peers and its preferred leader. */

@@ -1,5 +1,5 @@
 import type { Clock, TimerHandle } from 'nori-io';
-import { countHosts, hostOf, isMainWorker } from '../../domain/cluster/hosts.js';
+import { countHosts, hostOf, isMainWorker, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.js';
 import type { ClockReading } from '../../domain/peer-calls/clock-reading.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
@@ -21,15 +21,15 @@ export type ClockStatus =
   /** `aheadMs` is negative for a clock that is behind. */
   | { readonly state: 'skewed'; readonly aheadMs: number }
   /** It differs from the clock of `nodeId`, and too few nodes respond to decide which is right. */
-  | { readonly state: 'disputed'; readonly aheadMs: number; readonly nodeId: string };
+  | { readonly state: 'disputed'; readonly aheadMs: number; readonly nodeId: MemberId };
 
 export interface ClusterClockOptions {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly clock: Clock;
   /** The largest tolerated difference from the majority's time. 0: the node trusts its own clock. */
   readonly maxSkewMs: number;
   /** All members, this node included. Empty while they are unknown. */
-  readonly members: () => readonly string[];
+  readonly members: () => readonly MemberId[];
   /** Undefined: the node has no peers. */
   readonly calls: () => PeerCalls | undefined;
   /** Called after each round. */
@@ -163,8 +163,8 @@ export class ClusterClock implements ClusterTime {
     this.#trustsOwnClock = false;
     const majorityOf = (peers: readonly PeerClock[]): number | undefined =>
       majorityTime(beganMs, peers, hosts, maxSkewMs);
-    const ownHost = hostOf(this.#options.nodeId);
-    const voters = reachable.filter((nodeId) => members.includes(nodeId) && isMainWorker(nodeId) && nodeId !== ownHost);
+    const ownMain = mainWorkerOf(hostOf(this.#options.nodeId));
+    const voters = reachable.filter((nodeId) => members.includes(nodeId) && isMainWorker(nodeId) && nodeId !== ownMain);
     const peers = await this.#read(calls, voters, (read) => majorityOf(read) !== undefined);
     if (!this.#isNear(this.#wallOffsetMs(), beganMs)) return;
     const agreedMs = majorityOf(peers);
@@ -182,7 +182,7 @@ export class ClusterClock implements ClusterTime {
   /** Collects readings until they are enough, so that a frozen peer does not delay a round. */
   #read(
     calls: PeerCalls,
-    nodeIds: readonly string[],
+    nodeIds: readonly MemberId[],
     isEnough: (peers: readonly PeerClock[]) => boolean,
   ): Promise<readonly PeerClock[]> {
     const timeoutMs = Math.min(READ_TIMEOUT_MS, this.#options.maxSkewMs);

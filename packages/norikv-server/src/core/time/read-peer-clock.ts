@@ -1,4 +1,5 @@
 import type { Clock } from 'nori-io';
+import type { MemberId } from '../../domain/cluster/hosts.js';
 import { asNodeError } from '../../domain/node-error.js';
 import { type ClockReading, decodeClockReading } from '../../domain/peer-calls/clock-reading.js';
 import type { NodeReport } from '../../ports/monitoring.js';
@@ -31,7 +32,7 @@ const SOURCES: readonly ClockSource[] = [
 export const readPeerClock = async (
   calls: PeerCalls,
   clock: Clock,
-  nodeId: string,
+  nodeId: MemberId,
   timeoutMs: number,
 ): Promise<PeerClock | undefined> => {
   for (const { method, request, decode } of SOURCES) {

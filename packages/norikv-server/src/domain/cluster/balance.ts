@@ -1,5 +1,7 @@
 // Evens out counts between nodes along augmenting paths. Replicas, leaderships and removals are all balanced this way.
 
+import type { MemberId } from './hosts.js';
+
 /** One unit of a group, such as a replica or its leadership, moves between two nodes. */
 export interface Transfer {
   readonly groupIndex: number;
@@ -65,7 +67,10 @@ export const addCount = (counts: Map<string, number>, id: string, by: number): v
 };
 
 /** How often each of `nodeIds` occurs in `holders`. */
-export const countHeld = (nodeIds: Iterable<string>, holders: readonly (readonly string[])[]): Map<string, number> => {
+export const countHeld = (
+  nodeIds: Iterable<MemberId>,
+  holders: readonly (readonly string[])[],
+): Map<string, number> => {
   const counts = new Map(Array.from(nodeIds, (id) => [id, 0]));
   for (const each of holders) for (const id of each) addCount(counts, id, 1);
   return counts;

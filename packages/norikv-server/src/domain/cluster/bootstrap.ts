@@ -1,9 +1,11 @@
+import type { MemberId } from './hosts.js';
+
 /** The id and the initial members of a new cluster. A node stores it before it announces it. */
 export interface BootstrapProposal {
   /** 16 bytes as hex. */
   readonly clusterId: string;
   /** Node ids, ascending. */
-  readonly members: readonly string[];
+  readonly members: readonly MemberId[];
 }
 
 /** A node's durable bootstrap state. */
@@ -16,17 +18,17 @@ export interface BootstrapState {
 
 /** Another node's bootstrap state, from its descriptor. */
 export interface BootstrapNotice {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   /** Empty if it has accepted no proposal. */
   readonly clusterId: string;
   /** The {@link membersKey} of its proposal. */
-  readonly members: string;
+  readonly members: MemberId;
   readonly isFormed: boolean;
 }
 
 /** A node in gossip that names a cluster, whether or not `--join` leads to it. */
 export interface ClusterSighting {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly address: string;
   readonly clusterId: string;
   /** The node has only accepted a proposal. Otherwise it is or was a member, or is joining. */
@@ -47,7 +49,7 @@ export interface BootstrapSettings {
   /** `--expect`: the number of initial members. */
   readonly expect: number;
   /** `--initial-members`: their ids. If there are any, `expect` does not apply. */
-  readonly initialMembers: readonly string[];
+  readonly initialMembers: readonly MemberId[];
   /** False with `--bootstrap never`. */
   readonly mayBootstrap: boolean;
   /** Whether `--join` leads to this node. If not, it can join a cluster but not bootstrap one. */
@@ -73,7 +75,7 @@ export const MEMBERS_KEY_MAX = 14;
  * A hash of a set of node ids that is short enough for gossip: two 32-bit FNV-1a hashes. It detects misconfigured
  * nodes, and is no defence against crafted ids.
  */
-export const membersKey = (members: readonly string[]): string => {
+export const membersKey = (members: readonly MemberId[]): string => {
   let low = 0x811c9dc5;
   let high = 0x01234567;
   for (const byte of new TextEncoder().encode([...members].sort().join(','))) {
@@ -103,7 +105,7 @@ const EMPTY_ALL = 'Empty the data directories of all nodes that have not complet
  * @param newClusterId returns 16 random bytes as hex, for a proposal of this node
  */
 export const nextStep = (
-  nodeId: string,
+  nodeId: MemberId,
   { accepted }: BootstrapState,
   view: BootstrapView,
   settings: BootstrapSettings,
@@ -131,7 +133,7 @@ export const nextStep = (
 /** Waits if a node belongs to a cluster, or if one outside `members` has accepted a proposal. */
 const waitForSighted = (
   sightings: readonly ClusterSighting[],
-  members: readonly string[],
+  members: readonly MemberId[],
 ): BootstrapStep | undefined => {
   const sighting = sightings.find(({ nodeId, isProposal }) => !isProposal || !members.includes(nodeId));
   if (sighting === undefined) return undefined;
@@ -148,7 +150,7 @@ const waitForSilent = (silent: readonly string[]): BootstrapStep | undefined =>
     : wait(`no response from ${silent.join(', ')} in --join, where a member of an existing cluster may run`);
 
 /** Names the initial members that are not running, and the running nodes for which they may be misspelt. */
-const describeAbsent = (initialMembers: readonly string[], running: readonly string[]): string => {
+const describeAbsent = (initialMembers: readonly MemberId[], running: readonly string[]): string => {
   if (initialMembers.length === 0) return '';
   const absent = initialMembers.filter((id) => !running.includes(id));
   const unlisted = running.filter((id) => !initialMembers.includes(id));
@@ -157,7 +159,7 @@ const describeAbsent = (initialMembers: readonly string[], running: readonly str
 };
 
 const beforeAccepting = (
-  nodeId: string,
+  nodeId: MemberId,
   { seen, silent, sightings }: BootstrapView,
   { expect, initialMembers, isNamed }: BootstrapSettings,
   newClusterId: () => string,
@@ -186,8 +188,8 @@ const beforeAccepting = (
 };
 
 const proposeOrAccept = (
-  nodeId: string,
-  members: readonly string[],
+  nodeId: MemberId,
+  members: readonly MemberId[],
   others: readonly BootstrapNotice[],
   newClusterId: () => string,
 ): BootstrapStep => {
@@ -208,7 +210,7 @@ const proposeOrAccept = (
 };
 
 const afterAccepting = (
-  nodeId: string,
+  nodeId: MemberId,
   accepted: BootstrapProposal,
   { seen, silent, sightings }: BootstrapView,
 ): BootstrapStep => {

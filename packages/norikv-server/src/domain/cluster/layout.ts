@@ -4,6 +4,7 @@
 // the other replicas follow at offsets that change with each pass around the ring. A dead node's groups therefore fail
 // over to all other nodes, not just to its neighbour. Leader and replica counts differ by at most one.
 import { addCount, balanceFully, countHeld } from './balance.js';
+import type { MemberId } from './hosts.js';
 import { inSparsestZones, lowest, mayGiveWay, type ZoneOf } from './zones.js';
 
 /** The 32-bit FNV-1a hash that orders the ring. */
@@ -20,7 +21,7 @@ const byRing = (a: string, b: string): number => ringHash(a) - ringHash(b) || (a
  * @param nodeIds distinct, at least one
  * @param replicas per group; at most the number of nodes
  */
-export const initialLayout = (nodeIds: readonly string[], groupCount: number, replicas: number): string[][] => {
+export const initialLayout = (nodeIds: readonly MemberId[], groupCount: number, replicas: number): string[][] => {
   const ring = [...nodeIds].sort(byRing);
   const size = ring.length;
   const layout: string[][] = [];
@@ -60,7 +61,7 @@ const leastLoaded = (load: readonly number[], taken: readonly number[], from: nu
  * bootstrap command carries the result, so this algorithm may change between releases.
  */
 export const zonedLayout = (
-  nodeIds: readonly string[],
+  nodeIds: readonly MemberId[],
   groupCount: number,
   replicas: number,
   zoneOf: ZoneOf,
@@ -69,7 +70,7 @@ export const zonedLayout = (
   /** The groups that each pair of nodes shares. Keeping these even spreads the load of a failover. */
   const shared = new Map(nodeIds.map((id) => [id, new Map<string, number>()]));
   const layout = Array.from({ length: groupCount }, () => {
-    const members: string[] = [];
+    const members: MemberId[] = [];
     while (members.length < replicas) {
       const free = nodeIds.filter((id) => !members.includes(id));
       const emptiest = lowest(inSparsestZones(free, members, zoneOf), (id) => counts.get(id)!);

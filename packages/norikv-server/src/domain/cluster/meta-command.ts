@@ -4,6 +4,7 @@ import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { UserCommand } from '../users/user.js';
 import { readUserCommand, writeUserCommand } from '../users/user-codec.js';
+import type { MemberId } from './hosts.js';
 
 /** The addresses of one store of a node, as host:port. */
 export interface StoreAddresses {
@@ -13,7 +14,7 @@ export interface StoreAddresses {
 
 /** The record that a node registers in the meta group. */
 export interface NodeDescription {
-  readonly id: string;
+  readonly id: MemberId;
   /** Identifies the node's log and start (incarnation.ts). */
   readonly incarnation: string;
   /** The software version, with its feature level. */
@@ -55,7 +56,7 @@ export type MetaCommand =
   | {
       readonly type: 'form';
       readonly settings: ClusterSettings;
-      readonly members: readonly string[];
+      readonly members: readonly MemberId[];
       /** Needs feature level 5 on all members, which the proposer must check: none has registered its level yet. */
       readonly zoned?: ZonedBootstrap;
     }
@@ -64,9 +65,9 @@ export type MetaCommand =
   /** Admits a new node. */
   | { readonly type: 'join'; readonly node: NodeDescription }
   /** Removes a decommissioned node that has no replicas left. */
-  | { readonly type: 'remove-node'; readonly id: string }
+  | { readonly type: 'remove-node'; readonly id: MemberId }
   /** Places a new replica of a group on a node. */
-  | { readonly type: 'add-replica'; readonly groupIndex: number; readonly nodeId: string }
+  | { readonly type: 'add-replica'; readonly groupIndex: number; readonly nodeId: MemberId }
   /** Removes a replica from a group's placement. Its id is never reused. */
   | { readonly type: 'remove-replica'; readonly groupIndex: number; readonly replicaId: number }
   /** Sets a group's preferred leader. */
@@ -75,13 +76,13 @@ export type MetaCommand =
    * Starts or cancels the decommission of a node. `successor` is its number if it has reused the id, so that a delayed
    * command for one member cannot affect a later one.
    */
-  | { readonly type: 'decommission'; readonly id: string; readonly isLeaving: boolean; readonly successor?: number }
+  | { readonly type: 'decommission'; readonly id: MemberId; readonly isLeaving: boolean; readonly successor?: number }
   /** Raises the replication factor. */
   | { readonly type: 'replicate'; readonly replicationFactor: number }
   /** Adds, changes or removes a user. */
   | ({ readonly type: 'change-user' } & UserCommand)
   /** Records a member's zone. Empty: it has none. */
-  | { readonly type: 'set-zone'; readonly id: string; readonly zone: string }
+  | { readonly type: 'set-zone'; readonly id: MemberId; readonly zone: string }
   /**
    * Admits an empty node under the ID of a lost or removed one, as a new member with new replicas. `formerNumber` is
    * the number of that node, so that a delayed copy of the command cannot displace a later member. The incarnation is
@@ -152,12 +153,12 @@ const typeNumberOf = (command: MetaCommand): number => {
   return hasGroups ? FORM_WITH_GROUPS : TYPES.indexOf(command.type);
 };
 
-const writeZoned = ({ zones, layout }: ZonedBootstrap, members: readonly string[], to: ByteWriter): void => {
+const writeZoned = ({ zones, layout }: ZonedBootstrap, members: readonly MemberId[], to: ByteWriter): void => {
   for (const zone of zones) writeText(zone, to);
   for (const id of layout.flat()) to.varint(members.indexOf(id));
 };
 
-const readZoned = (from: ByteReader, settings: ClusterSettings, members: readonly string[]): ZonedBootstrap => {
+const readZoned = (from: ByteReader, settings: ClusterSettings, members: readonly MemberId[]): ZonedBootstrap => {
   const { groupCount, replicationFactor } = settings;
   const zones = members.map(() => readText(from));
   if (replicationFactor < 1 || groupCount < 1 || groupCount * replicationFactor > from.remaining) {

@@ -5,7 +5,17 @@ import type { UserCommand } from '../users/user.js';
 import { type UserRefusal, UserTable } from '../users/user-table.js';
 import { AUTOMATIC_LEVEL_MAX, levelOf, plainVersion, TOPOLOGY_LEVEL, USERS_LEVEL } from './features.js';
 import { evenRanges, type GroupId, groupIdAt, groupIndexOf } from './groups.js';
-import { countHosts, hostOf, isMainWorker, MEMBERS_MAX, onHostOf } from './hosts.js';
+import {
+  canHold,
+  countHosts,
+  type HostCount,
+  hostOf,
+  isMainWorker,
+  MEMBERS_MAX,
+  type MemberId,
+  mainWorkerOf,
+  onHostOf,
+} from './hosts.js';
 import { isApplicant, logOf, mayFollow, successorNumber, withSuccessorNumber } from './incarnation.js';
 import { initialLayout } from './layout.js';
 import {
@@ -28,7 +38,7 @@ export interface MetaNode extends NodeDescription {
 export interface GroupReplica {
   /** Unique in the group for all time. */
   readonly replicaId: number;
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
 }
 
 /** The placement of a group. The first replica is the preferred leader. */
@@ -79,9 +89,9 @@ export class MetaState {
   #epoch = 0;
   #settings: ClusterSettings | undefined;
   #nextNumber = 1;
-  readonly #nodes = new Map<string, MetaNode>();
-  readonly #removed = new Map<string, number>();
-  readonly #leaving = new Set<string>();
+  readonly #nodes = new Map<MemberId, MetaNode>();
+  readonly #removed = new Map<MemberId, number>();
+  readonly #leaving = new Set<MemberId>();
   #groups: GroupDescriptor[] = [];
   #groupOfShard: Uint16Array = new Uint16Array(0);
   #users = UserTable.EMPTY;
@@ -89,7 +99,7 @@ export class MetaState {
    * By node ID. Undefined until the cluster is at {@link TOPOLOGY_LEVEL}. Gossip has the zones too, but placement also
    * needs those of nodes that are down.
    */
-  #zones: Map<string, string> | undefined;
+  #zones: Map<MemberId, string> | undefined;
   /** The level that `raise-level` has set. Undefined unless it is above {@link TOPOLOGY_LEVEL}. */
   #raisedLevel: number | undefined;
   /** A cache, cleared when a node changes. */
@@ -104,27 +114,27 @@ export class MetaState {
     return this.#settings;
   }
 
-  get nodes(): ReadonlyMap<string, MetaNode> {
+  get nodes(): ReadonlyMap<MemberId, MetaNode> {
     return this.#nodes;
   }
 
   /** The ids of removed nodes, with their numbers. Only `replace-node` admits such an id again. */
-  get removedNodes(): ReadonlyMap<string, number> {
+  get removedNodes(): ReadonlyMap<MemberId, number> {
     return this.#removed;
   }
 
   /** The nodes that are being decommissioned. */
-  get leavingNodes(): ReadonlySet<string> {
+  get leavingNodes(): ReadonlySet<MemberId> {
     return this.#leaving;
   }
 
   /** The number of hosts with a member that is not being decommissioned, nor in `without`. */
-  stayingHosts(without: readonly string[] = []): number {
+  stayingHosts(without: readonly MemberId[] = []): HostCount {
     return countHosts([...this.#nodes.keys()].filter((id) => !this.#leaving.has(id) && !without.includes(id)));
   }
 
   /** A member's zone. Empty if it has none. */
-  zoneOf(nodeId: string): string {
+  zoneOf(nodeId: MemberId): string {
     return this.#zones?.get(nodeId) ?? '';
   }
 
@@ -205,7 +215,7 @@ export class MetaState {
     }
   }
 
-  #form(settings: ClusterSettings, members: readonly string[], index: number, zoned?: ZonedBootstrap): MetaResult {
+  #form(settings: ClusterSettings, members: readonly MemberId[], index: number, zoned?: ZonedBootstrap): MetaResult {
     if (this.#settings !== undefined) return DONE;
     const { shardCount, groupCount, replicationFactor } = settings;
     const fits = replicationFactor >= 1 && replicationFactor <= members.length;
@@ -266,11 +276,11 @@ export class MetaState {
   }
 
   /** A further worker is a member only while its main worker is, which represents the host in every majority. */
-  #orphanRefusal(id: string): MetaResult | undefined {
-    const host = hostOf(id);
-    if (host === id) return undefined;
-    if (!this.#nodes.has(host)) return this.#unknownNode(host);
-    if (this.#leaving.has(host)) return refuse('NODE_BUSY', `Node ${host} is being decommissioned.`);
+  #orphanRefusal(id: MemberId): MetaResult | undefined {
+    if (isMainWorker(id)) return undefined;
+    const main = mainWorkerOf(hostOf(id));
+    if (!this.#nodes.has(main)) return this.#unknownNode(main);
+    if (this.#leaving.has(main)) return refuse('NODE_BUSY', `Node ${main} is being decommissioned.`);
     const isFull = !this.#nodes.has(id) && this.#nodes.size >= MEMBERS_MAX;
     return isFull ? refuse('NODE_BUSY', `A cluster has at most ${MEMBERS_MAX} workers.`) : undefined;
   }
@@ -304,7 +314,7 @@ export class MetaState {
     return DONE;
   }
 
-  #setZone(id: string, zone: string, index: number): MetaResult {
+  #setZone(id: MemberId, zone: string, index: number): MetaResult {
     if (!this.#nodes.has(id)) return this.#unknownNode(id);
     if (this.zoneOf(id) === zone) return DONE;
     if (this.supportedLevel < TOPOLOGY_LEVEL) {
@@ -331,7 +341,7 @@ export class MetaState {
     this.#supportedLevel = undefined;
   }
 
-  #unknownNode(id: string): MetaResult {
+  #unknownNode(id: MemberId): MetaResult {
     return this.#removed.has(id)
       ? refuse(
           'NODE_REMOVED',
@@ -340,7 +350,7 @@ export class MetaState {
       : refuse('UNKNOWN_NODE', `Node ${id} is not a member of the cluster.`);
   }
 
-  #removeNode(id: string, index: number): MetaResult {
+  #removeNode(id: MemberId, index: number): MetaResult {
     const node = this.#nodes.get(id);
     if (node === undefined) return this.#unknownNode(id);
     // The decommission may have been cancelled since the removal was proposed.
@@ -359,7 +369,7 @@ export class MetaState {
     return DONE;
   }
 
-  #decommission(id: string, isLeaving: boolean, successor: number, index: number): MetaResult {
+  #decommission(id: MemberId, isLeaving: boolean, successor: number, index: number): MetaResult {
     const node = this.#nodes.get(id);
     if (node === undefined) return this.#unknownNode(id);
     if (successorNumber(node.incarnation) !== successor) {
@@ -369,7 +379,7 @@ export class MetaState {
     const { replicationFactor } = this.#settings!;
     const members = isMainWorker(id) ? onHostOf(id, this.#nodes.keys()) : [id];
     const staying = this.stayingHosts(members);
-    if (isLeaving && staying < replicationFactor) {
+    if (isLeaving && !canHold(staying, replicationFactor)) {
       return refuse(
         'TOO_FEW_NODES',
         `Node ${id} cannot be decommissioned: the node count would fall to ${staying}, ` +
@@ -391,7 +401,7 @@ export class MetaState {
     const settings = this.#settings!;
     if (replicationFactor <= settings.replicationFactor) return DONE;
     const staying = this.stayingHosts();
-    if (replicationFactor > staying) {
+    if (!canHold(staying, replicationFactor)) {
       return refuse('INVALID', `${replicationFactor} replicas of a Raft group do not fit on ${staying} nodes.`);
     }
     this.#settings = { ...settings, replicationFactor };
@@ -399,7 +409,7 @@ export class MetaState {
     return DONE;
   }
 
-  #addReplica(groupIndex: number, nodeId: string, index: number): MetaResult {
+  #addReplica(groupIndex: number, nodeId: MemberId, index: number): MetaResult {
     const descriptor = this.#groups[groupIndex];
     if (descriptor === undefined) return refuse('INVALID', `Raft group ${groupIdAt(groupIndex)} does not exist.`);
     if (!this.#nodes.has(nodeId)) return this.#unknownNode(nodeId);
@@ -485,7 +495,7 @@ export class MetaState {
       writeText(id, to);
       to.varint(number);
     }
-    const numberOf = (id: string): number => this.#nodes.get(id)!.number;
+    const numberOf = (id: MemberId): number => this.#nodes.get(id)!.number;
     to.varint(this.#leaving.size);
     for (const id of this.#leaving) to.varint(numberOf(id));
     for (const { replicas, initialReplicas, nextReplicaId } of this.#groups) {
@@ -574,12 +584,12 @@ export class MetaState {
 }
 
 /** Replaces a node's replica by one with a new ID, which is last among the preferred leaders. */
-const withNewReplica = (descriptor: GroupDescriptor, nodeId: string, replicationFactor: number): GroupDescriptor => {
+const withNewReplica = (descriptor: GroupDescriptor, nodeId: MemberId, replicationFactor: number): GroupDescriptor => {
   const { replicas, nextReplicaId } = descriptor;
   const others = replicas.filter((replica) => replica.nodeId !== nodeId);
   if (others.length === replicas.length) return descriptor;
   // A group that is being moved has enough replicas without it.
-  if (countHosts(others.map((replica) => replica.nodeId)) >= replicationFactor)
+  if (canHold(countHosts(others.map((replica) => replica.nodeId)), replicationFactor))
     return { ...descriptor, replicas: others };
   return {
     ...descriptor,
@@ -605,7 +615,7 @@ const bounded = (from: ByteReader): number => {
   return count;
 };
 
-const otherLog = (id: string): MetaResult =>
+const otherLog = (id: MemberId): MetaResult =>
   refuse(
     'OTHER_LOG',
     `Node ${id} is a member with different data: its data directory was lost, or replaced by an older copy. ` +

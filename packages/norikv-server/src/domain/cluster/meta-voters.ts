@@ -1,25 +1,25 @@
 // Chooses the voters of the meta group, one change at a time. `MetaReconciler` carries the changes out.
-import { isMainWorker } from './hosts.js';
+import { countHosts, type HostCount, isMainWorker, type MemberId } from './hosts.js';
 import { countInZone, inFullestZones, inSparsestZones, spreadGain, type ZoneOf } from './zones.js';
 
 /** The number of meta voters for a cluster size. Two nodes get one: two voters could not survive either failure. */
-export const metaVoters = (nodes: number): number => (nodes >= 5 ? 5 : nodes >= 3 ? 3 : 1);
+export const metaVoters = (hosts: HostCount): number => (hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1);
 
 /** What the meta leader knows about the members, by node ID. */
 export interface VoterFacts {
-  readonly leader: string;
-  readonly voters: readonly string[];
+  readonly leader: MemberId;
+  readonly voters: readonly MemberId[];
   /** The members that are not being decommissioned. */
-  readonly staying: readonly string[];
+  readonly staying: readonly MemberId[];
   readonly zoneOf: ZoneOf;
-  readonly isAlive: (nodeId: string) => boolean;
+  readonly isAlive: (nodeId: MemberId) => boolean;
   /** Whether a node has been down for `replace-after-s`. */
-  readonly isLost: (nodeId: string) => boolean;
-  readonly isCaughtUp: (nodeId: string) => boolean;
+  readonly isLost: (nodeId: MemberId) => boolean;
+  readonly isCaughtUp: (nodeId: MemberId) => boolean;
 }
 
 export interface VoterChange {
-  readonly nodeId: string;
+  readonly nodeId: MemberId;
   readonly to: 'voter' | 'learner';
 }
 
@@ -35,7 +35,7 @@ export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
   const { leader, voters, zoneOf, isAlive, isLost, isCaughtUp } = facts;
   const staying = facts.staying.filter(isMainWorker);
   const hasZones = staying.every((id) => zoneOf(id) !== '' || isLost(id));
-  const wanted = hasZones ? votersForZones(staying, zoneOf) : metaVoters(staying.length);
+  const wanted = hasZones ? votersForZones(staying, zoneOf) : metaVoters(countHosts(staying));
   const voting = staying.filter((id) => voters.includes(id) && !isLost(id));
   const learners = staying.filter((id) => !voters.includes(id) && isAlive(id));
   const [next] = inSparsestZones(learners.filter(isCaughtUp), voting, zoneOf);
@@ -57,8 +57,8 @@ export const nextVoterChange = (facts: VoterFacts): VoterChange | undefined => {
 };
 
 /** Three voters instead of five if only three survive the loss of any zone, as with zones of 3, 1 and 1 nodes. */
-const votersForZones = (nodeIds: readonly string[], zoneOf: ZoneOf): number => {
+const votersForZones = (nodeIds: readonly MemberId[], zoneOf: ZoneOf): number => {
   const sizes = [...new Set(nodeIds.map(zoneOf))].map((zone) => countInZone(nodeIds, zone, zoneOf));
   const withTwoPerZone = sizes.reduce((sum, size) => sum + Math.min(size, 2), 0);
-  return sizes.length >= 3 && withTwoPerZone < 5 ? 3 : metaVoters(nodeIds.length);
+  return sizes.length >= 3 && withTwoPerZone < 5 ? 3 : metaVoters(countHosts(nodeIds));
 };

@@ -5,6 +5,7 @@ import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { BootstrapNotice } from './bootstrap.js';
+import type { MemberId } from './hosts.js';
 import { readStores, type StoreAddresses, writeStores } from './meta-command.js';
 
 /** The version of the protocols between nodes: gossip metadata, peer connections and meta entries. */
@@ -29,7 +30,7 @@ export interface NodeDescriptor {
   /** As hex; empty while the node is blank. */
   readonly clusterId: string;
   /** The `membersKey` of the accepted bootstrap proposal. */
-  readonly members: string;
+  readonly members: MemberId;
   /** The software version. */
   readonly version: string;
   /** host:port. */
@@ -93,7 +94,7 @@ export const clusterOf = (descriptor: NodeDescriptor | undefined): string =>
     : descriptor.clusterId;
 
 /** The bootstrap state in a descriptor. */
-export const noticeOf = (nodeId: string, { phase, clusterId, members }: NodeDescriptor): BootstrapNotice => ({
+export const noticeOf = (nodeId: MemberId, { phase, clusterId, members }: NodeDescriptor): BootstrapNotice => ({
   nodeId,
   // A joining node is not a member yet.
   clusterId: phase === 'joining' || phase === 'applying' ? '' : clusterId,

@@ -8,7 +8,16 @@
 
 import { addCount, balanceFully, balancingBatch, countHeld } from './balance.js';
 import { REPLICATION_FACTOR } from './groups.js';
-import { countHosts, hostOf, isMainWorker, onHostOf, sharingHosts, workerNumberOf } from './hosts.js';
+import {
+  canHold,
+  countHosts,
+  hostOf,
+  isMainWorker,
+  type MemberId,
+  onHostOf,
+  sharingHosts,
+  workerNumberOf,
+} from './hosts.js';
 import { gatherLeaders, spreadLeaders } from './leader-plan.js';
 import type { MetaCommand } from './meta-command.js';
 import type { GroupReplica, MetaState } from './meta-state.js';
@@ -26,20 +35,20 @@ export type NodeAvailability = 'up' | 'down' | 'gone' | 'leaving';
 /** Where the leaders should be. An urgent goal waits neither for replica moves nor for absent nodes. */
 export type LeaderGoal =
   | { readonly type: 'spread'; readonly isUrgent?: true }
-  | { readonly type: 'gather'; readonly avoided: readonly string[] };
+  | { readonly type: 'gather'; readonly avoided: readonly MemberId[] };
 
-type AvailabilityOf = (nodeId: string) => NodeAvailability;
+type AvailabilityOf = (nodeId: MemberId) => NodeAvailability;
 
 /** The replica count of each node. */
-export const replicaLoads = (state: MetaState): Map<string, number> => countHeld(state.nodes.keys(), layoutOf(state));
+export const replicaLoads = (state: MetaState): Map<MemberId, number> => countHeld(state.nodes.keys(), layoutOf(state));
 
 /** By group index: the nodes of the group's replicas. */
-const layoutOf = ({ groups }: MetaState): string[][] => groups.map(({ replicas }) => nodesOf(replicas));
+const layoutOf = ({ groups }: MetaState): MemberId[][] => groups.map(({ replicas }) => nodesOf(replicas));
 
-const nodesOf = (replicas: readonly GroupReplica[]): string[] => replicas.map(({ nodeId }) => nodeId);
+const nodesOf = (replicas: readonly GroupReplica[]): MemberId[] => replicas.map(({ nodeId }) => nodeId);
 
 /** Whether a group with replicas on these nodes is moving, and will lose one of them. */
-export const hasSurplus = (members: readonly string[], replicationFactor: number): boolean =>
+export const hasSurplus = (members: readonly MemberId[], replicationFactor: number): boolean =>
   members.length > replicationFactor || countHosts(members) < members.length;
 
 /**
@@ -75,7 +84,7 @@ export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf
  * The meta leader and the group's leader measure downtime separately, so a node that is only `down` here is probably
  * the one that the meta leader is replacing.
  */
-const removable = (replicas: readonly GroupReplica[], availabilityOf: AvailabilityOf, zoneOf: ZoneOf): string[] => {
+const removable = (replicas: readonly GroupReplica[], availabilityOf: AvailabilityOf, zoneOf: ZoneOf): MemberId[] => {
   const sharing = sharingHosts(nodesOf(replicas));
   const candidates = sharing.length > 0 ? replicas.filter(({ nodeId }) => sharing.includes(nodeId)) : replicas;
   const youngest = Math.max(...candidates.map(({ replicaId }) => replicaId));
@@ -89,11 +98,11 @@ const removable = (replicas: readonly GroupReplica[], availabilityOf: Availabili
 
 /** What the steps of one plan share. */
 interface Plan {
-  readonly layout: readonly string[][];
-  readonly up: readonly string[];
+  readonly layout: readonly MemberId[][];
+  readonly up: readonly MemberId[];
   readonly zoneOf: ZoneOf;
   /** Includes the changes that are planned so far. */
-  readonly loads: Map<string, number>;
+  readonly loads: Map<MemberId, number>;
   /** How many more groups may start moving. */
   readonly room: number;
 }
@@ -112,7 +121,7 @@ export const planChanges = (
   const { replicationFactor } = state.settings;
   const layout = layoutOf(state);
   const loads = countHeld(state.nodes.keys(), layout);
-  const nodesThat = (are: (availability: NodeAvailability, replicas: number) => boolean): string[] =>
+  const nodesThat = (are: (availability: NodeAvailability, replicas: number) => boolean): MemberId[] =>
     [...state.nodes.keys()].filter((id) => are(availabilityOf(id), loads.get(id)!));
   const up = nodesThat((availability) => availability === 'up');
   const urgent = leaders.type === 'spread' && leaders.isUrgent ? spreadLeaders(state, up, concurrentMovesMax) : [];
@@ -125,14 +134,14 @@ export const planChanges = (
     (availability, replicas) => (availability === 'down' || availability === 'gone') && replicas > 0,
   );
   /** A group without a quorum cannot change its configuration. */
-  const hasQuorum = (members: readonly string[]) =>
+  const hasQuorum = (members: readonly MemberId[]) =>
     replicationFactor - members.filter((id) => absent.includes(id)).length > replicationFactor / 2;
   const moving = layout.filter((members) => hasSurplus(members, replicationFactor) && hasQuorum(members));
   const room = concurrentMovesMax - moving.length;
-  if (room <= 0 || !isOneFailure(state, absent) || countHosts(up) < replicationFactor) return [];
+  if (room <= 0 || !isOneFailure(state, absent) || !canHold(countHosts(up), replicationFactor)) return [];
   const plan: Plan = { layout, up, loads, room, zoneOf: (id) => state.zoneOf(id) };
   /** Adds a replica elsewhere for each replica of a node, except in groups that are already moving. */
-  const replace = (id: string) =>
+  const replace = (id: MemberId) =>
     addReplicas(
       plan,
       (members) => (members.includes(id) && !hasSurplus(members, replicationFactor) && hasQuorum(members) ? 1 : 0),
@@ -143,7 +152,7 @@ export const planChanges = (
     if (absent.some((id) => availabilityOf(id) !== 'gone')) return [];
     return absent.map(replace).find((commands) => commands.length > 0) ?? [];
   }
-  if (replicationFactor < REPLICATION_FACTOR && countHosts(up) >= REPLICATION_FACTOR) {
+  if (replicationFactor < REPLICATION_FACTOR && canHold(countHosts(up), REPLICATION_FACTOR)) {
     return [{ type: 'replicate', replicationFactor: REPLICATION_FACTOR }];
   }
   const more = addReplicas(plan, (members) =>
@@ -167,7 +176,7 @@ export const planChanges = (
  * Whether the absent nodes may be replaced: they share a host or a zone, or all are decommissioned. Any other set of
  * nodes suggests a wider fault, in which a change might discard the replica that would have saved a group.
  */
-const isOneFailure = (state: MetaState, absent: readonly string[]): boolean => {
+const isOneFailure = (state: MetaState, absent: readonly MemberId[]): boolean => {
   const zones = new Set(absent.map((id) => state.zoneOf(id)));
   if (countHosts(absent) <= 1 || (zones.size === 1 && !zones.has(''))) return true;
   return absent.every((id) => state.leavingNodes.has(id));
@@ -176,8 +185,8 @@ const isOneFailure = (state: MetaState, absent: readonly string[]): boolean => {
 /** Adds `lacking` replicas to each group. @param replaced the member whose host may get the new replica */
 const addReplicas = (
   plan: Plan,
-  lacking: (members: readonly string[]) => number,
-  replaced?: (members: readonly string[]) => string | undefined,
+  lacking: (members: readonly MemberId[]) => number,
+  replaced?: (members: readonly MemberId[]) => MemberId | undefined,
 ): MetaCommand[] => {
   const commands: MetaCommand[] = [];
   for (const [groupIndex, members] of plan.layout.entries()) {
@@ -201,9 +210,9 @@ const addReplicas = (
  */
 const bestTarget = (
   { up, zoneOf, loads }: Plan,
-  members: readonly string[],
-  avoided: readonly string[] = [],
-): string | undefined => {
+  members: readonly MemberId[],
+  avoided: readonly MemberId[] = [],
+): MemberId | undefined => {
   const taken = [...members, ...avoided].map(hostOf);
   const free = up.filter((id) => !taken.includes(hostOf(id)));
   return least(inSparsestZones(free, members, zoneOf), loads);
@@ -262,16 +271,16 @@ const balanceWorkers = (plan: Plan): MetaCommand[] => {
 
 const balancingMoves = (
   { layout, up, room }: Plan,
-  mayMove: (members: readonly string[], from: string, to: string) => boolean,
+  mayMove: (members: readonly MemberId[], from: MemberId, to: MemberId) => boolean,
 ): MetaCommand[] => {
   const holders = layout.map((members) => [...members]);
-  const allows = (groupIndex: number, from: string, to: string) => mayMove(holders[groupIndex]!, from, to);
+  const allows = (groupIndex: number, from: MemberId, to: MemberId) => mayMove(holders[groupIndex]!, from, to);
   const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, room);
   return batch.map(({ groupIndex, to }) => ({ type: 'add-replica', groupIndex, nodeId: to }));
 };
 
-const replicaOn = ({ groups }: MetaState, groupIndex: number, id: string): GroupReplica =>
+const replicaOn = ({ groups }: MetaState, groupIndex: number, id: MemberId): GroupReplica =>
   groups[groupIndex]!.replicas.find(({ nodeId }) => nodeId === id)!;
 
-const least = (ids: readonly string[], counts: ReadonlyMap<string, number>): string | undefined =>
+const least = (ids: readonly MemberId[], counts: ReadonlyMap<MemberId, number>): MemberId | undefined =>
   lowest(ids, (id) => counts.get(id)!)[0];

@@ -1,6 +1,8 @@
 // Interprets what the entries of `--join` resolve to. A name may stand for one node or for several, and for each of
 // them in both address families.
 
+import type { MemberId } from './hosts.js';
+
 /** An entry of `--join`. */
 export interface ResolvedSeed {
   readonly seed: string;
@@ -12,7 +14,7 @@ export interface ResolvedSeed {
 export interface SeedSettings {
   readonly join: readonly string[];
   readonly expect: number;
-  readonly initialMembers?: readonly string[];
+  readonly initialMembers?: readonly MemberId[];
 }
 
 /** Whether there are more initial members than entries, so that a name must stand for several nodes. */

@@ -88,7 +88,7 @@ export interface NodeConfig {
   readonly drainTimeoutMs: number;
   /** How long a node may be down before its replicas move to other nodes. */
   readonly replaceAfterMs: number;
-  /** Whether the leaders of the Raft groups share few nodes or use all. Default: `spread`. */
+  /** Whether the leaders of the Raft groups share few nodes or use all. Default: `auto`. */
   readonly leaderPlacement?: 'spread' | 'gather' | 'auto';
   /** The cluster's feature level does not rise above this. Default: 0, which holds nothing. */
   readonly holdFeatureLevel?: number;

@@ -358,7 +358,7 @@ export const SETTINGS: readonly Setting[] = [
     key: 'leader-placement',
     field: 'leaderPlacement',
     kind: { type: 'choice', choices: ['spread', 'gather', 'auto'] },
-    default: 'spread',
+    default: 'auto',
     placeholder: 'MODE',
     description:
       'Whether Raft leaders are spread over all nodes or gathered on few; auto follows the load. ' +

@@ -7,6 +7,7 @@ export interface LoadReport {
   readonly isOverloaded: boolean;
   readonly isImpaired: boolean;
   readonly exceedsCache: boolean;
+  readonly lacksCpu: boolean;
   readonly lagging: string[];
 }
 
@@ -14,13 +15,16 @@ export interface LoadReport {
 export interface LoadCounters {
   /** The time in which the event loop was not waiting for events. */
   readonly busyMs: number;
-  readonly reads: number;
+  /** The idle time of all cores of the machine. Undefined if the system does not report it. */
+  readonly machineIdleMs: number | undefined;
+  /** The clients' requests, whether this node has served or forwarded them. */
+  readonly gets: number;
+  readonly scans: number;
+  /** The reads that Raft has confirmed by a lease or a read index. Stale reads are not among them. */
+  readonly confirmedReads: number;
   /** The write requests that this node has proposed as a leader, and their size. */
   readonly writes: number;
   readonly writtenBytes: number;
-  /** The entries that it has committed as a leader, and the sum of their latencies. */
-  readonly commits: number;
-  readonly commitMs: number;
 }
 
 /** Totals of the Raft log's syncs since the node started. */

@@ -128,6 +128,8 @@ export interface Storage {
   readonly hasSlowReads: boolean;
   /** Whether the tables are too large to stay cached. May be a second out of date. */
   readonly exceedsCache: boolean;
+  /** Like `exceedsCache`, but by size alone: slow reads, which a busy machine has too, do not count. */
+  readonly exceedsMemory: boolean;
   /** Whether the keys without their values fit in the block cache. May be a second out of date. */
   readonly cachesKeys: boolean;
   /** Stages a put. Arguments are copied. */

@@ -35,6 +35,7 @@ import type { UserService } from '../core/users/user-service.js';
 import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
+import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -463,6 +464,7 @@ export class ClusterRuntime {
       control: () => this.#log?.control(META_GROUP),
       initialMembers: this.#bootstrap.initialMembers,
       groupCount: this.#options.dataDir.identity?.groups ?? SHARD_COUNT,
+      startsGathered: (config.leaderPlacement ?? DEFAULT_LEADER_PLACEMENT) === 'auto',
       incarnation: this.#incarnation,
       mayRegister: () => !this.#isQuarantined(),
       onRegistered: () => {

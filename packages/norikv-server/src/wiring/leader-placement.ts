@@ -7,6 +7,7 @@ import { LeaderFitness, type LeaderFitnessDependencies } from '../core/placement
 import { LeaderPolicy } from '../core/placement/leader-policy.js';
 import { LoadReporter, REPORT_INTERVAL_MS } from '../core/placement/load-reporter.js';
 import type { LeaderPlacer } from '../core/placement/placement-reconciler.js';
+import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
 import { PEER_CALLS } from '../domain/peer-calls/call-table.js';
 import type { PeerLinks, Probes } from '../ports/leader-fitness.js';
 import type { LoadReport, LoadSource } from '../ports/load-reports.js';
@@ -21,12 +22,17 @@ export const loadSource = (
   monitor: NodeMonitor,
   { store, log }: OpenedStore,
 ): LoadSource => ({
-  counters: () => ({ busyMs: host.eventLoopBusyMs?.() ?? 0, ...store.proposed, ...readLoadCounters(registry) }),
+  counters: () => ({
+    busyMs: host.eventLoopBusyMs?.() ?? 0,
+    machineIdleMs: host.machineIdleMs?.(),
+    ...store.proposed,
+    ...readLoadCounters(registry),
+  }),
   syncs: () => readSyncCounters(registry),
   condition: () => ({
     isImpaired:
       log.avoidsLeading || store.refusal !== undefined || monitor.problems.some(({ code }) => code === 'DISK_SLOW'),
-    exceedsCache: store.storage.exceedsCache,
+    exceedsCache: store.storage.exceedsMemory,
   }),
 });
 
@@ -37,7 +43,7 @@ export const leaderPlacement = (
   calls: PeerCalls & PeerLinks,
   cluster: Pick<LeaderFitnessDependencies, 'directory' | 'state' | 'log'>,
 ): LeaderPlacer & { readonly handler: CallHandler } => {
-  const { nodeId, leaderPlacement: placement = 'spread' } = config;
+  const { nodeId, leaderPlacement: placement = DEFAULT_LEADER_PLACEMENT } = config;
   const policy = new LeaderPolicy({ placement, clock, logger });
   const call = protobufCaller(PEER_CALLS.placement, calls);
   const send = (to: string, report: LoadReport): void => {

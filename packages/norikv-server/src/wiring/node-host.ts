@@ -31,6 +31,8 @@ export interface NodeHost {
   peers(options: TcpTransportOptions): PeerConnections;
   /** The total time in which the event loop was not waiting for events. Default: 0. */
   eventLoopBusyMs?(): number;
+  /** The total idle time of the machine's cores. Undefined if it is unknown, which counts as time to spare. */
+  machineIdleMs?(): number | undefined;
   /**
    * Adds metrics of the process and of the disk that holds `dir`.
    * @param onSample called every two seconds

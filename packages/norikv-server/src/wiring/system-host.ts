@@ -5,7 +5,7 @@ import { collectProcessMetrics, nodeProcessReaders } from 'nori-observe/process'
 import { clearTimeout, monotonic, setTimeout } from 'nori-observe/time';
 import { TcpTransport } from 'nori-raft/tcp-transport';
 import { SwimMembership } from '../adapters/membership/swim-membership.js';
-import { machineCores } from '../adapters/process/machine-cores.js';
+import { machineCores, machineIdleMs } from '../adapters/process/machine-cores.js';
 import { diskSpace } from '../adapters/telemetry/disk-space.js';
 import { workersForCores } from '../config/workers.js';
 import type { CpuTimes } from '../core/monitoring/health-input.js';
@@ -26,6 +26,7 @@ export const systemHost: NodeHost = {
   membership: (options) => SwimMembership.start(options),
   peers: (options) => new TcpTransport(options),
   eventLoopBusyMs: () => performance.eventLoopUtilization().active,
+  machineIdleMs,
   watchProcess: (registry, dir, onSample) => {
     const endMetrics = collectProcessMetrics(registry);
     const sampleDisk = diskSpace(registry, dir);

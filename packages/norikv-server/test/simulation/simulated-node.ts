@@ -410,6 +410,8 @@ export class SimulatedNode {
       eventLoopBusyMs: () => {
         if (!this.isOverloaded) return 0;
         current.registry?.counter('raft_reads_total', { by: 'lease' }).inc(10_000);
+        const gets = current.registry?.histogram('kv_request_duration_seconds', { operation: 'get', status: 'OK' });
+        for (let count = 0; count < 10_000; count++) gets?.observe(0.001);
         return clock.monotonic();
       },
       watchProcess: (registry, _dir, look) => {

@@ -62,8 +62,11 @@ export class VirtualCluster {
   readonly #processes: VirtualNode[] = [];
   readonly #initialMembers: readonly string[];
   readonly #groups: number;
+  readonly #config: Partial<NodeConfig>;
 
-  constructor(size: number, groups: number) {
+  /** @param config applies to every start of every node */
+  constructor(size: number, groups: number, config: Partial<NodeConfig> = {}) {
+    this.#config = config;
     this.wires = new Wires(this.clock, this.#rng.fork());
     this.net = new VirtualNet(this.wires, 1);
     this.#initialMembers = Array.from({ length: size }, (_, i) => `n${i + 1}`);
@@ -140,7 +143,7 @@ export class VirtualCluster {
     };
     startNodeOn(
       sockets,
-      { ...this.#configOf(nodeId, host), ...config },
+      { ...this.#configOf(nodeId, host), ...this.#config, ...config },
       {
         logger: { ...silentLogger, info: log, warn: log, error: log },
         fs: disk,

@@ -9,7 +9,7 @@ afterEach(() => cluster.close());
 
 /** Returns a hash tag of a group that n2 leads. */
 const start = async (): Promise<string> => {
-  cluster = new VirtualCluster(3, 3);
+  cluster = new VirtualCluster(3, 3, { leaderPlacement: 'spread' });
   const options = { config: { historyBytes: 64 * 2 ** 20, memtableBytes: 32 * 2 ** 20 } };
   await cluster.bootstrap({ n1: options, n2: options, n3: options });
   return keyLedBy(cluster, 'n2');

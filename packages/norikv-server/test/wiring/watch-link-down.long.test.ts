@@ -15,7 +15,7 @@ afterEach(() => cluster.close());
 
 /** Returns the nodes, with the meta group's leader first, and an existing key that each of them leads. */
 const start = async (size = 3): Promise<{ ids: string[]; keys: string[] }> => {
-  cluster = new VirtualCluster(size, size);
+  cluster = new VirtualCluster(size, size, { leaderPlacement: 'spread' });
   await cluster.bootstrap();
   for (const { parts } of Object.values(cluster.nodes)) refuseProbes(parts!);
   const leadsMeta = (id: string): number => Number(cluster.nodes[id]!.parts!.opened!.log.control(META_GROUP)?.leads);

@@ -11,7 +11,7 @@ let cluster: VirtualCluster;
 const watchers: Watcher[] = [];
 
 const start = async (size: number, groups: number): Promise<void> => {
-  cluster = new VirtualCluster(size, groups);
+  cluster = new VirtualCluster(size, groups, { leaderPlacement: 'spread' });
   await cluster.bootstrap();
 };
 

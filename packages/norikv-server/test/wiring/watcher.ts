@@ -115,5 +115,7 @@ export const syncedWatcher = async (
 export const keyLedBy = (cluster: VirtualCluster, nodeId: string): string => {
   const { router, cluster: runtime } = cluster.nodes[nodeId]!.parts!;
   const tags = Array.from({ length: 100 }, (_, i) => `{${i}}`);
-  return tags.find((tag) => runtime!.peers.membersOf(router!.groupOf(bytes(tag)))[0] === nodeId)!;
+  const found = tags.find((tag) => runtime!.peers.membersOf(router!.groupOf(bytes(tag)))[0] === nodeId);
+  if (found === undefined) throw new Error(`${nodeId} leads nothing. Set leaderPlacement to spread.`);
+  return found;
 };

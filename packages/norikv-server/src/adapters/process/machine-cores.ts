@@ -1,4 +1,4 @@
-// How many cores this process may use.
+// How many cores this process may use, and how idle the machine is.
 import { availableParallelism } from 'node:os';
 import { cgroupDirs, lowestLimit, type ReadText, readOrEmpty } from '../../config/cgroup.js';
 
@@ -10,4 +10,16 @@ export const machineCores = (read: ReadText = readOrEmpty, cores = availablePara
     return quota! / period!;
   });
   return lowestLimit([cores, ...quotas]);
+};
+
+/** The unit of the times in `/proc/stat`. */
+const TICK_MS = 10;
+
+/**
+ * The time that the machine's cores have been idle or waiting for I/O. Undefined without `/proc/stat`, or if a sandbox
+ * fills that with zeros. `os.cpus()` leaves out the I/O wait, and reads a file for each core.
+ */
+export const machineIdleMs = (read: ReadText = readOrEmpty): number | undefined => {
+  const [, idle, ioWait] = /^cpu +\d+ \d+ \d+ (\d+) (\d+)/.exec(read('/proc/stat')) ?? [];
+  return (Number(idle) + Number(ioWait)) * TICK_MS || undefined;
 };

@@ -99,6 +99,7 @@ export class LsmStorage implements Storage {
   readonly #lookup = new Uint8Array(GROUP_BYTES + KEY_BYTES_MAX);
   readonly #options: LsmStorageOptions;
   #exceedsCache = false;
+  #exceedsMemory = false;
   #cachesKeys = true;
   #coldUntilMs = Number.NEGATIVE_INFINITY;
   #nextSizeCheckMs = Number.NEGATIVE_INFINITY;
@@ -221,6 +222,11 @@ export class LsmStorage implements Storage {
     return this.#exceedsCache;
   }
 
+  get exceedsMemory(): boolean {
+    this.#checkSizes();
+    return this.#exceedsMemory;
+  }
+
   get cachesKeys(): boolean {
     this.#checkSizes();
     return this.#cachesKeys;
@@ -236,6 +242,8 @@ export class LsmStorage implements Storage {
     // The block cache mostly duplicates the page cache, so their sizes do not add up.
     const cacheBytes = Math.max(blockCacheBytes, nowMs < this.#coldUntilMs ? 0 : pageCacheBytes);
     this.#exceedsCache = tableBytes > cacheBytes * (this.#exceedsCache ? FITS_AGAIN_SHARE : 1);
+    const memoryBytes = Math.max(blockCacheBytes, pageCacheBytes);
+    this.#exceedsMemory = tableBytes > memoryBytes * (this.#exceedsMemory ? FITS_AGAIN_SHARE : 1);
     // Key blocks take at most half of the block cache.
     this.#cachesKeys = (keyFiles?.bytes ?? 0) <= blockCacheBytes / 2;
   }

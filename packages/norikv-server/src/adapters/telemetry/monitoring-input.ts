@@ -45,14 +45,10 @@ export const readFeatureLevel = (registry: MetricRegistry): ReportedLevel | unde
   };
 };
 
-export const readLoadCounters = (registry: MetricRegistry): Pick<LoadCounters, 'reads' | 'commits' | 'commitMs'> => {
-  const commits = totalOf(registry, 'raft_commit_duration_seconds');
-  const isRead = (series: Labelled): boolean => ['get', 'scan'].includes(labelOf(series, 'operation'));
-  // Raft does not count stale reads, and the request metrics do not count those that other nodes have forwarded. The
-  // mean of both halves the weight of these two kinds, and counts the usual one once.
-  const reads =
-    (sumOf(registry, 'raft_reads_total') + totalOf(registry, 'kv_request_duration_seconds', isRead).count) / 2;
-  return { reads, commits: commits.count, commitMs: commits.sum * 1000 };
+export const readLoadCounters = (registry: MetricRegistry): Pick<LoadCounters, 'gets' | 'scans' | 'confirmedReads'> => {
+  const requests = (operation: string): number =>
+    totalOf(registry, 'kv_request_duration_seconds', (series) => labelOf(series, 'operation') === operation).count;
+  return { gets: requests('get'), scans: requests('scan'), confirmedReads: sumOf(registry, 'raft_reads_total') };
 };
 
 export const readSyncCounters = (registry: MetricRegistry): SyncCounters => {

@@ -2,6 +2,7 @@ import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import { REPLICATION_FACTOR, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { zonedLayout } from '../../domain/cluster/layout.js';
+import { initialGathering } from '../../domain/cluster/leader-plan.js';
 import { holdsBelow } from '../../domain/cluster/level-gate.js';
 import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
@@ -23,6 +24,8 @@ export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, Do
   readonly initialMembers: readonly MemberId[] | undefined;
   /** The number of data groups to bootstrap. */
   readonly groupCount: number;
+  /** Whether the bootstrap gathers the groups' preferred leaders. */
+  readonly startsGathered: boolean;
   /** Identifies this node's log and start. */
   readonly incarnation: string;
   /** How long a voter may be down before another node replaces it. */
@@ -69,7 +72,7 @@ export class MetaReconciler extends PeriodicTask {
   }
 
   async #bootstrap(): Promise<void> {
-    const { initialMembers, client, directory, groupCount } = this.#deps;
+    const { initialMembers, client, directory, groupCount, startsGathered } = this.#deps;
     if (initialMembers === undefined) return;
     const settings = {
       shardCount: SHARD_COUNT,
@@ -85,7 +88,9 @@ export class MetaReconciler extends PeriodicTask {
       zones.includes('') || holdsBelow(directory.self().version, TOPOLOGY_LEVEL)
         ? {}
         : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
-    await client.propose({ ...form, ...zoned }, PROPOSE_TIMEOUT_MS);
+    const first = { ...form, ...zoned };
+    const commands = [first, ...(startsGathered ? initialGathering(first) : [])];
+    await Promise.all(commands.map((command) => client.propose(command, PROPOSE_TIMEOUT_MS)));
   }
 
   /** Records this node's zone if it has changed. That waits until no member is too old or holds the level. */

@@ -1,5 +1,7 @@
 import type { Clock } from 'nori-io';
-import { canGather, gatheredLeaders, type LeaderPlacement } from '../../domain/cluster/leader-plan.js';
+import { addCount } from '../../domain/cluster/balance.js';
+import { hostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
+import { canGather, gatheredHosts, type LeaderPlacement } from '../../domain/cluster/leader-plan.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import type { LeaderGoal } from '../../domain/cluster/placement-plan.js';
 import type { LoadReport } from '../../ports/load-reports.js';
@@ -8,12 +10,12 @@ import { REPORT_INTERVAL_MS } from './load-reporter.js';
 
 /** A report counts for this long, and a new meta leader waits as long for the first ones. */
 const REPORT_LIFETIME_MS = 3 * REPORT_INTERVAL_MS;
-/** Leaders are gathered while the loads of all nodes add up to less. It is half of what spreads them again. */
+/** Leaders are gathered if that would give each event loop less load. It is half of what spreads them again. */
 const CALM_LOAD = 0.35;
 /** How long the cluster must be calm. The time doubles, up to the maximum, whenever a gathering ends before that. */
 const CALM_MS = { min: 30_000, max: 16 * 60_000 };
-/** More groups than this would take too long to spread again, at nori-raft's rate of leadership transfers. */
-const GROUPS_MAX = 128;
+/** A leading host stays preferred through a shorter fault, such as its catch-up after a restart. */
+const FAULT_MS = 10_000;
 /** After a decision to spread, it takes precedence over replica moves and absent nodes for this long. */
 const URGENT_MS = 10_000;
 
@@ -27,12 +29,14 @@ export interface LeaderPolicyDependencies {
 
 /** What `auto` remembers while this node leads the meta group. */
 interface Tenure {
-  /** Undefined while the leaders are spread. */
+  /** Undefined while the leaders are spread even if the layout would let them gather. */
   gatheredAtMs: number | undefined;
   calmSinceMs?: number | undefined;
   /** Since when some live member has had no report. One that has just started has none yet. */
   silentSinceMs?: number | undefined;
   urgentUntilMs: number;
+  /** Since when each member has lagged or had a fault. */
+  unfitSinceMs: ReadonlyMap<string, number>;
 }
 
 /**
@@ -40,13 +44,17 @@ interface Tenure {
  * `leader-placement` and the nodes' reports ({@link LoadReport}).
  *
  * With `auto`:
- * - It gathers once every member has been up, healthy and reporting, under a low total load, for a while.
- * - It spreads as soon as a node is overloaded, a gathered leader is unfit, or a live member does not report.
+ * - A new cluster starts gathered (`initialGathering`).
+ * - It spreads as soon as gets overload a node while another has CPU time to spare, a node's tables exceed its page
+ *   cache, or a live member does not report.
+ * - It gathers again once every member has been up, healthy and reporting, under a low load, for a while.
+ * - The Raft log moves leaderships off a node with a fault by itself. If the fault lasts, they gather on another host.
  *
  * Invariants:
  * - The result only sets preferred leaders. A lost, late or repeated report can cost speed, but never safety.
  * - The meta state is the only record of a decision. A new meta leader continues with the placement that it finds.
- * - Older releases do not report, so `auto` keeps a mixed cluster spread, as their own planner would.
+ * - A node whose own planner would spread the leaders, by its release or its setting, does not report. So `auto` keeps
+ *   such a cluster spread, whichever node leads the meta group.
  */
 export class LeaderPolicy {
   readonly #deps: LeaderPolicyDependencies;
@@ -54,7 +62,7 @@ export class LeaderPolicy {
   #tenure: Tenure | undefined;
   #calmMs = CALM_MS.min;
   /** The results of the passes over all groups, which change only with the epoch. */
-  #layout: { readonly epoch: number; readonly canGather: boolean; readonly leaders: readonly string[] } | undefined;
+  #layout: { readonly epoch: number; readonly canGather: boolean; readonly hosts: readonly string[] } | undefined;
 
   constructor(deps: LeaderPolicyDependencies) {
     this.#deps = deps;
@@ -80,24 +88,39 @@ export class LeaderPolicy {
     if (placement === 'gather') return { type: 'gather', avoided: unfit };
 
     if (this.#layout?.epoch !== state.epoch) {
-      const isSmall = state.groups.length <= GROUPS_MAX;
-      this.#layout = { epoch: state.epoch, canGather: isSmall && canGather(state), leaders: gatheredLeaders(state) };
+      this.#layout = { epoch: state.epoch, canGather: canGather(state), hosts: gatheredHosts(state) };
     }
-    const gatheredAtMs = this.#layout.leaders.length > 0 ? nowMs : undefined;
-    this.#tenure ??= { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY };
+    this.#tenure ??= this.#beginTenure(state, nowMs);
     const tenure = this.#tenure;
+    tenure.unfitSinceMs = new Map(unfit.map((id) => [id, tenure.unfitSinceMs.get(id) ?? nowMs]));
     if (tenure.gatheredAtMs === undefined) {
       const isHealthy = reports.length === state.nodes.size && unfit.length === 0;
-      this.#considerGathering(tenure, nowMs, this.#layout.canGather && isHealthy && isCalm(reports));
+      this.#considerGathering(tenure, nowMs, isHealthy && isCalm(reports));
     } else {
       const silent = [...state.nodes.keys()].find((id) => isUp(id) && !this.#reports.has(id));
       tenure.silentSinceMs = silent === undefined ? undefined : (tenure.silentSinceMs ?? nowMs);
       const isOverdue = nowMs - (tenure.silentSinceMs ?? nowMs) > REPORT_LIFETIME_MS;
-      const reason = this.#reasonToSpread(reports, isOverdue ? silent : undefined);
+      const reason = isOverdue ? `node ${silent} does not report its load` : reasonToSpread(reports);
       if (reason !== undefined) this.#spread(tenure, nowMs, reason);
     }
-    if (tenure.gatheredAtMs !== undefined) return { type: 'gather', avoided: [] };
-    return nowMs < tenure.urgentUntilMs ? { type: 'spread', isUrgent: true } : SPREAD;
+    return this.#goal(tenure, nowMs);
+  }
+
+  /** Only leaders that are spread although they could be gathered show an earlier decision to spread them. */
+  #beginTenure(state: MetaState, nowMs: number): Tenure {
+    // Members register after the bootstrap, whose last commands may not be applied yet.
+    const isNew = [...state.nodes.values()].every(({ version }) => version === '');
+    const wasSpread = !isNew && this.#layout!.canGather && this.#layout!.hosts.length === 0;
+    const gatheredAtMs = wasSpread ? undefined : nowMs;
+    return { gatheredAtMs, urgentUntilMs: Number.NEGATIVE_INFINITY, unfitSinceMs: new Map() };
+  }
+
+  #goal({ gatheredAtMs, urgentUntilMs, unfitSinceMs }: Tenure, nowMs: number): LeaderGoal {
+    if (gatheredAtMs === undefined) return nowMs < urgentUntilMs ? { type: 'spread', isUrgent: true } : SPREAD;
+    if (!this.#layout!.canGather) return SPREAD;
+    const isAvoided = (id: string): boolean =>
+      !this.#layout!.hosts.includes(hostOf(id)) || nowMs - unfitSinceMs.get(id)! >= FAULT_MS;
+    return { type: 'gather', avoided: [...unfitSinceMs.keys()].filter(isAvoided) };
   }
 
   #considerGathering(tenure: Tenure, nowMs: number, mayGather: boolean): void {
@@ -106,30 +129,34 @@ export class LeaderPolicy {
     tenure.gatheredAtMs = nowMs;
     tenure.calmSinceMs = undefined;
     tenure.silentSinceMs = undefined;
-    this.#deps.logger.info({}, 'Gathering the leaders of the Raft groups, because the load is low');
-  }
-
-  #reasonToSpread(reports: readonly LoadReport[], silent: string | undefined): string | undefined {
-    const { canGather: mayStay, leaders } = this.#layout!;
-    if (!mayStay) return 'too few groups share their replicas';
-    if (silent !== undefined) return `node ${silent} does not report its load`;
-    for (const { nodeId, isOverloaded, isImpaired, exceedsCache } of reports) {
-      if (isOverloaded) return `node ${nodeId} is busy`;
-      if (exceedsCache) return `the data of node ${nodeId} exceeds its memory`;
-      if (isImpaired && leaders.includes(nodeId)) return `node ${nodeId} lags or has a fault`;
-    }
-    return undefined;
+    if (!this.#layout!.canGather) return;
+    this.#deps.logger.info({}, 'Gathering the leaders of the Raft groups, because one node can serve their reads');
   }
 
   #spread(tenure: Tenure, nowMs: number, reason: string): void {
     const wasBrief = nowMs - tenure.gatheredAtMs! < CALM_MS.max;
-    this.#calmMs = wasBrief ? Math.min(2 * this.#calmMs, CALM_MS.max) : CALM_MS.min;
     tenure.gatheredAtMs = undefined;
+    // The layout has spread them already.
+    if (!this.#layout!.canGather && this.#layout!.hosts.length === 0) return;
+    this.#calmMs = wasBrief ? Math.min(2 * this.#calmMs, CALM_MS.max) : CALM_MS.min;
     tenure.urgentUntilMs = nowMs + URGENT_MS;
     this.#deps.logger.info({}, `Spreading the leaders of the Raft groups, because ${reason}`);
   }
 }
 
-const isCalm = (reports: readonly LoadReport[]): boolean =>
-  reports.every(({ isOverloaded, exceedsCache }) => !isOverloaded && !exceedsCache) &&
-  reports.reduce((sum, { load }) => sum + load, 0) < CALM_LOAD;
+const reasonToSpread = (reports: readonly LoadReport[]): string | undefined => {
+  for (const { nodeId, isOverloaded, exceedsCache } of reports) {
+    const others = reports.filter((other) => hostOf(other.nodeId) !== hostOf(nodeId));
+    if (isOverloaded && others.some(({ lacksCpu }) => !lacksCpu)) return `gets saturate node ${nodeId}`;
+    if (exceedsCache && others.length > 0) return `the data of node ${nodeId} exceeds its memory`;
+  }
+  return undefined;
+};
+
+/** Workers with the same number hold the same groups, so gathering adds up their loads. */
+const isCalm = (reports: readonly LoadReport[]): boolean => {
+  if (reports.some(({ isOverloaded, exceedsCache }) => isOverloaded || exceedsCache)) return false;
+  const loads = new Map<string, number>();
+  for (const { nodeId, load } of reports) addCount(loads, String(workerNumberOf(nodeId)), load);
+  return Math.max(...loads.values()) < CALM_LOAD;
+};

@@ -9,26 +9,39 @@ const SAMPLE_MS_MIN = 400;
 export const REPORT_INTERVAL_MS = 5_000;
 /** A node is overloaded once this many samples in a row have this load. */
 const OVERLOAD = { load: 0.7, samples: 3 };
-/** With this many writes in flight, their own cost has outgrown that of their replication rounds. */
-const FULL_BATCH_WRITES = 256;
-/** This many bytes cost a leader about as much as one more write. */
-const BYTES_PER_WRITE = 4096;
+/** A machine can relieve another node once as many samples in a row have had this many idle cores. */
+const SPARE_CORES = 0.7;
+/** Roughly what requests cost a leader's event loop, in gets. */
+const COST = { write: 4, writtenByte: 1 / 1024, scan: 30 };
+/** Spread leaders share the scans, but each scan then needs a round of read indexes. */
+const SCAN_RELIEF = 1 / 3;
+/** The busy time does not count up to the first share of reads in the requests' cost, and fully from the second. */
+const READ_SHARE = { min: 0.4, max: 0.7 };
+/** Busy time beyond this much per get has another cause, such as a backup or a paused process. */
+const GET_MS_MAX = 1;
 
 /**
  * The share of the event loop, between two readings, that other leaders could take over.
  *
- * That is all of the time spent on reads. The time spent on a few concurrent writes mostly goes to replication rounds,
- * and more leaders would only add rounds. Writes therefore count by how many are in flight, from Little's law.
+ * That is its busy time, as far as gets dominate it. Every replica applies every write, and more leaders would only add
+ * replication rounds. So writes, read-modify-write transactions and scans alone are no load, however many there are.
  */
 export const loadBetween = (before: LoadCounters, now: LoadCounters, elapsedMs: number): number => {
-  const since = (name: keyof LoadCounters): number => now[name] - before[name];
-  const busy = Math.min(1, since('busyMs') / elapsedMs);
-  const writes = since('writes') + since('writtenBytes') / BYTES_PER_WRITE;
-  const requests = since('reads') + writes;
-  if (requests === 0) return 0;
-  const inFlight = since('commits') === 0 ? 0 : (writes / elapsedMs) * (since('commitMs') / since('commits'));
-  return (busy * (since('reads') + writes * Math.min(1, inFlight / FULL_BATCH_WRITES))) / requests;
+  const since = (name: Exclude<keyof LoadCounters, 'machineIdleMs'>): number => now[name] - before[name];
+  // Leaves out stale gets, and those that this node only forwards.
+  const leaderGets = Math.min(since('gets'), since('confirmedReads'));
+  if (leaderGets === 0) return 0;
+  const scans = since('scans') * COST.scan;
+  const writes = since('writes') * COST.write + since('writtenBytes') * COST.writtenByte;
+  const share = (leaderGets + scans * SCAN_RELIEF) / (since('gets') + scans + writes);
+  const weight = Math.min(1, Math.max(0, (share - READ_SHARE.min) / (READ_SHARE.max - READ_SHARE.min)));
+  return (weight * Math.min(elapsedMs, since('busyMs'), leaderGets * GET_MS_MAX)) / elapsedMs;
 };
+
+const hadSpareCpu = (before: LoadCounters, now: LoadCounters, elapsedMs: number): boolean =>
+  before.machineIdleMs === undefined ||
+  now.machineIdleMs === undefined ||
+  now.machineIdleMs - before.machineIdleMs >= SPARE_CORES * elapsedMs;
 
 const isLagging = ({ isPaced, isAbandoned, isStalled, isDisconnected }: PeerLag): boolean =>
   isPaced || isAbandoned || isStalled || isDisconnected === true;
@@ -48,6 +61,7 @@ export class LoadReporter {
   readonly #gauge: Gauge;
   #last: { readonly atMs: number; readonly counters: LoadCounters } | undefined;
   #highSamples = 0;
+  #spareSamples = OVERLOAD.samples;
   /** The samples since the last report. */
   #loads: number[] = [];
   #reported = { atMs: Number.NEGATIVE_INFINITY, fingerprint: '' };
@@ -69,9 +83,15 @@ export class LoadReporter {
     const load = loadBetween(last.counters, this.#last.counters, atMs - last.atMs);
     this.#gauge.set(load);
     this.#highSamples = load >= OVERLOAD.load ? this.#highSamples + 1 : 0;
+    this.#spareSamples = hadSpareCpu(last.counters, this.#last.counters, atMs - last.atMs) ? this.#spareSamples + 1 : 0;
     this.#loads.push(load);
     const lagging = lags.filter(isLagging).map((lag) => lag.nodeId);
-    const status = { ...source.condition(), lagging, isOverloaded: this.#highSamples >= OVERLOAD.samples };
+    const status = {
+      ...source.condition(),
+      lagging,
+      isOverloaded: this.#highSamples >= OVERLOAD.samples,
+      lacksCpu: this.#spareSamples < OVERLOAD.samples,
+    };
     const fingerprint = JSON.stringify([metaLeader, status]);
     if (fingerprint === this.#reported.fingerprint && atMs - this.#reported.atMs < REPORT_INTERVAL_MS) return;
     const loads = this.#loads;

@@ -1,17 +1,23 @@
 // Chooses the preferred leaders of the data groups. It never moves a replica.
 //
-// Groups with the same replicas form a *replica set*. If one node leads a whole set, its groups share every peer frame
-// and log sync. Spread leaders divide the clients' requests among the event loops instead.
+// Groups with replicas on the same hosts form a *replica set*. If one host leads a whole set, the groups of each of its
+// workers share every peer frame and log sync. Spread leaders divide the requests among all event loops instead.
 import { addCount, balancingBatch, countHeld } from './balance.js';
+import { distinctHosts, hostOf } from './hosts.js';
 import type { MetaCommand } from './meta-command.js';
-import type { MetaState } from './meta-state.js';
+import { MetaState } from './meta-state.js';
 import { lowest } from './zones.js';
 
 /** The values of the setting `leader-placement`. */
 export type LeaderPlacement = 'spread' | 'gather' | 'auto';
 
+export const DEFAULT_LEADER_PLACEMENT: LeaderPlacement = 'auto';
+
+/** More groups than this would take too long to spread again, at nori-raft's rate of leadership transfers. */
+const GATHERED_GROUPS_MAX = 128;
+
 interface ReplicaSet {
-  readonly members: readonly string[];
+  readonly hosts: readonly string[];
   readonly groupIndexes: number[];
 }
 
@@ -21,9 +27,9 @@ const leaderOf = ({ groups }: MetaState, groupIndex: number): string => groups[g
 const replicaSetsOf = ({ groups }: MetaState): ReplicaSet[] => {
   const sets = new Map<string, ReplicaSet>();
   for (const [groupIndex, { replicas }] of groups.entries()) {
-    const members = replicas.map(({ nodeId }) => nodeId).sort();
-    const key = members.join();
-    if (!sets.has(key)) sets.set(key, { members, groupIndexes: [] });
+    const hosts = distinctHosts(replicas.map(({ nodeId }) => nodeId)).sort();
+    const key = hosts.join();
+    if (!sets.has(key)) sets.set(key, { hosts, groupIndexes: [] });
     sets.get(key)!.groupIndexes.push(groupIndex);
   }
   return [...sets.values()].sort((a, b) => b.groupIndexes.length - a.groupIndexes.length);
@@ -36,20 +42,21 @@ const prefer = ({ groups }: MetaState, groupIndex: number, id: string): MetaComm
 });
 
 /**
- * Whether gathering would leave some node without a leadership. With more replica sets than that, every node exchanges
- * frames with most others anyway.
+ * Whether `auto` may gather. That must leave some host without a leadership: with more replica sets, every host
+ * exchanges frames with most others anyway.
  */
 export const canGather = (state: MetaState): boolean => {
+  if (state.groups.length > GATHERED_GROUPS_MAX) return false;
   const sets = replicaSetsOf(state);
-  return sets.length < Math.min(state.groups.length, new Set(sets.flatMap(({ members }) => members)).size);
+  return sets.length < Math.min(state.groups.length, new Set(sets.flatMap(({ hosts }) => hosts)).size);
 };
 
-/** The preferred leaders if each replica set has one and {@link canGather} holds. Otherwise empty. */
-export const gatheredLeaders = (state: MetaState): string[] => {
-  if (!canGather(state)) return [];
-  const sets = replicaSetsOf(state);
-  const leaders = sets.map(({ groupIndexes }) => [...new Set(groupIndexes.map((at) => leaderOf(state, at)))]);
-  return leaders.every(({ length }) => length === 1) ? [...new Set(leaders.flat())] : [];
+/** The hosts of the preferred leaders, if each replica set has only one. Otherwise empty. */
+export const gatheredHosts = (state: MetaState): string[] => {
+  const hosts = replicaSetsOf(state).map(({ groupIndexes }) =>
+    distinctHosts(groupIndexes.map((at) => leaderOf(state, at))),
+  );
+  return hosts.every(({ length }) => length === 1) ? [...new Set(hosts.flat())] : [];
 };
 
 /** About `limit` commands that even out the counts of preferred leaders. Only nodes of `up` gain any. */
@@ -62,9 +69,9 @@ export const spreadLeaders = (state: MetaState, up: readonly string[], limit: nu
 };
 
 /**
- * At most `limit` commands that give each replica set one preferred leader. Different sets go to different zones and
- * nodes as far as possible. Among equal candidates, the node that leads most of a set keeps it, so plans are stable.
- * @param avoided nodes that lead a set only if none of its other members is up
+ * At most `limit` commands that give each replica set one leading host. Different sets go to different zones and
+ * hosts as far as possible. Among equal candidates, the host that leads most of a set keeps it, so plans are stable.
+ * @param avoided members whose hosts lead a set only if it has no better host that is up
  */
 export const gatherLeaders = (
   state: MetaState,
@@ -72,23 +79,35 @@ export const gatherLeaders = (
   avoided: readonly string[],
   limit: number,
 ): MetaCommand[] => {
-  const byNode = new Map<string, number>();
+  const byHost = new Map<string, number>();
   const byZone = new Map<string, number>();
   const commands: MetaCommand[] = [];
-  for (const { members, groupIndexes } of replicaSetsOf(state)) {
-    const elsewhere = (id: string): number[] => groupIndexes.filter((at) => leaderOf(state, at) !== id);
-    const scores: readonly ((id: string) => number)[] = [
-      (id) => Number(avoided.includes(id)),
-      (id) => byZone.get(state.zoneOf(id)) ?? 0,
-      (id) => byNode.get(id) ?? 0,
-      (id) => elsewhere(id).length,
+  const memberOn = (host: string, at: number): string =>
+    state.groups[at]!.replicas.find(({ nodeId }) => hostOf(nodeId) === host)!.nodeId;
+  for (const { hosts, groupIndexes } of replicaSetsOf(state)) {
+    const elsewhere = (host: string): number[] => groupIndexes.filter((at) => hostOf(leaderOf(state, at)) !== host);
+    const scores: readonly ((host: string) => number)[] = [
+      (host) => Number(groupIndexes.some((at) => avoided.includes(memberOn(host, at)))),
+      (host) => byZone.get(state.zoneOf(host)) ?? 0,
+      (host) => byHost.get(host) ?? 0,
+      (host) => elsewhere(host).length,
     ];
-    const candidates = members.filter((id) => up.includes(id));
+    const candidates = hosts.filter((host) => groupIndexes.every((at) => up.includes(memberOn(host, at))));
     const [leader] = scores.reduce((best, score) => lowest(best, score), candidates);
     if (leader === undefined) continue;
-    addCount(byNode, leader, groupIndexes.length);
+    addCount(byHost, leader, groupIndexes.length);
     addCount(byZone, state.zoneOf(leader), groupIndexes.length);
-    commands.push(...elsewhere(leader).map((at) => prefer(state, at, leader)));
+    commands.push(...elsewhere(leader).map((at) => prefer(state, at, memberOn(leader, at))));
   }
   return commands.slice(0, limit);
+};
+
+/**
+ * The commands to propose together with `form`, so that the first elections already gather the leaders. Every release
+ * must derive the same layout from `form` itself, and that layout is spread.
+ */
+export const initialGathering = (form: MetaCommand & { readonly type: 'form' }): MetaCommand[] => {
+  const state = new MetaState();
+  state.apply(form, 1);
+  return canGather(state) ? gatherLeaders(state, form.members, [], GATHERED_GROUPS_MAX) : [];
 };

@@ -35,6 +35,7 @@ test.each([
     await lsm.compact();
     skippedMs += 1000;
     answers.push(storage.exceedsCache);
+    expect(storage.exceedsMemory).toBe(storage.exceedsCache);
   }
   expect(answers).toEqual([false, true, true, false, false]);
 });

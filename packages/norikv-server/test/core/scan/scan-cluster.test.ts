@@ -147,7 +147,7 @@ describe('a node with a replica of every group', () => {
     const { storage } = cluster.node('n1').store;
     vi.spyOn(storage, 'stats').mockReturnValue({ ...storage.stats(), tableBytes: 200 * 2 ** 20 });
     vi.spyOn(storage, 'hasSlowReads', 'get').mockReturnValueOnce(true);
-    expect(storage.exceedsCache).toBe(true);
+    expect([storage.exceedsCache, storage.exceedsMemory]).toEqual([true, false]);
     await cluster.pass(2000);
     expect(storage.exceedsCache).toBe(true);
     const later = vi.spyOn(cluster.clock, 'monotonic').mockReturnValue(cluster.clock.monotonic() + 600_000);

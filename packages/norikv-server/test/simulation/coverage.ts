@@ -17,7 +17,7 @@ const REQUIRED = {
   },
   scanPeers: {
     common: ['part by an older peer', 'exact entries checked', 'exact count checked', 'prefix deleted'],
-    rare: ['part bounded', 'keys forwarded to an older peer', 'count forwarded to an older peer'],
+    rare: ['keys forwarded to an older peer', 'count forwarded to an older peer'],
   },
   corruption: {
     common: ['replica repaired', 'check passed'],

@@ -38,12 +38,6 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
-    'stale-bound-ends-the-scan',
-    'scanPeers',
-    'A page that is short because its bound came from a stale replica counts as the last one.',
-    patch('core/scan/scan', 'merged.count < count ? readGroups(groups, page, [])', 'merged.count < count ? merged'),
-  ),
-  mutant(
     'values-of-an-older-peer',
     'scanPeers',
     'A keys-only page has the values that an older peer has sent.',

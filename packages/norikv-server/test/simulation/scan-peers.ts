@@ -10,7 +10,7 @@ const asOlderRelease = (sim: Simulation, method: number, body: Uint8Array): Uint
   if (method === PEER_METHOD.scanPart) {
     const request = decodePartRequest(body);
     if (request.keysOnly) sim.count('part by an older peer');
-    return encodePartRequest({ ...request, keysOnly: false });
+    return encodePartRequest({ ...request, keysOnly: false, isShare: false });
   }
   if (method !== PEER_METHOD.forward) return body;
   const { operation, ...rest } = decodeForwarded(body);
@@ -26,14 +26,5 @@ export const varyScanPeers = (sim: Simulation, rng: Rng): void => {
     node.residency = { exceedsCache: i < 2 || rng.chance(0.7), cachesKeys: i > 0 };
   }
   const older = rng.shuffle(sim.nodes).slice(0, rng.range(1, 2));
-  for (const node of sim.nodes) {
-    node.onCall = (method, body) => {
-      if (method === PEER_METHOD.scanPart) {
-        // The callers scan prefixes forward to an exclusive bound, so an inclusive one is the coordinator's.
-        const { reverse, upper, upperExclusive } = decodePartRequest(body);
-        if (!reverse && upper !== undefined && !upperExclusive) sim.count('part bounded');
-      }
-      return older.includes(node) ? asOlderRelease(sim, method, body) : body;
-    };
-  }
+  for (const node of older) node.onCall = (method, body) => asOlderRelease(sim, method, body);
 };

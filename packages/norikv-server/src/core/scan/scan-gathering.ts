@@ -9,6 +9,7 @@ import {
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
 import type { ScanQuery } from '../../ports/kv.js';
+import { shareOf } from './part-limits.js';
 import type { ScanCoverage } from './scan-coverage.js';
 import { joinParts, type Part } from './scan-merge.js';
 import type { PartContext } from './scan-part.js';
@@ -37,7 +38,7 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
  */
 export class ScanGathering {
   readonly #parts: Part[] = [];
-  /** The resume keys of the parts that reached the entry limit. */
+  /** The resume keys of the parts that reached their share of the page. */
   readonly #fullAt = new Set<Uint8Array>();
   readonly #context: PartContext;
   readonly #query: ScanQuery;
@@ -157,11 +158,12 @@ export class ScanGathering {
     const { router } = this.#context;
     // If two nodes have read a group, only the first counts. Two states of one group must not be mixed.
     const accepted = isWhole ? entries : entries.filter(({ key }) => taken.has(router.groupOf(key)));
-    if (resume !== undefined && entries.length === this.#template.limit) this.#fullAt.add(resume);
+    const share = shareOf(this.#template.limit, served.size / router.groupCount);
+    if (resume !== undefined && entries.length >= share) this.#fullAt.add(resume);
     this.#parts.push({ entries: accepted, resume });
   }
 
-  /** Whether a part ended at `key` because it had as many entries as were requested. */
+  /** Whether a part ended at `key` because it had its share of the entries. */
   wasFullAt(key: Uint8Array | undefined): boolean {
     return key !== undefined && this.#fullAt.has(key);
   }

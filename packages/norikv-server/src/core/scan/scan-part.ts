@@ -15,6 +15,7 @@ import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
+import { shareOf } from './part-limits.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
 import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
@@ -117,14 +118,15 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
   const { readable } = await readableGroups(store, candidates, consistency, barrierTimeoutMs, clock);
   const served = GroupSet.ofSize(groupCount);
   for (const group of readable) served.add(group);
+  const keysMax = request.isShare ? shareOf(limit, readable.length / groupCount) : limit;
   const { entries, resume } = await readMerged(readable, {
     store,
     range: request,
     consistency,
     maxStalenessMs: request.maxStalenessMs,
     // A page of one hash tag is requested like this when the coordinator's own replica is damaged.
-    isInstant: readable.length === 1 && [...known].length === 1,
-    shape: { content: keysOnly ? 'keys' : 'values', withExpiry, keysMax: limit, bytesMax },
+    isInstant: readable.length === 1 && known.size === 1,
+    shape: { content: keysOnly ? 'keys' : 'values', withExpiry, keysMax, bytesMax },
     skipBudget: SHARED_SKIP_BUDGET,
     deadlineMs,
     clock,

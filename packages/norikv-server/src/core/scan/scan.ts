@@ -7,7 +7,7 @@ import { freshnessProblem } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
 import { FollowerReads, hasApplied } from './follower-reads.js';
 import type { PageShape } from './page-builder.js';
-import { PartLimits, SMALL_PAGE_MAX } from './part-limits.js';
+import { partBytesMax, SMALL_PAGE_MAX } from './part-limits.js';
 import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
@@ -29,7 +29,6 @@ import { ScanSlicer } from './scan-slicer.js';
 export interface ScanContext extends PartContext {
   readonly admission: ScanAdmission;
   readonly followerReads: FollowerReads;
-  readonly partLimits: PartLimits;
 }
 
 /** Adds the state that the scans of one node share. */
@@ -37,7 +36,6 @@ export const scanContextOf = <Context extends PartContext>(context: Context): Co
   ...context,
   admission: new ScanAdmission(context.clock),
   followerReads: new FollowerReads(context),
-  partLimits: new PartLimits(),
 });
 
 /** What the steps of one page share. */
@@ -57,8 +55,7 @@ interface PageContext {
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
  *  2. If this node has a replica of every group and can cache them, get read indexes from the other leaders
- *     (follower-reads.ts). A group is local if this node leads it or has applied its read index. If it can cache only
- *     their keys, use those to narrow the range instead.
+ *     (follower-reads.ts). A group is local if this node leads it or has applied its read index.
  *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
  *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
@@ -67,7 +64,7 @@ interface PageContext {
  *  7. Read the local values that the page returns (page-builder.ts).
  *
  * The page starts over from step 3 if that expiry or transaction is in a group that another node leads, or if a node's
- * share of a small page was too small (part-limits.ts). Each happens at most once per range. It also starts over when
+ * share of a small page was too small (part-limits.ts). Each happens at most once. It also starts over when
  * it finds a local replica damaged, and then requests that group from the other nodes (scan-damage.ts).
  *
  * Invariants:
@@ -98,8 +95,7 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
     const round = consistency !== 'stale_ok' && readsAll ? followerReads.request(consistency) : undefined;
     return admission.run(query, async () => {
       const indexes = (round && (await indexesOf(round, page))) ?? [];
-      const read = (): Promise<Merged> => (readsAll ? readGroups(groups, page, indexes) : readNarrowed(groups, page));
-      return pageOf(await readAroundDamage(store, read), shape);
+      return pageOf(await readAroundDamage(store, () => readGroups(groups, page, indexes)), shape);
     });
   }
   return pageOf(await readAroundDamage(store, () => readOneGroup(only, page)), shape);
@@ -129,29 +125,6 @@ const indexesOf = (
 ): Promise<readonly ReadIndex[] | undefined> =>
   within(clock, Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), round);
 
-/**
- * Finds the last key of a small page in the local replicas, so that the leaders read no value beyond it. If those
- * replicas are behind and the page turns out short, it is read again without that bound.
- */
-const readNarrowed = async (groups: readonly GroupId[], page: PageContext): Promise<Merged> => {
-  const { query, range, shape, context } = page;
-  const { store } = context;
-  const isWorthwhile =
-    query.consistency !== 'stale_ok' &&
-    shape.keysMax <= SMALL_PAGE_MAX &&
-    store.storage.cachesKeys &&
-    groups.some((group) => !store.log.mayLead(group)) &&
-    groups.every((group) => store.isActive(group) && store.damage.of(group) === undefined);
-  if (!isWorthwhile) return readGroups(groups, page, []);
-  const counting = readOf({ ...page, shape: { ...shape, content: 'count' } }, SHARED_SKIP_BUDGET);
-  const { count, resume: last } = await readMerged(groups, { ...counting, consistency: 'stale_ok' });
-  if (last === undefined || count < shape.keysMax) return readGroups(groups, page, []);
-  const bound = range.reverse ? { lower: last, lowerExclusive: false } : { upper: last, upperExclusive: false };
-  const merged = await readGroups(groups, { ...page, range: { ...range, ...bound } }, [], true);
-  if (merged.resume !== undefined) return merged;
-  return merged.count < count ? readGroups(groups, page, []) : { ...merged, resume: last };
-};
-
 /** @param asksWhole whether each node is asked for a whole page instead of its share */
 const readGroups = async (
   groups: readonly GroupId[],
@@ -161,13 +134,13 @@ const readGroups = async (
 ): Promise<Merged> => {
   const { query, range, shape, context } = page;
   const limit = Math.min(shape.keysMax, LIMITS.scanLimitMax);
-  const { router, store, peers, clock, partLimits } = context;
+  const { router, store, peers, clock } = context;
   const { consistency, maxStalenessMs } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
   const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
   const isFollowed = (group: GroupId): boolean => !store.log.mayLead(group) && store.damage.of(group) === undefined;
   const usable = indexes.filter((each) => isFollowed(each.group) && hasApplied(store, each));
-  const limits = partLimits.of(limit, peers.reachable().length + 1, asksWhole);
+  const limits = { limit, bytesMax: partBytesMax(peers.reachable().length + 1), isShare: !asksWhole };
   const { withExpiry } = shape;
   const keysOnly = shape.content !== 'values';
   const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, keysOnly, ...range, ...limits };
@@ -191,9 +164,7 @@ const readGroups = async (
   }
   if (merged === undefined) return readGroups(groups, page, [], asksWhole);
   const isShort = merged.count < limit && gathering.wasFullAt(merged.resume);
-  if (isShort && limits.limit < limit && partLimits.noteShortPage(limit))
-    return readGroups(groups, page, indexes, true);
-  return merged;
+  return isShort && !asksWhole && limit <= SMALL_PAGE_MAX ? readGroups(groups, page, indexes, true) : merged;
 };
 
 const readOf = (

@@ -33,6 +33,12 @@ export class GroupSet {
     this.bits[at >>> 3]! &= ~(1 << (at & 7));
   }
 
+  get size(): number {
+    let size = 0;
+    for (let byte of this.bits) for (; byte !== 0; byte &= byte - 1) size++;
+    return size;
+  }
+
   /** Ascending. */
   *[Symbol.iterator](): IterableIterator<GroupId> {
     for (let at = 0; at < this.bits.length; at++) {
@@ -52,6 +58,8 @@ export interface PartRequest extends ReadFreshness, ScanRange {
   readonly withExpiry: boolean;
   /** Older nodes ignore it. */
   readonly keysOnly?: boolean;
+  /** Whether the callee may stop at the share of `limit` that its groups are likely to hold. Older nodes ignore it. */
+  readonly isShare?: boolean;
 }
 
 export interface PartResponse {
@@ -87,8 +95,8 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
   writeBound(request.lower, request.lowerExclusive, to);
   writeBound(request.upper, request.upperExclusive, to);
   to.blob(request.groups.bits);
-  if (request.withExpiry || request.keysOnly) to.u8(request.withExpiry ? 1 : 0);
-  if (request.keysOnly) to.u8(1);
+  const flags = [request.withExpiry, request.keysOnly, request.isShare];
+  for (const flag of flags.slice(0, flags.lastIndexOf(true) + 1)) to.u8(flag ? 1 : 0);
   return to.view();
 };
 
@@ -118,6 +126,7 @@ export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
     groups: new GroupSet(from.blob()),
     withExpiry: from.remaining > 0 && from.u8() === 1,
     ...(from.remaining > 0 && from.u8() === 1 ? { keysOnly: true } : {}),
+    ...(from.remaining > 0 && from.u8() === 1 ? { isShare: true } : {}),
   };
 };
 

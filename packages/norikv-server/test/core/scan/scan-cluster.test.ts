@@ -50,7 +50,7 @@ const start = async (nodeCount: number, level?: number) => {
     scanPart: async (nodeId, request) => {
       calls.parts++;
       const understood = olderNodes.has(nodeId)
-        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false, keysOnly: false })
+        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false, keysOnly: false, isShare: false })
         : request;
       const response = await new ScanPartServer(contextOf(nodeId)).handle(understood);
       calls.shippedEntries += decodePartResponse(response).entries.length;
@@ -276,11 +276,11 @@ describe('a node that can cache only the keys of its replicas', () => {
     return started;
   };
 
-  test.each([false, true])('requests only the values of the page; reverse: %s', async (reverse) => {
-    const { calls, complete, leaderOf, page, scan } = await startLarge();
+  test.each([false, true])('requests a share of the page from each leader; reverse: %s', async (reverse) => {
+    const { calls, complete, page, scan } = await startLarge();
     const keys = reverse ? KEYS.toReversed() : KEYS;
     const { nextToken: token } = await complete(page({ limit: 50, reverse }));
-    expect(calls.shippedEntries).toBe(keys.slice(0, 50).filter((key) => leaderOf(key) !== 'n1').length);
+    expect(calls.shippedEntries).toBe(2 * 28);
     expect(await complete(scan({ limit: 50, reverse, token }))).toEqual(rowsOf(keys.slice(50, 100)));
   });
 
@@ -317,9 +317,7 @@ describe('a node with replicas of some groups', () => {
     const tag = KEYS.map((key) => `a{${key}}`).find((key) => leaderOf(key) === 'n2')!;
     const tagged = KEYS.slice(0, 60).map((key) => `${tag}${key}`);
     await write(tagged, 'old');
-    for (const parts of [8, 12]) {
-      expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(tagged.slice(0, 50)));
-      expect(calls.parts).toBe(parts);
-    }
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(tagged.slice(0, 50)));
+    expect(calls.parts).toBe(8);
   });
 });

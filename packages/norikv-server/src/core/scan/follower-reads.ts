@@ -1,4 +1,4 @@
-import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError } from '../../domain/node-error.js';
 import {
   decodeReadIndexes,
@@ -61,33 +61,17 @@ export class FollowerReads {
     this.#context = context;
   }
 
-  /**
-   * Returns read indexes that leaders reported after this call. Undefined: this node lacks a replica of some group,
-   * or leads all groups that it has.
-   */
-  request(consistency: LeaderConsistency): Promise<readonly ReadIndex[]> | undefined {
+  /** Returns read indexes that leaders reported after this call. Undefined: none are needed. */
+  request(consistency: LeaderConsistency, followed: readonly GroupId[]): Promise<readonly ReadIndex[]> | undefined {
     const rounds = this.#rounds[consistency];
     if (rounds.next !== undefined) return rounds.next;
-    if (this.#followedGroups().size === 0) return undefined;
+    if (followed.length === 0) return undefined;
     // Even without a running round, so that the scans of one frame share the next.
     rounds.next = Promise.resolve(rounds.running).then(() => {
       rounds.next = undefined;
-      return this.#start(consistency, this.#followedGroups());
+      return this.#start(consistency, new Set(followed));
     });
     return rounds.next;
-  }
-
-  /** The groups that this node has state of and does not lead. Empty unless it hosts all groups. */
-  #followedGroups(): Set<GroupId> {
-    const { router, store, peers } = this.#context;
-    const followed = new Set<GroupId>();
-    for (let at = 0; at < router.groupCount; at++) {
-      const group = groupIdAt(at);
-      if (store.log.mayLead(group)) continue;
-      if (store.isActive(group)) followed.add(group);
-      else if (!peers.membersOf(group).includes(peers.nodeId)) return new Set();
-    }
-    return followed;
   }
 
   #start(consistency: LeaderConsistency, followed: Set<GroupId>): Promise<readonly ReadIndex[]> {

@@ -10,9 +10,10 @@ import type { PageShape } from './page-builder.js';
 import { partBytesMax, SMALL_PAGE_MAX } from './part-limits.js';
 import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
-import { isAvoided, readAroundDamage } from './scan-damage.js';
+import { readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
-import { BARRIER_MS_MAX, isFreshEnough, type PartContext, readableGroups, selectReadable } from './scan-part.js';
+import { BARRIER_MS_MAX, type PartContext, readableGroups, selectReadable } from './scan-part.js';
+import { planScan, type ScanPlan } from './scan-plan.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
   LeaderNeeded,
@@ -27,6 +28,7 @@ import { ScanSlicer } from './scan-slicer.js';
 
 /** What the coordinator of a scan needs. */
 export interface ScanContext extends PartContext {
+  readonly allGroups: readonly GroupId[];
   readonly admission: ScanAdmission;
   readonly followerReads: FollowerReads;
 }
@@ -34,6 +36,7 @@ export interface ScanContext extends PartContext {
 /** Adds the state that the scans of one node share. */
 export const scanContextOf = <Context extends PartContext>(context: Context): Context & ScanContext => ({
   ...context,
+  allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
   admission: new ScanAdmission(context.clock),
   followerReads: new FollowerReads(context),
 });
@@ -50,12 +53,12 @@ interface PageContext {
 /**
  * Reads one page of an ordered scan (docs/rules.md, 10).
  *
- * A prefix with a whole hash tag needs one group. Otherwise the keys are hashed over all groups, whose leaders are on
- * different nodes, and this node coordinates:
+ * {@link planScan} chooses where the groups are read. A prefix with a whole hash tag needs one group. Otherwise the
+ * keys are hashed over all groups, and this node coordinates:
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
- *  2. If this node has a replica of every group and can cache them, get read indexes from the other leaders
- *     (follower-reads.ts). A group is local if this node leads it or has applied its read index.
+ *  2. With the plan `replicas`, get read indexes from the other leaders (follower-reads.ts). A group is local if this
+ *     node leads it or has applied its read index.
  *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
  *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
@@ -64,7 +67,7 @@ interface PageContext {
  *  7. Read the local values that the page returns (page-builder.ts).
  *
  * The page starts over from step 3 if that expiry or transaction is in a group that another node leads, or if a node's
- * share of a small page was too small (part-limits.ts). Each happens at most once. It also starts over when
+ * share of a small page was too small (part-limits.ts). Each happens at most once. It is planned again when
  * it finds a local replica damaged, and then requests that group from the other nodes (scan-damage.ts).
  *
  * Invariants:
@@ -84,21 +87,28 @@ export const scanPage = async (query: ScanQuery, context: ScanContext): Promise<
   const range = rangeOf(query);
   const page = { context, query, range, shape, slicer: new ScanSlicer(query, context.clock) };
   page.slicer.check();
-  const { router, store, admission, followerReads } = context;
-  const { consistency } = query;
-  const only = router.groupOfPrefix(query.prefix);
-  if (only === undefined) {
-    const groups = Array.from({ length: router.groupCount }, (_, groupIndex) => groupIdAt(groupIndex));
-    // Otherwise the node would cache all groups instead of only those that it leads.
-    const readsAll = !store.storage.exceedsCache || (shape.content !== 'values' && store.storage.cachesKeys);
-    // Before admission, so that queued scans share a round.
-    const round = consistency !== 'stale_ok' && readsAll ? followerReads.request(consistency) : undefined;
-    return admission.run(query, async () => {
-      const indexes = (round && (await indexesOf(round, page))) ?? [];
-      return pageOf(await readAroundDamage(store, () => readGroups(groups, page, indexes)), shape);
-    });
+  return pageOf(await readAroundDamage(context.store, () => execute(planScan(query, context), page)), shape);
+};
+
+const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
+  const { query, context } = page;
+  const { admission, followerReads, allGroups } = context;
+  switch (plan.kind) {
+    case 'ownGroup':
+      return readOwnGroup(plan.group, page);
+    case 'remoteGroup':
+      return readGroups([plan.group], page, []);
+    case 'leaders':
+      return admission.run(query, () => readGroups(allGroups, page, []));
+    case 'replicas': {
+      const { consistency } = query;
+      // Before admission, so that queued scans share a round.
+      const round = consistency === 'stale_ok' ? undefined : followerReads.request(consistency, plan.followed);
+      return admission.run(query, async () =>
+        readGroups(allGroups, page, (round && (await indexesOf(round, page))) ?? []),
+      );
+    }
   }
-  return pageOf(await readAroundDamage(store, () => readOneGroup(only, page)), shape);
 };
 
 const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ScanQuery): PageShape => ({
@@ -108,13 +118,10 @@ const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ScanQuery): PageSha
   bytesMax: LIMITS.scanPageBytesMax,
 });
 
-const readOneGroup = async (only: GroupId, page: PageContext): Promise<Merged> => {
-  const { store, peers } = page.context;
-  const { consistency, maxStalenessMs } = page.query;
-  if (isAvoided(only, consistency, store)) return readGroups([only], page, []);
-  if (consistency === 'stale_ok') {
-    if (!isFreshEnough(only, maxStalenessMs, store, peers)) return readGroups([only], page, []);
-  } else if (consistency === 'linearizable' || !store.reads.leases()(only)) await store.reads.barrier(only);
+const readOwnGroup = async (only: GroupId, page: PageContext): Promise<Merged> => {
+  const { reads } = page.context.store;
+  const { consistency } = page.query;
+  if (consistency === 'linearizable' || (consistency === 'lease' && !reads.leases()(only))) await reads.barrier(only);
   return readMerged([only], { ...readOf(page, SINGLE_GROUP_SKIP_BUDGET), isInstant: true });
 };
 

@@ -30,6 +30,8 @@ export const WORKER_MUTANTS = [
     'workers',
     'A further worker votes in the meta group.',
     patch('domain/cluster/meta-voters', 'facts.staying.filter(isMainWorker)', 'facts.staying'),
+    patch('domain/cluster/meta-voters', 'countHosts(staying)', 'staying.length'),
+    patch('domain/cluster/meta-voters', 'countHosts(nodeIds)', 'nodeIds.length'),
   ),
   mutant(
     'clock-counts-workers',

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { cycles, importsOf, violations } from './import-rules.js';
+import { CORE_FOLDERS, cycles, importsOf, violations } from './import-rules.js';
 import { filesBelow, readText, workspacePackages } from './workspace.js';
 
 const isSource = (path: string) => /^packages\/[^/]+\/src\/.*\.ts$/.test(path);
@@ -23,6 +23,13 @@ test.each(workspacePackages())('the imports of $folder point the right way', ({ 
 test.each(workspacePackages())('$folder has no import cycle', ({ folder }) => {
   const sources = filesBelow(`packages/${folder}`).filter(isSource);
   expect(cycles(new Map(sources.map((path) => [path, importsOf(readText(path))])))).toEqual([]);
+});
+
+test('the order of the folders of core names those that exist, as the architecture page does', () => {
+  const existing = new Set(filesBelow('packages/norikv-server/src/core').map((path) => path.split('/')[4]));
+  expect(CORE_FOLDERS.toSorted()).toEqual([...existing].sort());
+  const [table] = /^\| Part of the core .*?\n\n/ms.exec(readText('docs/architecture.md'));
+  expect(Array.from(table.matchAll(/`core\/([a-z-]+)\/`/g), ([, folder]) => folder)).toEqual(CORE_FOLDERS);
 });
 
 test('a cycle is named, however long it is', () => {
@@ -50,17 +57,22 @@ describe('a forbidden import is reported', () => {
     [`${server}/domain/version.ts`, 'node:fs', 'domain may not import what is not ours'],
     [`${server}/domain/version.ts`, 'nori-lsm', 'domain may not import nori-lsm'],
     [`${server}/ports/kv.ts`, 'zod', 'ports may not import what is not ours'],
-    [`${server}/core/store.ts`, '../adapters/local-log.js', 'core may not import adapters'],
-    [`${server}/core/store.ts`, 'nori-wal', 'core may not import nori-wal'],
+    [`${server}/core/store/store.ts`, '../../adapters/local-log.js', 'core may not import adapters'],
+    [`${server}/core/store/store.ts`, 'nori-wal', 'core may not import nori-wal'],
+    [`${server}/core/expiry/sweeper.ts`, '../store/store.js', 'core/expiry may not import core/store'],
+    [`${server}/core/meta/nested/a.ts`, '../../cluster/b.js', 'core/meta may not import core/cluster'],
+    [`${server}/core/scan/scan.ts`, '../../core/service/a.js', 'core/scan may not import core/service'],
     [`${server}/adapters/local-log.ts`, '../node.js', 'adapters may not import node.ts'],
     [`${server}/node.ts`, './cli/start.js', 'node.ts may not import cli'],
   ])('%s → %s', (path, specifier, reason) => {
     expect(violations(path, [specifier])).toEqual([`${path} imports ${specifier}: ${reason}`]);
   });
 
-  test('a package or layer without a rule is reported', () => {
+  test('a package, layer or folder of core without a rule is reported', () => {
     expect(violations('packages/nori-new/src/index.ts', [])).toHaveLength(1);
     expect(violations(`${server}/helpers/index.ts`, [])).toHaveLength(1);
+    expect(violations(`${server}/core/helpers/index.ts`, [])).toHaveLength(1);
+    expect(violations(`${server}/core/loose.ts`, [])).toHaveLength(1);
   });
 });
 

@@ -1,5 +1,5 @@
-// The allowed imports between packages and between the server's layers. import-directions.static.test.ts applies these
-// rules to every source file, and forbids import cycles.
+// The allowed imports between packages, between the server's layers, and between the folders of its core.
+// import-directions.static.test.ts applies these rules to every source file, and forbids import cycles.
 import { posix } from 'node:path';
 import ts from 'typescript';
 
@@ -77,6 +77,41 @@ const SERVER_LAYERS: Readonly<Record<string, Layer>> = {
   },
 };
 
+/** The folders of the server's core, lowest first. Each may import only those before it. */
+export const CORE_FOLDERS: readonly string[] = [
+  // Shared parts.
+  'time',
+  'requests',
+  // The cluster.
+  'meta',
+  'cluster',
+  'users',
+  'placement',
+  'monitoring',
+  // A node's replicas.
+  'contention',
+  'state-machine',
+  'proposals',
+  'expiry',
+  'history',
+  'store',
+  // Operations on keys.
+  'scan',
+  'locks',
+  'forwarding',
+  'txn',
+  'watch',
+  // Maintenance.
+  'backup',
+  'integrity',
+  // The entrance of requests.
+  'service',
+  'access',
+];
+
+/** What follows core/ in a path. Undefined outside the server's core. */
+const coreFolderOf = (path: string) => /^packages\/norikv-server\/src\/core\/([^/]+)/.exec(path)?.[1];
+
 const OURS = /^nori(kv)?-[a-z-]+$/;
 
 /** What a module imports, statically, dynamically or to re-export, types included. */
@@ -93,6 +128,8 @@ export function violations(path: string, imports: readonly string[]): string[] {
   const layerName = name === 'norikv-server' ? (below[0] ?? '') : undefined;
   const layer = layerName === undefined ? undefined : SERVER_LAYERS[layerName];
   if (layerName !== undefined && layer === undefined) return [`${path} is in no layer of the server`];
+  const folder = coreFolderOf(path);
+  if (folder !== undefined && !CORE_FOLDERS.includes(folder)) return [`${path} is in no folder of CORE_FOLDERS`];
   const allowed = PACKAGE_IMPORTS[name];
   if (allowed === undefined) return [`${path} is in a package that has no import rule`];
 
@@ -111,7 +148,13 @@ function relativeViolation(path: string, specifier: string, from: string | undef
   if (!target.startsWith(`packages/${name}/src/`)) return `outside of the sources of ${name}`;
   if (layer === undefined) return undefined;
   const to = target.split('/')[3]?.replace(/\.js$/, '.ts') ?? '';
-  return to === from || layer.layers.includes(to) ? undefined : `${from} may not import ${to}`;
+  if (to === from) return coreViolation(coreFolderOf(path), coreFolderOf(target));
+  return layer.layers.includes(to) ? undefined : `${from} may not import ${to}`;
+}
+
+function coreViolation(from: string | undefined, to: string | undefined) {
+  if (from === undefined || to === undefined) return undefined;
+  return CORE_FOLDERS.indexOf(to) <= CORE_FOLDERS.indexOf(from) ? undefined : `core/${from} may not import core/${to}`;
 }
 
 function packageViolation(

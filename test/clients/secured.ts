@@ -37,7 +37,10 @@ export class SecuredCluster {
   static async start(dir: string): Promise<SecuredCluster> {
     mkdirSync(dir);
     writeFileSync(join(dir, 'foreign.crt'), (await createCa()).cert);
-    return new SecuredCluster(await startTestCluster({ secure: true, replicationGroups: 24 }), dir);
+    return new SecuredCluster(
+      await startTestCluster({ secure: true, replicationGroups: 24, leaderPlacement: 'spread' }),
+      dir,
+    );
   }
 
   runCoordination(drivers: ReadonlyMap<TestedClient, Driver>): Promise<void> {

@@ -165,6 +165,7 @@ beforeAll(async () => {
       workers: WORKERS,
       'worker-ports': `${range[0]}-${range.at(-1)}`,
       'memory-budget': '768MiB',
+      'leader-placement': 'spread',
       'ballast-mb': 0,
     };
     nodes.push(new NodeProcess(Object.entries(flags).flatMap(([name, value]) => [`--${name}`, `${value}`])));

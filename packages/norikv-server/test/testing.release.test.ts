@@ -109,6 +109,7 @@ test('rejects invalid arguments with a clear message', async () => {
   await expect(startTestCluster({ nodes: 0 })).rejects.toThrow('nodes must be from 1 to 9, but is 0.');
   await expect(startTestCluster({ nodes: 2, zones: ['a'] })).rejects.toThrow('one name for each of the 2 nodes');
   await expect(startTestCluster({ zones: ['a b'] })).rejects.toThrow('zones must list');
+  await expect(startTestCluster({ leaderPlacement: 'even' })).rejects.toThrow('one of spread, gather, auto');
   await cluster.kill('n3');
   await expect(cluster.pause('n3')).rejects.toThrow('n3 cannot be paused because it is not running.');
 });

@@ -183,6 +183,7 @@ const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetByte
   const hasWorkers =
     existsSync(join(dataDir, id)) && readdirSync(join(dataDir, id)).some((name) => name.startsWith('worker-'));
   const hold = trimmed(process.env.NORIKV_HOLD_FEATURE_LEVEL ?? '');
+  const placement = trimmed(process.env.NORIKV_LEADER_PLACEMENT ?? '');
   const args = [
     ...['start', '--node-id', id, '--data-dir', join(dataDir, id)],
     ...['--rpc-addr', address(at, 'rpc'), '--peer-addr', address(at, 'peer')],
@@ -191,6 +192,7 @@ const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetByte
     ...(workers === 1 && !hasWorkers ? [] : ['--workers', String(workers), '--worker-ports', workerPorts]),
     ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
     ...(hold === '' ? [] : ['--hold-feature-level', hold]),
+    ...(placement === '' ? [] : ['--leader-placement', placement]),
     ...[
       '--join',
       seeds,

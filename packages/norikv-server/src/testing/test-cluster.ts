@@ -9,6 +9,7 @@ import { reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
+import { DEFAULT_LEADER_PLACEMENT, LEADER_PLACEMENTS, type LeaderPlacement } from '../domain/cluster/leader-plan.js';
 import type { CertificatesData, NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
 import { newSharedState } from './shared-state.js';
@@ -29,6 +30,11 @@ export interface TestClusterOptions {
    * default, and need far fewer elections to fail over.
    */
   readonly replicationGroups?: number;
+  /**
+   * The setting `leader-placement`. Default: `auto`, with which one of three nodes leads all of up to 128 groups. With
+   * `spread`, the failure of any node causes elections.
+   */
+  readonly leaderPlacement?: LeaderPlacement;
 }
 
 const NODES_MAX = 9;
@@ -49,6 +55,7 @@ export const startTestCluster = async ({
   nodes = zones?.length ?? 3,
   secure = false,
   replicationGroups = SHARD_COUNT,
+  leaderPlacement = DEFAULT_LEADER_PLACEMENT,
 }: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
@@ -64,11 +71,23 @@ export const startTestCluster = async ({
     const why = `replicationGroups must be an integer from 1 to ${SHARD_COUNT}, but is ${inspect(replicationGroups)}.`;
     throw new TestClusterError('INVALID_ARGUMENT', why);
   }
+  if (!LEADER_PLACEMENTS.includes(leaderPlacement)) {
+    const why = `leaderPlacement must be one of ${LEADER_PLACEMENTS.join(', ')}, but is ${inspect(leaderPlacement)}.`;
+    throw new TestClusterError('INVALID_ARGUMENT', why);
+  }
   for (let tries = 1; ; tries++) {
     const { ports, release } = await reservePorts(4 * nodes);
     try {
       const dir = await mkdtemp(join(tmpdir(), 'norikv-test-'));
-      return await TestCluster.start(dir, portsByNode(ports), secure, zones, replicationGroups, release);
+      return await TestCluster.start(
+        dir,
+        portsByNode(ports),
+        secure,
+        zones,
+        replicationGroups,
+        release,
+        leaderPlacement,
+      );
     } catch (error) {
       release();
       const { code } = ((error as Error).cause ?? {}) as { readonly code?: string };
@@ -102,6 +121,7 @@ export class TestCluster {
   readonly #ports: readonly NodePorts[];
   readonly #zones: readonly string[];
   readonly #replicationGroups: number;
+  readonly #leaderPlacement: LeaderPlacement;
   readonly #shared;
   readonly #nodes: NodeHandle[] = [];
   #releasePorts: (() => void) | undefined;
@@ -115,7 +135,9 @@ export class TestCluster {
     secure: boolean,
     zones: readonly string[],
     replicationGroups: number,
+    leaderPlacement: LeaderPlacement,
   ) {
+    this.#leaderPlacement = leaderPlacement;
     this.#zones = zones;
     this.#replicationGroups = replicationGroups;
     this.#dir = dir;
@@ -136,8 +158,9 @@ export class TestCluster {
     zones: readonly string[] = [],
     replicationGroups: number = SHARD_COUNT,
     releasePorts?: () => void,
+    leaderPlacement: LeaderPlacement = DEFAULT_LEADER_PLACEMENT,
   ): Promise<TestCluster> {
-    const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups);
+    const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups, leaderPlacement);
     cluster.#releasePorts = releasePorts;
     try {
       if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
@@ -262,7 +285,12 @@ export class TestCluster {
       index,
       ports: this.#ports,
       shared: this.#shared,
-      config: { ...config, zone: this.#zones[index] ?? '', replicationGroups: this.#replicationGroups },
+      config: {
+        ...config,
+        zone: this.#zones[index] ?? '',
+        replicationGroups: this.#replicationGroups,
+        leaderPlacement: this.#leaderPlacement,
+      },
     });
     this.#nodes[index] = node;
     await node.ready;

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from 'vitest';
 import { violationOf } from './checker.js';
 import { Load } from './load.js';
 import { type Fault, nodePartitioned, responsesLost, runNemesis } from './nemesis.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
@@ -47,7 +47,12 @@ test.each([
   { bug: 'majority of one', kinds: [[nodePartitioned]] },
 ])('the checker detects the bug "$bug"', { timeout: 500_000 }, async ({ bug, kinds }) => {
   const seed = seedFromEnv();
-  const one = (cluster = await ServerCluster.start({ nodes: 3, clientProxies: true, bug, args: NO_BALLAST }));
+  const one = (cluster = await ServerCluster.start({
+    nodes: 3,
+    clientProxies: true,
+    bug,
+    args: [...NO_BALLAST, ...SPREAD],
+  }));
   for (let i = 0; i < ROUNDS_MAX; i++) {
     const violation = await violationIn(one, new Rng(seed + i), `${bug} ${i}`, kinds);
     if (violation === undefined) continue;

@@ -23,7 +23,7 @@ import { NodeProcess } from '../node-process.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 
-test.skipIf(process.platform !== 'linux').each(['spread', 'gather'])(
+test.skipIf(process.platform !== 'linux').each(['spread', 'auto'])(
   'a node whose ports are all full keeps replicating, with leader-placement %s',
   async (placement) => {
     const dir = await temporaryDir();

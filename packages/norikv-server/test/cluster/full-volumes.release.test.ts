@@ -34,7 +34,7 @@ afterEach(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 test.skipIf(skipping(!canMount, 'run as root on Linux, to mount a tmpfs')).each([
-  { workers: 1, placement: 'gather' },
+  { workers: 1, placement: 'auto' },
   { workers: 2, placement: 'spread' },
 ])(
   'full volumes serve gets, scans, counts and exports, with $workers workers and leader-placement $placement',

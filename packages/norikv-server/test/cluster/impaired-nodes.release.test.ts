@@ -30,7 +30,7 @@ const start = async (placement, options) => {
   return { cluster, db, leaders, health };
 };
 
-test.each(['spread', 'gather'])('leaders leave a slow disk, with leader-placement %s', OPTIONS, async (placement) => {
+test.each(['spread', 'auto'])('leaders leave a slow disk, with leader-placement %s', OPTIONS, async (placement) => {
   const { cluster, leaders, health } = await start(placement);
   await expect.poll(leaders, POLL).toHaveLength(placement === 'spread' ? 3 : 1);
   const slow = Number((await leaders())[0].slice(1));
@@ -42,7 +42,7 @@ test.each(['spread', 'gather'])('leaders leave a slow disk, with leader-placemen
 
 test.each([
   ['spread', 2],
-  ['gather', 1],
+  ['auto', 1],
 ])('all nodes serve without one link, with %s and %i workers', OPTIONS, async (placement, workers) => {
   const { cluster, db, leaders, health } = await start(placement, { workers });
   await leaders();

@@ -6,7 +6,7 @@ import type { NoriClient } from 'norikv-client';
 import { afterEach, expect, test } from 'vitest';
 import { expectLinearizable, historyOf, violationOf } from './checker.js';
 import { keyLedBy, readAt, readsOf, valueAt } from './led-key.js';
-import { NO_BALLAST, ServerCluster } from './server-cluster.js';
+import { NO_BALLAST, ServerCluster, SPREAD } from './server-cluster.js';
 import { freshValue, Observations, StoreClient, type StoreOperation } from './store-client.js';
 
 const ROUNDS = 2;
@@ -91,14 +91,19 @@ const stoppedLeader = async (one: ServerCluster): Promise<StoppedLeader> =>
 test('a leader that was paused and deposed serves no stale read', {
   timeout: 400_000,
 }, async () => {
-  cluster = await ServerCluster.start({ nodes: 3, clockRates: CLOCK_RATES, args: NO_BALLAST });
+  cluster = await ServerCluster.start({ nodes: 3, clockRates: CLOCK_RATES, args: [...NO_BALLAST, ...SPREAD] });
   const leader = await stoppedLeader(cluster);
   for (let round = 0; round < ROUNDS; round++) await leader.round(round % 2 === 1);
   expectLinearizable(leader.history);
 });
 
 test('the checker detects a leader that ignores its lease', { timeout: 400_000 }, async () => {
-  cluster = await ServerCluster.start({ nodes: 3, clockRates: CLOCK_RATES, bug: 'lease unchecked', args: NO_BALLAST });
+  cluster = await ServerCluster.start({
+    nodes: 3,
+    clockRates: CLOCK_RATES,
+    bug: 'lease unchecked',
+    args: [...NO_BALLAST, ...SPREAD],
+  });
   const leader = await stoppedLeader(cluster);
   let violation: string | undefined;
   for (let round = 0; violation === undefined && round < ROUNDS_TO_FIND_BUG; round++) {

@@ -60,6 +60,9 @@ interface Ports {
 /** For tests that never fill a disk: saves writing 64 MiB per node. */
 export const NO_BALLAST: readonly string[] = ['--ballast-mb', '0'];
 
+/** For tests in which every node must lead, or a node must get its leaderships back after a long fault. */
+export const SPREAD: readonly string[] = ['--leader-placement', 'spread'];
+
 const HOST = '127.0.0.1';
 /** Long enough for a bootstrap on a busy or briefly paused machine. */
 const START_MS = 100_000;

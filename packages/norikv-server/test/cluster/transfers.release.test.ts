@@ -12,7 +12,7 @@ const numberOf = (entry: { readonly value: Uint8Array } | undefined): number =>
   Number(entry === undefined ? 0 : new TextDecoder().decode(entry.value));
 
 test('transfers apply exactly once, and every read has the total', { timeout: 300_000 }, async () => {
-  await using cluster = await startTestCluster({ replicationGroups: 24 });
+  await using cluster = await startTestCluster({ replicationGroups: 24, leaderPlacement: 'spread' });
   const db = cluster.client;
   const expected = ACCOUNTS.map(() => 0);
   let transfers = 0;

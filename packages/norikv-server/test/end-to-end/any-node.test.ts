@@ -44,7 +44,8 @@ beforeAll(async () => {
   advertised[1]!.link().mode = 'cut';
   advertised[2]!.link().mode = 'held';
   const plan = await planCluster(dir.path, 3);
-  launch = (number) => launchMember(plan, number, ['--rpc-advertise', advertised[number - 1]!.address]);
+  launch = (number) =>
+    launchMember(plan, number, ['--rpc-advertise', advertised[number - 1]!.address, '--leader-placement', 'spread']);
   nodes = await Promise.all([1, 2, 3].map(launch));
 }, 120_000);
 afterAll(async () => {

@@ -14,7 +14,7 @@ let nodes: NodeProcess[] = [];
 beforeAll(async () => {
   dir = await temporaryDir();
   const plan = await planCluster(dir.path, 3);
-  nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number)));
+  nodes = await Promise.all([1, 2, 3].map((number) => launchMember(plan, number, ['--leader-placement', 'spread'])));
 }, 60_000);
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.kill()));

@@ -25,7 +25,7 @@ const launch = async (count: number): Promise<void> => {
   plan = await planCluster(dir.path, count);
   await Promise.all(
     Array.from({ length: count }, async (_, i) => {
-      nodes[i] = await launchMember(plan, i + 1);
+      nodes[i] = await launchMember(plan, i + 1, ['--leader-placement', 'spread']);
     }),
   );
 };

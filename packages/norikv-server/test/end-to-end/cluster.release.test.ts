@@ -22,7 +22,7 @@ let plan: ClusterPlan;
 const nodes = new Map<number, NodeProcess>();
 
 const launch = async (number: number): Promise<NodeProcess> => {
-  const node = await launchMember(plan, number);
+  const node = await launchMember(plan, number, ['--leader-placement', 'spread']);
   nodes.set(number, node);
   return node;
 };

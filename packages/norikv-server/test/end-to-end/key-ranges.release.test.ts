@@ -13,7 +13,7 @@ let cluster: TestCluster;
 let db: NoriClient;
 let web: WebClient;
 beforeAll(async () => {
-  cluster = await startTestCluster({ replicationGroups: 6 });
+  cluster = await startTestCluster({ replicationGroups: 6, leaderPlacement: 'spread' });
   db = await NoriClient.connect({ ...cluster.clientOptions, timeoutMs });
   web = await WebClient.connect({ endpoints: `http://${cluster.endpoints[0]}`, timeoutMs });
 });

@@ -95,7 +95,7 @@ const expectWritesAfterFreeing = async (...ids) => {
   await expectReads(ids[0]);
 };
 
-describe.each(['spread', 'gather'])('with leader-placement %s', { timeout: 120_000 }, (leaderPlacement) => {
+describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000 }, (leaderPlacement) => {
   test('three full disks serve reads, also after a failover and a restart of all', async () => {
     await start(3, { leaderPlacement });
     await fill('n1', 'n2', 'n3');

@@ -44,7 +44,7 @@ const start = async (size: number, leaderPlacement: string, isBlank = false, con
       'n1',
       keys.map((key) => put(key)),
     );
-  await run(leaderPlacement === 'auto' ? 45_000 : 5_000);
+  await run(5_000);
 };
 
 const timed = async (work: () => Promise<unknown>) => {
@@ -87,58 +87,55 @@ const BREAKS = {
   'drops everything': (from, to) => cluster.partition(from, [to]),
 };
 
-describe.each(IS_LONG ? ['spread', 'gather', 'auto'] : ['spread', 'gather'])(
-  'with leader-placement %s',
-  (placement) => {
-    const links = [3, 5].flatMap((size) =>
-      Object.keys(BREAKS).flatMap(
-        (how) =>
-          [
-            [size, 'n1', 'n2', how],
-            [size, 'n3', 'n1', how],
-          ] as const,
-      ),
-    );
-    test.each(links.filter((_, i) => IS_LONG || i % 5 === 0))(
-      '%i nodes serve while the link from %s to %s %s',
-      async (size, from, to, how) => {
-        await start(size, placement);
-        BREAKS[how](from, to);
-        await run(5_000);
-        expect([ledBy(from), ledBy(to)]).toEqual([[], []]);
-        await expectService();
-        await run(8_000);
-        await expectService();
-        expect(impairments()).toEqual(ids.map((id) => Number(id === from || id === to)));
-        expect(problemsOf(from)).toMatch(new RegExp(`NOT_LEADING .* no link to node ${to}`));
-        expect(problemsOf(to)).toContain(`PEER_UNREACHABLE Node ${from}`);
-      },
-    );
+describe.each(IS_LONG ? ['spread', 'gather', 'auto'] : ['spread', 'auto'])('with leader-placement %s', (placement) => {
+  const links = [3, 5].flatMap((size) =>
+    Object.keys(BREAKS).flatMap(
+      (how) =>
+        [
+          [size, 'n1', 'n2', how],
+          [size, 'n3', 'n1', how],
+        ] as const,
+    ),
+  );
+  test.each(links.filter((_, i) => IS_LONG || i % 5 === 0))(
+    '%i nodes serve while the link from %s to %s %s',
+    async (size, from, to, how) => {
+      await start(size, placement);
+      BREAKS[how](from, to);
+      await run(5_000);
+      expect([ledBy(from), ledBy(to)]).toEqual([[], []]);
+      await expectService();
+      await run(8_000);
+      await expectService();
+      expect(impairments()).toEqual(ids.map((id) => Number(id === from || id === to)));
+      expect(problemsOf(from)).toMatch(new RegExp(`NOT_LEADING .* no link to node ${to}`));
+      expect(problemsOf(to)).toContain(`PEER_UNREACHABLE Node ${from}`);
+    },
+  );
 
-    test('no write waits for a slow disk, until it is the only choice', async () => {
-      await start(3, placement);
-      cluster.nodes.n1!.syncMs = 500;
-      expect(await writeFor(20_000)).toBeGreaterThan(500);
-      expect(await writeFor(12_000)).toBeLessThan(50);
-      expect(ledBy('n1')).toEqual([]);
-      expect(problemsOf('n1')).toMatch(/NOT_LEADING .* 50\d ms per sync, against \d ms/);
-      expect(metric('cluster_leader_impaired')).toEqual([1, 0, 0]);
-      cluster.nodes.n1!.syncMs = 100;
-      cluster.partition('n2', ['n3']);
-      await run(10_000);
-      expect(ledBy('n1')).toEqual(ALL_GROUPS);
-      await cluster.put('n2', keys);
-    });
+  test('no write waits for a slow disk, until it is the only choice', async () => {
+    await start(3, placement);
+    cluster.nodes.n1!.syncMs = 500;
+    expect(await writeFor(20_000)).toBeGreaterThan(500);
+    expect(await writeFor(12_000)).toBeLessThan(50);
+    expect(ledBy('n1')).toEqual([]);
+    expect(problemsOf('n1')).toMatch(/NOT_LEADING .* 50\d ms per sync, against \d ms/);
+    expect(metric('cluster_leader_impaired')).toEqual([1, 0, 0]);
+    cluster.nodes.n1!.syncMs = 100;
+    cluster.partition('n2', ['n3']);
+    await run(10_000);
+    expect(ledBy('n1')).toEqual(ALL_GROUPS);
+    await cluster.put('n2', keys);
+  });
 
-    test('a node that is closed to all others impairs none of them', async () => {
-      await start(3, placement);
-      for (const id of ['n2', 'n3']) cluster.net.block(id, 'n1', 'dropped');
-      await run(15_000);
-      expect(impairments()).toEqual([0, 0, 0]);
-      await expectService(['n2', 'n3']);
-    });
-  },
-);
+  test('a node that is closed to all others impairs none of them', async () => {
+    await start(3, placement);
+    for (const id of ['n2', 'n3']) cluster.net.block(id, 'n1', 'dropped');
+    await run(15_000);
+    expect(impairments()).toEqual([0, 0, 0]);
+    await expectService(['n2', 'n3']);
+  });
+});
 
 test('groups that were never used start beside a missing link', async () => {
   await start(5, 'spread', true);

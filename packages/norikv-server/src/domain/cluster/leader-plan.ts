@@ -9,7 +9,9 @@ import { MetaState } from './meta-state.js';
 import { lowest } from './zones.js';
 
 /** The values of the setting `leader-placement`. */
-export type LeaderPlacement = 'spread' | 'gather' | 'auto';
+export const LEADER_PLACEMENTS = ['spread', 'gather', 'auto'] as const;
+
+export type LeaderPlacement = (typeof LEADER_PLACEMENTS)[number];
 
 export const DEFAULT_LEADER_PLACEMENT: LeaderPlacement = 'auto';
 

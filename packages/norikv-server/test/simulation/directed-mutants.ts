@@ -1,5 +1,6 @@
 // Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
+import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
@@ -219,5 +220,6 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...EXPIRY_MUTANTS,
   ...LOCK_MUTANTS,
   ...CUT_MUTANTS,
+  ...DIRECTED_SCAN_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
 ];

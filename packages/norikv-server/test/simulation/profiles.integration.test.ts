@@ -13,7 +13,7 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['crossRetries', 'crossPerShard', 'crossShortHistory', 'crossWorkers', 'crossCorruption'] as const),
   ...(['crossOneGroup', 'crossClocks', 'crossMoves', 'crossUpgrade', 'crossWipes', 'crossRecovery'] as const),
   ...(['largeMove', 'pacedMoveGathered', 'pacedReturn', 'slowLearner', 'hopelessMove'] as const),
-  ...(['crossLocks', 'crossBackups'] as const),
+  ...(['crossLocks', 'crossBackups', 'scanWorkersGathered'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
@@ -24,6 +24,7 @@ const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders'
   seedsOf([name], 1, IS_LONG ? 3 : 2),
 );
 const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
-const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...copies, ...more])];
+const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
+const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...copies, ...scans, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -468,7 +468,20 @@ const CROSS_GROUP = {
   crossLocks: across({ ...LOCKS, groups: 8 }),
 } satisfies Record<string, Profile>;
 
-export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...LARGE_COPIES };
+const scanWorkers = (leaderPlacement: 'spread' | 'gather', variesScanPeers: number): Profile => ({
+  groups: 6,
+  faults: [
+    ['slowDisk', 'slowLink', 'jitter', 'workerAdded'],
+    ['paused', 'partitioned', 'peersReset', 'stopped', 'killed', 'responsesHeld'],
+  ],
+  settings: { leaderPlacement },
+  callers: SCANNERS,
+  variesScanPeers,
+  hasWorkers: true,
+});
+const SCAN_WORKERS = { scanWorkers: scanWorkers('spread', 0), scanWorkersGathered: scanWorkers('gather', 0.5) };
+
+export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...LARGE_COPIES, ...SCAN_WORKERS };
 
 export type ProfileName = keyof typeof PROFILES;
 
@@ -508,6 +521,8 @@ const WORKER_SEEDS = 10_000;
 const IMPAIRED_SEEDS = 10_000;
 /** The last of the seeds for `workers` select the profiles that copy a large replica. */
 const COPY_SEEDS = 1_000;
+/** So many seeds before those select the profiles that scan with workers. */
+const SCAN_SEEDS = 1_000;
 const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 /** In a range with transactions, the thousand seeds from this offset on select `fullDisks`. */
@@ -520,6 +535,9 @@ export const profileOf = (seed: number): ProfileName => {
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
   if (!hasTransactions && late >= WORKER_SEEDS - COPY_SEEDS) return COPY_ROTATION[late % COPY_ROTATION.length]!;
+  if (!hasTransactions && late >= WORKER_SEEDS - COPY_SEEDS - SCAN_SEEDS) {
+    return seed % 2 === 1 ? 'scanWorkers' : 'scanWorkersGathered';
+  }
   if (late >= 0) return hasTransactions ? CROSS_ROTATION[late % CROSS_ROTATION.length]! : 'workers';
   if (hasTransactions && late >= -IMPAIRED_SEEDS) return seed % 4 === 0 ? 'impairedWorkers' : 'impaired';
   return hasTransactions

@@ -1,5 +1,5 @@
 // Mistakes that scans and key files could make.
-import { lsm, mutant, patch, type WorldMutant } from './mutant.js';
+import { type DirectedMutant, directed, lsm, mutant, patch, testsOf, type WorldMutant } from './mutant.js';
 
 export const SCAN_MUTANTS: readonly WorldMutant[] = [
   mutant(
@@ -17,7 +17,13 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     'scan-before-read-index',
     'scans',
     'A follower serves a scan before it has applied the read index.',
-    patch('core/scan/follower-reads', 'store.position(group)!.index >= index;', 'index >= 0;'),
+    patch('core/scan/replica-catch-up', 'store.position(group)!.index >= index;', 'index >= 0;'),
+  ),
+  mutant(
+    'sibling-before-read-index',
+    'scanWorkers',
+    'A worker reads its part without having applied the read indexes that came with the request.',
+    patch('core/scan/scan-gathering', 'wanted.has(group));', 'wanted.has(group)).map((it) => ({ ...it, index: 0 }));'),
   ),
   mutant(
     'scan-half-a-batch',
@@ -70,4 +76,34 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     find: "throw invalid('it belongs to another table');",
     replace: '',
   }),
+];
+
+const scans = testsOf('core/scan/scan-cluster');
+
+export const DIRECTED_SCAN_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'sibling-gives-up-catching-up',
+    scans('the sibling stays behind'),
+    'A worker reads a group whose read index it has waited for in vain.',
+    patch('core/scan/scan-part', 'followable(store, request.indexes ?? [])', '(request.indexes ?? [])'),
+  ),
+  directed(
+    'sibling-acts-as-leader',
+    scans('the clock of the sibling is behind'),
+    'A worker judges the expiries and locks of a followed group as its leader would.',
+    patch('core/scan/scan-part', '    followed,\n', ''),
+  ),
+  directed(
+    'damaged-replica-followed',
+    scans('the sibling is damaged'),
+    'A scan reads a damaged replica as a follower.',
+    patch('core/scan/replica-catch-up', ' && store.damage.of(each.group) === undefined', ''),
+  ),
+  directed(
+    'scan-joins-a-running-round',
+    scans('and only among those'),
+    'A scan uses read indexes that were requested before it began.',
+    patch('core/scan/follower-reads', 'rounds.next = undefined;', ''),
+    patch('core/scan/follower-reads', 'rounds.running = undefined;', 'rounds.running = rounds.next = undefined;'),
+  ),
 ];

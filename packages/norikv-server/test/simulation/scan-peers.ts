@@ -10,7 +10,7 @@ const asOlderRelease = (sim: Simulation, method: number, body: Uint8Array): Uint
   if (method === PEER_METHOD.scanPart) {
     const request = decodePartRequest(body);
     if (request.keysOnly) sim.count('part by an older peer');
-    return encodePartRequest({ ...request, keysOnly: false, isShare: false });
+    return encodePartRequest({ ...request, keysOnly: false, isShare: false, indexes: [] });
   }
   if (method !== PEER_METHOD.forward) return body;
   const { operation, ...rest } = decodeForwarded(body);

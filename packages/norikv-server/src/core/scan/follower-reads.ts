@@ -6,52 +6,52 @@ import {
   type LeaderConsistency,
   type ReadIndex,
 } from '../../domain/peer-calls/read-indexes.js';
-import type { Store } from '../store/store.js';
-import { within } from '../time/waiting.js';
+import { ReplicaCatchUp } from './replica-catch-up.js';
 import { BARRIER_MS_MAX, type PartContext } from './scan-part.js';
 
-/** How long a round waits for local replicas to apply their read indexes. */
-const CATCH_UP_MS_MAX = 50;
+/** How long a member is assumed to lead a group after it has reported its read index. Shorter than a failover. */
+const LEADER_KNOWN_MS = 1_000;
 /** How long a node of an older version is not asked again. */
 const UNSUPPORTED_MS = 5_000;
+
+/** Starts the round unless another scan has, and returns its result. */
+export type Round = () => Promise<readonly ReadIndex[]>;
 
 /** The rounds of one consistency level. */
 interface Rounds {
   running: Promise<unknown> | undefined;
-  /** Starts when the running round ends. */
-  next: Promise<readonly ReadIndex[]> | undefined;
+  /** The round that has not sent its calls yet. */
+  next: Round | undefined;
+  /** The groups that the latest scan needs. */
+  groups: readonly GroupId[];
 }
-
-/** Whether the local replica contains every write that a read index covers. */
-export const hasApplied = (store: Store, { group, index }: ReadIndex): boolean =>
-  store.isActive(group) && store.position(group)!.index >= index;
 
 /**
  * Lets a node with a replica of every group serve a scan from its own storage, so that no values cross the network.
  *
  * A *round* has two steps:
  *
- *  1. Ask every reachable node for the read indexes of the groups that it leads (read-index-server.ts). Unlike Raft's
- *     own ReadIndex, this takes one call per node, uses the leaders' leases, and wakes no quiesced group.
- *  2. Wait briefly for the local replicas that have not applied their index. A follower learns of a commit only with
- *     the next append or heartbeat, so such a replica makes a ReadIndex request, which triggers a heartbeat.
+ *  1. Ask the recent leaders of the groups for their read indexes (read-index-server.ts), or every reachable member if
+ *     a leader is unknown. Unlike Raft's own ReadIndex, this takes one call per member, uses the leaders' leases, and
+ *     wakes no quiesced group.
+ *  2. Wait briefly for the local replicas that have not applied their index (replica-catch-up.ts).
  *
  * A round never fails. The scan requests a group from its leader (scan-gathering.ts) if the round has no index for it,
  * or if the replica has still not applied the index.
  *
  * Invariants:
  *
- *  - A scan uses only a round that started after the scan began. Scans that arrive during a round share the next one.
- *  - At most one round per consistency level, and one ReadIndex request per group, is in flight.
+ *  - A scan uses only a round that started after the scan began. All scans that wait for the next round share it.
+ *  - At most one round per consistency level is in flight.
  */
 export class FollowerReads {
   readonly #context: PartContext;
   readonly #rounds: Readonly<Record<LeaderConsistency, Rounds>> = {
-    lease: { running: undefined, next: undefined },
-    linearizable: { running: undefined, next: undefined },
+    lease: { running: undefined, next: undefined, groups: [] },
+    linearizable: { running: undefined, next: undefined, groups: [] },
   };
-  /** The groups with a ReadIndex request in flight. */
-  readonly #catchingUp = new Set<GroupId>();
+  readonly #catchUp: ReplicaCatchUp;
+  readonly #leaders = new Map<GroupId, { readonly memberId: string; readonly untilMs: number }>();
   /** By node: until when it is taken to be of an older version. */
   readonly #unsupportedUntilMs = new Map<string, number>();
   /** The nodes whose last call timed out. A round still asks them, but does not wait for them. */
@@ -59,25 +59,34 @@ export class FollowerReads {
 
   constructor(context: PartContext) {
     this.#context = context;
+    this.#catchUp = new ReplicaCatchUp(context.store, context.clock);
   }
 
-  /** Returns read indexes that leaders reported after this call. Undefined: none are needed. */
-  request(consistency: LeaderConsistency, followed: readonly GroupId[]): Promise<readonly ReadIndex[]> | undefined {
-    const rounds = this.#rounds[consistency];
-    if (rounds.next !== undefined) return rounds.next;
-    if (followed.length === 0) return undefined;
-    // Even without a running round, so that the scans of one frame share the next.
-    rounds.next = Promise.resolve(rounds.running).then(() => {
-      rounds.next = undefined;
-      return this.#start(consistency, new Set(followed));
-    });
-    return rounds.next;
+  /** The member that has recently reported the group's read index. It may no longer lead. */
+  recentLeaderOf(group: GroupId, nowMs: number): string | undefined {
+    const leader = this.#leaders.get(group);
+    return leader !== undefined && nowMs < leader.untilMs ? leader.memberId : undefined;
   }
 
-  #start(consistency: LeaderConsistency, followed: Set<GroupId>): Promise<readonly ReadIndex[]> {
+  /** Returns a round whose read indexes the leaders report after this call. */
+  join(consistency: LeaderConsistency, groups: readonly GroupId[]): Round {
     const rounds = this.#rounds[consistency];
-    const round = this.#collect(consistency, followed).then(async (indexes) => {
-      await this.#catchUp(indexes);
+    rounds.groups = groups;
+    let result: Promise<readonly ReadIndex[]> | undefined;
+    // It starts asynchronously even without a running round, so that the scans of one frame share it.
+    const round: Round = () =>
+      (result ??= Promise.resolve(rounds.running).then(() => {
+        rounds.next = undefined;
+        return this.#start(consistency, new Set(rounds.groups));
+      }));
+    return (rounds.next ??= round);
+  }
+
+  #start(consistency: LeaderConsistency, open: Set<GroupId>): Promise<readonly ReadIndex[]> {
+    const rounds = this.#rounds[consistency];
+    const round = this.#collect(consistency, open).then(async (indexes) => {
+      for (const group of open) this.#leaders.delete(group);
+      await this.#catchUp.wait(indexes);
       rounds.running = undefined;
       return indexes;
     });
@@ -96,7 +105,11 @@ export class FollowerReads {
       try {
         const response = await peers.readIndexes(nodeId, request, BARRIER_MS_MAX);
         this.#silent.delete(nodeId);
-        for (const each of decodeReadIndexes(response)) if (open.delete(each.group)) indexes.push(each);
+        const leader = { memberId: nodeId, untilMs: sentMs + LEADER_KNOWN_MS };
+        for (const each of decodeReadIndexes(response)) {
+          this.#leaders.set(each.group, leader);
+          if (open.delete(each.group)) indexes.push(each);
+        }
       } catch (error) {
         if (asNodeError(error).code === 'UNIMPLEMENTED') {
           this.#unsupportedUntilMs.set(nodeId, clock.monotonic() + UNSUPPORTED_MS);
@@ -104,7 +117,9 @@ export class FollowerReads {
       }
     };
     return new Promise((resolve) => {
-      const nodes = open.size === 0 ? [] : peers.reachable();
+      const nowMs = clock.monotonic();
+      const leaders = new Set(Array.from(open, (group) => this.recentLeaderOf(group, nowMs)));
+      const nodes = peers.reachable().filter((nodeId) => leaders.has(undefined) || leaders.has(nodeId));
       const awaited = new Set(nodes.filter((nodeId) => !this.#silent.has(nodeId)));
       if (awaited.size === 0) resolve([]);
       for (const nodeId of nodes) {
@@ -115,19 +130,5 @@ export class FollowerReads {
         });
       }
     });
-  }
-
-  #catchUp(indexes: readonly ReadIndex[]): Promise<unknown> | undefined {
-    const { store, clock } = this.#context;
-    const waits: Promise<unknown>[] = [];
-    for (const each of indexes) {
-      const { group } = each;
-      // A replica whose earlier request is still in flight is too far behind to wait for.
-      if (hasApplied(store, each) || this.#catchingUp.has(group)) continue;
-      this.#catchingUp.add(group);
-      const done = (): boolean => this.#catchingUp.delete(group);
-      waits.push(store.reads.followerBarrier(group).then(done, done));
-    }
-    return waits.length === 0 ? undefined : within(clock, CATCH_UP_MS_MAX, Promise.all(waits));
   }
 }

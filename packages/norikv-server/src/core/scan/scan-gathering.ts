@@ -1,6 +1,7 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry } from '../../domain/kv/read.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import {
   decodePartResponse,
   encodePartRequest,
@@ -22,12 +23,14 @@ const GATHER_TIMEOUT_MS = 4_000;
  * deleted or expired keys, and need the time to pass all of them.
  */
 const PART_TIMEOUT_MS = 1_000;
+/** A member that has not responded for so long may be frozen, and its groups may have a new leader. */
+const OVERDUE_MS = 250;
 const ROUND_MIN_MS = 25;
 const ROUND_MAX_MS = 200;
 const RETRY_AFTER_MS = 50;
 
 /** The fields that the requests to all nodes share. */
-export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
+export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs' | 'indexes'>;
 
 /**
  * Collects the parts of a page from other nodes.
@@ -35,6 +38,9 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs'>;
  * It sends the set of open groups to all reachable nodes at once, and each reads those that it leads. The coordinator
  * therefore needs no leader table, and finds a newly elected leader as fast as an old one. Groups that stay open, as
  * after a leader's failure, are requested again from every node without a request in flight, including this one.
+ *
+ * A group is not requested again while a request for it is in flight and not overdue: under load, that would only add
+ * work. Stale reads are the exception, because another replica can serve them instead of the slow one.
  */
 export class ScanGathering {
   readonly #parts: Part[] = [];
@@ -45,7 +51,7 @@ export class ScanGathering {
   readonly #template: PartTemplate;
   readonly #coverage: ScanCoverage;
   /** The nodes with a request in flight, possibly including this one. */
-  readonly #inFlight = new Set<string>();
+  readonly #inFlight = new Map<string, { readonly groups: GroupSet; readonly sentMs: number }>();
   /** Timeouts that have grown beyond {@link PART_TIMEOUT_MS}, by node. */
   readonly #timeoutsMs = new Map<string, number>();
   readonly #untilMs: number;
@@ -55,6 +61,8 @@ export class ScanGathering {
   #corruption: NodeError | undefined;
   /** A node whose accepted part lacks the requested expiry. */
   #olderNodeId: string | undefined;
+  /** Whether some groups have been requested only from a worker of this node so far. */
+  #hasDelegated = false;
   #round = 0;
   #done = false;
   #wake: () => void = () => {};
@@ -67,21 +75,42 @@ export class ScanGathering {
     this.#untilMs = Math.min(query.deadlineMs, context.clock.monotonic() + GATHER_TIMEOUT_MS);
   }
 
+  /** Requests groups from another worker of this node. Their leaders are asked only for those that it leaves open. */
+  delegate(memberId: string, groups: readonly GroupId[], indexes: readonly ReadIndex[], onTimeout: () => void): void {
+    const wanted = GroupSet.ofSize(this.#context.router.groupCount);
+    for (const group of groups) wanted.add(group);
+    const its = indexes.filter(({ group }) => wanted.has(group));
+    this.#hasDelegated = true;
+    this.#requestFrom(memberId, wanted, its, onTimeout);
+  }
+
   /**
    * Requests the open groups from the reachable nodes.
    * @param except groups to leave out
    */
   request(except: readonly GroupId[] = []): void {
     const { peers, router } = this.#context;
-    if (this.#coverage.openCount <= except.length) return;
     const open = GroupSet.ofSize(router.groupCount);
     open.bits.set(this.#coverage.open.bits);
     for (const group of except) open.delete(group);
+    if (open.size === 0) return;
     const isStale = this.#template.consistency === 'stale_ok';
     const nodes = peers.reachable().filter((nodeId) => !this.#inFlight.has(nodeId));
     const chosen = isStale ? this.#hosts(nodes, open) : new Map(nodes.map((nodeId) => [nodeId, open]));
     for (const [nodeId, groups] of chosen) this.#requestFrom(nodeId, groups);
     this.#round++;
+  }
+
+  get #mustAskLeaders(): boolean {
+    return this.#hasDelegated && this.#inFlight.size === 0;
+  }
+
+  /** Whether each open group is part of a request that is in flight and not overdue. */
+  #isMerelyLate(): boolean {
+    if (this.#template.consistency === 'stale_ok') return false;
+    const nowMs = this.#context.clock.monotonic();
+    const awaited = [...this.#inFlight.values()].filter(({ sentMs }) => nowMs - sentMs < OVERDUE_MS);
+    return [...this.#coverage.open].every((group) => awaited.some(({ groups }) => groups.has(group)));
   }
 
   /** For stale reads: picks one replica's node for each open group, a different one in each round. */
@@ -102,17 +131,19 @@ export class ScanGathering {
     return chosen;
   }
 
-  #requestFrom(nodeId: string, groups: GroupSet): void {
+  #requestFrom(nodeId: string, groups: GroupSet, indexes: readonly ReadIndex[] = [], onTimeout?: () => void): void {
     const { peers, clock } = this.#context;
     const sentMs = clock.monotonic();
     const timeoutMs = Math.ceil(Math.min(this.#timeoutsMs.get(nodeId) ?? PART_TIMEOUT_MS, this.#untilMs - sentMs));
     if (timeoutMs <= 0) return;
-    const request = encodePartRequest({ ...this.#template, groups, timeoutMs });
+    const request = encodePartRequest({ ...this.#template, groups, timeoutMs, indexes });
     const response = peers.scanPart(nodeId, request, timeoutMs);
     response.catch(() => {
-      if (clock.monotonic() - sentMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
+      const waitedMs = clock.monotonic() - sentMs;
+      if (waitedMs > timeoutMs / 2) this.#timeoutsMs.set(nodeId, 2 * timeoutMs);
+      if (waitedMs >= OVERDUE_MS) onTimeout?.();
     });
-    this.#track(nodeId, response.then(decodePartResponse));
+    this.#track(nodeId, groups, response.then(decodePartResponse));
   }
 
   /** This node may have become the leader of an open group since the scan began. */
@@ -121,20 +152,22 @@ export class ScanGathering {
     if (this.#inFlight.has(peers.nodeId)) return;
     const groups = GroupSet.ofSize(router.groupCount);
     for (const group of this.#coverage.open) groups.add(group);
-    this.#track(peers.nodeId, readPart({ ...this.#template, groups, timeoutMs: PART_TIMEOUT_MS }, this.#context));
+    const part = readPart({ ...this.#template, groups, timeoutMs: PART_TIMEOUT_MS }, this.#context);
+    this.#track(peers.nodeId, groups, part);
   }
 
-  #track(nodeId: string, response: Promise<PartResponse>): void {
-    this.#inFlight.add(nodeId);
+  #track(nodeId: string, groups: GroupSet, response: Promise<PartResponse>): void {
+    this.#inFlight.set(nodeId, { groups, sentMs: this.#context.clock.monotonic() });
     response.then(
       (part) => {
         this.#inFlight.delete(nodeId);
         if (!this.#done) this.#accept(nodeId, part);
-        if (this.#coverage.openCount === 0) this.#wake();
+        if (this.#coverage.openCount === 0 || this.#mustAskLeaders) this.#wake();
       },
       (error: unknown) => {
         this.#inFlight.delete(nodeId);
         this.#lastError = asNodeError(error);
+        if (this.#mustAskLeaders) this.#wake();
         if (this.#lastError.code !== 'CORRUPTION') return;
         if (this.#corruptNodes.has(nodeId)) this.#corruption = this.#lastError;
         this.#corruptNodes.add(nodeId);
@@ -182,14 +215,18 @@ export class ScanGathering {
    * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `UNIMPLEMENTED`, `CORRUPTION`
    */
   async finish(): Promise<Part> {
-    for (let waitMs = ROUND_MIN_MS; this.#coverage.openCount > 0; waitMs = Math.min(2 * waitMs, ROUND_MAX_MS)) {
-      await this.#wait(waitMs);
+    let waitMs = ROUND_MIN_MS;
+    while (this.#coverage.openCount > 0) {
+      if (!this.#mustAskLeaders) await this.#wait(waitMs);
       if (this.#coverage.openCount === 0) break;
       if (this.#query.signal?.aborted === true) throw new NodeError('CANCELLED', 'The scan was cancelled.');
       if (this.#corruption !== undefined) throw this.#corruption;
       if (this.#context.clock.monotonic() >= this.#untilMs) throw this.#failure();
+      if (this.#isMerelyLate()) continue;
+      this.#hasDelegated = false;
       this.request();
       this.#readLocally();
+      waitMs = Math.min(2 * waitMs, ROUND_MAX_MS);
     }
     if (this.#olderNodeId !== undefined) throw expiryUnsupported(`Node ${this.#olderNodeId}`);
     return joinParts(this.#parts, this.#template.reverse);
@@ -214,7 +251,7 @@ export class ScanGathering {
   #failure(): NodeError {
     const count = this.#coverage.openCount;
     const [first] = this.#coverage.open;
-    const silent = [...this.#inFlight].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
+    const silent = [...this.#inFlight.keys()].filter((nodeId) => nodeId !== this.#context.peers.nodeId);
     const why =
       silent.length > 0 ? `no response from ${silent.join(', ')}` : (this.#lastError?.message ?? 'no leader was found');
     const which = `${count} of the Raft groups, including group ${first}, could not be read in time: ${why}`;

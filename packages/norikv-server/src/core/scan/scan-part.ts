@@ -1,4 +1,5 @@
-// Reads this node's part of a page for a coordinator: the requested groups that it leads and may read now.
+// Reads this node's part of a page for a coordinator: the requested groups that it leads and may read now, and those
+// whose read index comes with the request and is applied here.
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -16,8 +17,9 @@ import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
 import { shareOf } from './part-limits.js';
+import { followable, ReplicaCatchUp } from './replica-catch-up.js';
 import { isAvoided, readAroundDamage } from './scan-damage.js';
-import { readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
+import { LeaderNeeded, readMerged, SHARED_SKIP_BUDGET } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
 /** The number of parts that a node reads at once. */
@@ -103,7 +105,10 @@ export const readableGroups = async (
  * @throws NodeError `DEADLINE_EXCEEDED`, and the errors of reading
  */
 export const readPart = (request: PartRequest, context: PartContext): Promise<PartResponse> =>
-  readAroundDamage(context.store, () => readPartOnce(request, context));
+  readAroundDamage(context.store, () => readPartOnce(request, context)).catch((error: unknown) => {
+    if (error instanceof LeaderNeeded) return readPart({ ...request, indexes: [] }, context);
+    throw error;
+  });
 
 const readPartOnce = async (request: PartRequest, context: PartContext): Promise<PartResponse> => {
   const { store, clock } = context;
@@ -115,17 +120,22 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
   for (const group of groups) if (group <= groupCount) known.add(group);
   const candidates = selectReadable(known, request, context, (group) => blank.add(group));
   const barrierTimeoutMs = Math.min(BARRIER_MS_MAX, timeoutMs / 2);
-  const { readable } = await readableGroups(store, candidates, consistency, barrierTimeoutMs, clock);
+  const { readable: own } = await readableGroups(store, candidates, consistency, barrierTimeoutMs, clock);
+  const followed = followable(store, request.indexes ?? []).filter(
+    ({ group }) => known.has(group) && !own.includes(group),
+  );
+  const readable = [...own, ...followed.map(({ group }) => group)];
   const served = GroupSet.ofSize(groupCount);
   for (const group of readable) served.add(group);
   const keysMax = request.isShare ? shareOf(limit, readable.length / groupCount) : limit;
   const { entries, resume } = await readMerged(readable, {
     store,
+    followed,
     range: request,
     consistency,
     maxStalenessMs: request.maxStalenessMs,
     // A page of one hash tag is requested like this when the coordinator's own replica is damaged.
-    isInstant: readable.length === 1 && known.size === 1,
+    isInstant: own.length === 1 && known.size === 1,
     shape: { content: keysOnly ? 'keys' : 'values', withExpiry, keysMax, bytesMax },
     skipBudget: SHARED_SKIP_BUDGET,
     deadlineMs,
@@ -138,10 +148,12 @@ const readPartOnce = async (request: PartRequest, context: PartContext): Promise
 /** Serves the part requests of other nodes. */
 export class ScanPartServer {
   readonly #context: PartContext;
+  readonly #catchUp: ReplicaCatchUp;
   #running = 0;
 
   constructor(context: PartContext) {
     this.#context = context;
+    this.#catchUp = new ReplicaCatchUp(context.store, context.clock);
   }
 
   /** @throws NodeError, which is sent to the caller */
@@ -162,6 +174,7 @@ export class ScanPartServer {
     }
     this.#running++;
     try {
+      if (request.indexes !== undefined) await this.#catchUp.wait(request.indexes);
       return encodePartResponse(await readPart(request, this.#context));
     } finally {
       this.#running--;

@@ -5,15 +5,16 @@ import type { ReadIndex } from '../../domain/peer-calls/read-indexes.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
 import { freshnessProblem } from '../requests/validation.js';
 import { within } from '../time/waiting.js';
-import { FollowerReads, hasApplied } from './follower-reads.js';
+import { FollowerReads, type Round } from './follower-reads.js';
 import type { PageShape } from './page-builder.js';
 import { partBytesMax, SMALL_PAGE_MAX } from './part-limits.js';
+import { followable } from './replica-catch-up.js';
 import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import { BARRIER_MS_MAX, type PartContext, readableGroups, selectReadable } from './scan-part.js';
-import { planScan, type ScanPlan } from './scan-plan.js';
+import { type Delegations, type PlanContext, planScan, type ScanPlan } from './scan-plan.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
   LeaderNeeded,
@@ -26,11 +27,13 @@ import {
 } from './scan-read.js';
 import { ScanSlicer } from './scan-slicer.js';
 
+/** How long scans read through the leaders after the part of a sibling has timed out. */
+const SIBLING_AVOIDED_MS = 5_000;
+
 /** What the coordinator of a scan needs. */
-export interface ScanContext extends PartContext {
+export interface ScanContext extends PlanContext {
   readonly allGroups: readonly GroupId[];
   readonly admission: ScanAdmission;
-  readonly followerReads: FollowerReads;
 }
 
 /** Adds the state that the scans of one node share. */
@@ -39,6 +42,7 @@ export const scanContextOf = <Context extends PartContext>(context: Context): Co
   allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
   admission: new ScanAdmission(context.clock),
   followerReads: new FollowerReads(context),
+  avoidedUntilMs: new Map(),
 });
 
 /** What the steps of one page share. */
@@ -50,6 +54,14 @@ interface PageContext {
   readonly slicer: ScanSlicer;
 }
 
+/** What lets this node read groups that other nodes lead. */
+interface Replicas {
+  readonly indexes: readonly ReadIndex[];
+  readonly delegations: Delegations;
+}
+
+const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
+
 /**
  * Reads one page of an ordered scan (docs/rules.md, 10).
  *
@@ -58,8 +70,8 @@ interface PageContext {
  *
  *  1. Resolve the query to a key range (scan-range.ts) and wait for admission (scan-admission.ts).
  *  2. With the plan `replicas`, get read indexes from the other leaders (follower-reads.ts). A group is local if this
- *     node leads it or has applied its read index.
- *  3. Request the other groups from the other nodes (scan-gathering.ts), each of which reads a part (scan-part.ts).
+ *     worker leads it or has applied its read index. The node's other workers get the indexes of their groups.
+ *  3. Request the other groups from them or the leaders (scan-gathering.ts). Each reads a part (scan-part.ts).
  *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
  *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
@@ -97,16 +109,19 @@ const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
     case 'ownGroup':
       return readOwnGroup(plan.group, page);
     case 'remoteGroup':
-      return readGroups([plan.group], page, []);
+      return readGroups([plan.group], page, LEADERS_ONLY);
     case 'leaders':
-      return admission.run(query, () => readGroups(allGroups, page, []));
+      return admission.run(query, () => readGroups(allGroups, page, LEADERS_ONLY));
     case 'replicas': {
       const { consistency } = query;
-      // Before admission, so that queued scans share a round.
-      const round = consistency === 'stale_ok' ? undefined : followerReads.request(consistency, plan.followed);
-      return admission.run(query, async () =>
-        readGroups(allGroups, page, (round && (await indexesOf(round, page))) ?? []),
-      );
+      const { followed, delegations } = plan;
+      // A scan joins its round before admission and starts it afterwards, so that all queued scans share it.
+      const needsRound = consistency !== 'stale_ok' && followed.length > 0;
+      const round = needsRound ? followerReads.join(consistency, followed) : undefined;
+      return admission.run(query, async () => {
+        const indexes = (round && (await indexesOf(round, page))) ?? [];
+        return readGroups(allGroups, page, { indexes, delegations });
+      });
     }
   }
 };
@@ -127,16 +142,16 @@ const readOwnGroup = async (only: GroupId, page: PageContext): Promise<Merged> =
 
 /** Leaves half of the remaining time for requesting the groups from their leaders instead. */
 const indexesOf = (
-  round: Promise<readonly ReadIndex[]>,
+  round: Round,
   { query, context: { clock } }: PageContext,
 ): Promise<readonly ReadIndex[] | undefined> =>
-  within(clock, Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), round);
+  within(clock, Math.min(2 * BARRIER_MS_MAX, (query.deadlineMs - clock.monotonic()) / 2), round());
 
 /** @param asksWhole whether each node is asked for a whole page instead of its share */
 const readGroups = async (
   groups: readonly GroupId[],
   page: PageContext,
-  indexes: readonly ReadIndex[],
+  replicas: Replicas,
   asksWhole = groups.length === 1,
 ): Promise<Merged> => {
   const { query, range, shape, context } = page;
@@ -145,20 +160,27 @@ const readGroups = async (
   const { consistency, maxStalenessMs } = query;
   const coverage = new ScanCoverage(groups, router.groupCount, peers);
   const own = selectReadable(groups, query, context, (group) => coverage.blank(group, peers.nodeId));
-  const isFollowed = (group: GroupId): boolean => !store.log.mayLead(group) && store.damage.of(group) === undefined;
-  const usable = indexes.filter((each) => isFollowed(each.group) && hasApplied(store, each));
-  const limits = { limit, bytesMax: partBytesMax(peers.reachable().length + 1), isShare: !asksWhole };
+  const { indexes, delegations } = replicas;
+  const usable = followable(store, indexes);
+  const partCount = (delegations.size || peers.reachable().length) + 1;
+  const limits = { limit, bytesMax: partBytesMax(partCount), isShare: !asksWhole };
   const { withExpiry } = shape;
   const keysOnly = shape.content !== 'values';
   const template: PartTemplate = { consistency, maxStalenessMs, withExpiry, keysOnly, ...range, ...limits };
   const gathering = new ScanGathering(context, query, template, coverage);
   let merged: Merged | undefined;
   try {
-    gathering.request([...own, ...usable.map(({ group }) => group)]);
+    const assigned = [...own, ...usable.map(({ group }) => group)];
+    for (const [sibling, its] of delegations) {
+      const avoid = (): void => void context.avoidedUntilMs.set(sibling, clock.monotonic() + SIBLING_AVOIDED_MS);
+      gathering.delegate(sibling, its, indexes, avoid);
+      assigned.push(...its);
+    }
+    gathering.request(assigned);
     const { readable, failure } = await readableGroups(store, own, consistency, BARRIER_MS_MAX, clock);
     if (failure !== undefined) gathering.noteFailure(failure);
     // A replica may have been removed during the wait.
-    const followed = usable.filter((each) => hasApplied(store, each));
+    const followed = followable(store, usable);
     merged = await readMerged(
       [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group)),
       readOf(page, SHARED_SKIP_BUDGET, followed),
@@ -169,9 +191,9 @@ const readGroups = async (
   } finally {
     gathering.close();
   }
-  if (merged === undefined) return readGroups(groups, page, [], asksWhole);
+  if (merged === undefined) return readGroups(groups, page, LEADERS_ONLY, asksWhole);
   const isShort = merged.count < limit && gathering.wasFullAt(merged.resume);
-  return isShort && !asksWhole && limit <= SMALL_PAGE_MAX ? readGroups(groups, page, indexes, true) : merged;
+  return isShort && !asksWhole && limit <= SMALL_PAGE_MAX ? readGroups(groups, page, replicas, true) : merged;
 };
 
 const readOf = (

@@ -4,6 +4,7 @@ import { type GroupId, groupIdAt, groupIndexOf } from '../cluster/groups.js';
 import { ByteReader } from '../codec/byte-reader.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanEntry, type ScanRange } from '../kv/read.js';
+import { decodeReadIndexes, encodeReadIndexes, type ReadIndex } from './read-indexes.js';
 import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
 
 /** A bitmap of data groups: group `n + 1` is bit `n % 8` of byte `n / 8`. */
@@ -60,6 +61,8 @@ export interface PartRequest extends ReadFreshness, ScanRange {
   readonly keysOnly?: boolean;
   /** Whether the callee may stop at the share of `limit` that its groups are likely to hold. Older nodes ignore it. */
   readonly isShare?: boolean;
+  /** Reported after the scan began. The callee may read these groups as a follower. Older nodes ignore them. */
+  readonly indexes?: readonly ReadIndex[];
 }
 
 export interface PartResponse {
@@ -96,7 +99,10 @@ export const encodePartRequest = (request: PartRequest): Uint8Array => {
   writeBound(request.upper, request.upperExclusive, to);
   to.blob(request.groups.bits);
   const flags = [request.withExpiry, request.keysOnly, request.isShare];
-  for (const flag of flags.slice(0, flags.lastIndexOf(true) + 1)) to.u8(flag ? 1 : 0);
+  const { indexes = [] } = request;
+  const flagCount = indexes.length > 0 ? flags.length : flags.lastIndexOf(true) + 1;
+  for (const flag of flags.slice(0, flagCount)) to.u8(flag ? 1 : 0);
+  if (indexes.length > 0) to.blob(encodeReadIndexes(indexes));
   return to.view();
 };
 
@@ -127,6 +133,7 @@ export const decodePartRequest = (bytes: Uint8Array): PartRequest => {
     withExpiry: from.remaining > 0 && from.u8() === 1,
     ...(from.remaining > 0 && from.u8() === 1 ? { keysOnly: true } : {}),
     ...(from.remaining > 0 && from.u8() === 1 ? { isShare: true } : {}),
+    ...(from.remaining > 0 ? { indexes: decodeReadIndexes(from.blob()) } : {}),
   };
 };
 

@@ -5,6 +5,7 @@ import { Router } from '../../../src/core/requests/router.js';
 import { serveReadIndexes } from '../../../src/core/scan/read-index-server.js';
 import { BARRIER_MS_MAX, type PartContext, ScanPartServer } from '../../../src/core/scan/scan-part.js';
 import { KvService } from '../../../src/core/service/kv-service.js';
+import { sleep } from '../../../src/core/time/waiting.js';
 import { TRANSACTIONS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { evenRanges, type GroupId, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
@@ -21,9 +22,11 @@ let running: StoreCluster | undefined;
 afterEach(() => running?.close());
 
 /** Nodes n1, n2 and so on, with all of {@link KEYS}. Node n1 coordinates the scans. */
-const start = async (nodeCount: number, level?: number) => {
-  const nodeIds = Array.from({ length: nodeCount }, (_, i) => `n${i + 1}`);
-  const membersOf = (group: GroupId): string[] => [0, 1, 2].map((i) => nodeIds[(group + i) % nodeCount]!);
+const start = async (nodeCount: number, level?: number, { workers = 1, gatheredOn = 0 } = {}) => {
+  const idOf = (node: number, worker: number) => `n${(node % nodeCount) + 1}${worker === 0 ? '' : `~${worker}`}`;
+  const nodeIds = Array.from({ length: nodeCount * workers }, (_, i) => idOf(i, Math.floor(i / nodeCount)));
+  const membersOf = (group: GroupId): string[] =>
+    [0, 1, 2].slice(0, nodeCount).map((i) => idOf((gatheredOn > 0 ? gatheredOn - 1 : group) + i, group % workers));
   const cluster = new StoreCluster(membersOf);
   running = cluster;
   cluster.level = level ?? cluster.level;
@@ -31,8 +34,11 @@ const start = async (nodeCount: number, level?: number) => {
   const { clock } = cluster;
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, GROUPS));
   const calls = { indexes: 0, parts: 0, shippedEntries: 0 };
-  /** Runs after a node has read its indexes, and before the caller gets them. */
-  const hooks = { onIndexes: async (_nodeId: string): Promise<void> => {} };
+  /** They run after a node has read its indexes or its part, and before the caller gets them. */
+  const hooks = {
+    onIndexes: async (_nodeId: string): Promise<void> => {},
+    onPart: async (_nodeId: string): Promise<void> => {},
+  };
   /** Nodes that ignore the requests for expiry and for keys only, as older versions do. */
   const olderNodes = new Set<string>();
   const peersOf = (self: string): GroupPeers => ({
@@ -50,9 +56,16 @@ const start = async (nodeCount: number, level?: number) => {
     scanPart: async (nodeId, request) => {
       calls.parts++;
       const understood = olderNodes.has(nodeId)
-        ? encodePartRequest({ ...decodePartRequest(request), withExpiry: false, keysOnly: false, isShare: false })
+        ? encodePartRequest({
+            ...decodePartRequest(request),
+            withExpiry: false,
+            keysOnly: false,
+            isShare: false,
+            indexes: [],
+          })
         : request;
-      const response = await new ScanPartServer(contextOf(nodeId)).handle(understood);
+      const response = await partServers.get(nodeId)!.handle(understood);
+      await hooks.onPart(nodeId);
       calls.shippedEntries += decodePartResponse(response).entries.length;
       return response;
     },
@@ -60,6 +73,7 @@ const start = async (nodeCount: number, level?: number) => {
   const contextOf = (nodeId: string): PartContext => {
     return { router, clock, store: cluster.node(nodeId).store, peers: peersOf(nodeId) };
   };
+  const partServers = new Map(nodeIds.map((id) => [id, new ScanPartServer(contextOf(id))]));
   const unused = (): never => {
     throw new Error('not part of this test');
   };
@@ -90,7 +104,7 @@ const start = async (nodeCount: number, level?: number) => {
   };
   await write(KEYS, 'old');
   await cluster.pass(1000);
-  const remoteKey = KEYS.find((key) => leaderOf(key) === 'n2')!;
+  const remoteKey = KEYS.find((key) => leaderOf(key) === idOf(1, workers - 1))!;
   /** Reads {@link remoteKey} or its successor, with a scan of all groups. */
   const scanRemote = (query: Partial<ScanQuery> = {}) => scan({ start: utf8(remoteKey), limit: 1, ...query });
   return { cluster, calls, hooks, olderNodes, complete, leaderOf, write, page, scan, remoteKey, scanRemote };
@@ -186,6 +200,12 @@ describe('a node with a replica of every group', () => {
     const { calls, complete, scanRemote } = await start(3);
     await complete(Promise.all([scanRemote(), scanRemote(), scanRemote()]));
     expect(calls).toMatchObject({ indexes: 2, parts: 0 });
+  });
+
+  test('asks only the recent leader for read indexes', async () => {
+    const { calls, complete, scanRemote } = await start(3, undefined, { gatheredOn: 2 });
+    for (let i = 0; i < 3; i++) await complete(scanRemote());
+    expect(calls).toMatchObject({ indexes: 2 + 1 + 1, parts: 0 });
   });
 
   test('requests parts from an older node, and asks it for read indexes again later', async () => {
@@ -312,6 +332,19 @@ describe('a node with replicas of some groups', () => {
     expect(calls.shippedEntries).toBeLessThanOrEqual(100);
   });
 
+  test('does not request a late part again', async () => {
+    const { cluster, calls, hooks, complete, scan } = await start(5);
+    hooks.onPart = (nodeId) => sleep(cluster.clock, nodeId === 'n2' ? 200 : 0);
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls.parts).toBe(4);
+  });
+
+  test('gets a full page from gathered leaders at the first request', async () => {
+    const { calls, complete, scan } = await start(5, undefined, { gatheredOn: 2 });
+    expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(KEYS.slice(0, 50)));
+    expect(calls).toEqual({ indexes: 0, parts: 4, shippedEntries: 50 });
+  });
+
   test('returns full pages although one node has all of their keys', async () => {
     const { calls, complete, leaderOf, write, scan } = await start(5);
     const tag = KEYS.map((key) => `a{${key}}`).find((key) => leaderOf(key) === 'n2')!;
@@ -319,5 +352,88 @@ describe('a node with replicas of some groups', () => {
     await write(tagged, 'old');
     expect(await complete(scan({ limit: 50 }))).toEqual(rowsOf(tagged.slice(0, 50)));
     expect(calls.parts).toBe(8);
+  });
+});
+
+describe('a node with two workers', () => {
+  /** `remoteKey` is led by n2~1, and followed by the coordinator's sibling n1~1. */
+  const startWorkers = (level?: number) => start(3, level, { workers: 2 });
+  const FIRST_ROWS = rowsOf(KEYS.slice(0, 50));
+
+  test.each([
+    ['spread', 3, 0, 4],
+    ['gathered on it', 3, 1, 0],
+    ['gathered elsewhere', 3, 2, 2],
+    ['the only replicas', 1, 0, 0],
+  ])('requests one part, from the sibling, when the leaders are %s', async (_, nodeCount, gatheredOn, indexes) => {
+    const { calls, hooks, complete, scan } = await start(nodeCount, undefined, { workers: 2, gatheredOn });
+    const readers: string[] = [];
+    hooks.onPart = async (nodeId) => void readers.push(nodeId);
+    await complete(scan({ limit: 50 }));
+    for (const consistency of ['lease', 'linearizable', 'stale_ok'] as const) {
+      calls.indexes = 0;
+      expect(await complete(scan({ limit: 50, consistency }))).toEqual(FIRST_ROWS);
+      expect(calls.indexes).toBe(consistency === 'stale_ok' ? 0 : indexes);
+    }
+    expect(readers).toEqual(new Array(4).fill('n1~1'));
+  });
+
+  test('lets the sibling catch up for concurrent scans', async () => {
+    const { calls, complete, write, remoteKey, scanRemote } = await startWorkers();
+    await write([remoteKey], 'new');
+    const pages = await complete(Promise.all([scanRemote(), scanRemote(), scanRemote()]));
+    expect(pages.flat()).toEqual(new Array(3).fill(`${remoteKey}=new`));
+    expect(calls.parts).toBe(3);
+  });
+
+  test('asks the leader if the sibling stays behind', async () => {
+    const { cluster, complete, write, remoteKey, scanRemote } = await startWorkers();
+    cluster.bandwidths.set('n1~1', 100);
+    await write([remoteKey], 'new');
+    expect(await complete(scanRemote())).toEqual([`${remoteKey}=new`]);
+  });
+
+  test('asks the leader if the replica of the sibling is damaged', async () => {
+    const { cluster, calls, complete, scan } = await start(3, undefined, { workers: 2, gatheredOn: 2 });
+    vi.spyOn(cluster.node('n1~1').store.damage, 'of').mockReturnValue({});
+    expect(await complete(scan({ limit: 50 }))).toEqual(FIRST_ROWS);
+    expect(calls.parts).toBe(1 + 5);
+  });
+
+  test("judges expiry by the leader's time, although the clock of the sibling is behind", async () => {
+    const { cluster, complete, write, remoteKey, scanRemote } = await startWorkers(TRANSACTIONS_LEVEL);
+    vi.spyOn(cluster.node('n1~1').store, 'hasReached').mockReturnValue(false);
+    await write([remoteKey], 'brief', { ttlMs: 500 });
+    expect(await complete(scanRemote())).toEqual([`${remoteKey}=brief`]);
+    await cluster.pass(500);
+    expect(await complete(scanRemote())).toEqual(rowsOf([KEYS[KEYS.indexOf(remoteKey) + 1]!]));
+  });
+
+  test.each(['is older', 'fails'])('asks the leaders without a pause if the sibling %s', async (fault) => {
+    const { cluster, hooks, olderNodes, complete, scan } = await start(3, undefined, { workers: 2, gatheredOn: 2 });
+    if (fault === 'is older') olderNodes.add('n1~1');
+    hooks.onPart = async (nodeId) => {
+      if (fault === 'fails' && nodeId === 'n1~1') throw new NodeError('UNAVAILABLE', 'The node is starting.');
+    };
+    const deadlineMs = cluster.clock.monotonic() + 20;
+    expect(await complete(scan({ limit: 50, deadlineMs }))).toEqual(FIRST_ROWS);
+  });
+
+  test('serves scans while the sibling is frozen, and returns to it later', async () => {
+    const { cluster, calls, hooks, complete, scan } = await start(3, undefined, { workers: 2, gatheredOn: 2 });
+    const scanWithin = (ms: number) => complete(scan({ limit: 50, deadlineMs: cluster.clock.monotonic() + ms }));
+    hooks.onPart = async (nodeId) => {
+      if (nodeId !== 'n1~1') return;
+      await sleep(cluster.clock, 1000);
+      throw new NodeError('UNAVAILABLE', 'No response.');
+    };
+    expect(await scanWithin(400)).toEqual(FIRST_ROWS);
+    await cluster.pass(1000);
+    expect(await scanWithin(20)).toEqual(FIRST_ROWS);
+    hooks.onPart = async () => {};
+    await cluster.pass(5000);
+    calls.parts = 0;
+    await scanWithin(20);
+    expect(calls.parts).toBe(1);
   });
 });

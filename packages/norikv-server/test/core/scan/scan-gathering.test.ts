@@ -29,6 +29,8 @@ const idle = {
   leads: () => false,
   isBlank: () => false,
   isActive: () => true,
+  damage: { revision: 0 },
+  storage: { scanCursor: () => ({ advance: () => {}, close: () => {} }) },
 } as unknown as Store;
 
 beforeAll(async () => {
@@ -119,6 +121,8 @@ test('part requests and responses round-trip', () => {
   fc.assert(
     fc.property(request, part, (asked, answered) => {
       expect(decodePartRequest(encodePartRequest(asked))).toEqual(asked);
+      const delegated = { ...asked, isShare: true, indexes: [{ group: asGroupId(3), index: 9, timeMs: 2 ** 41 }] };
+      expect(decodePartRequest(encodePartRequest(delegated))).toEqual(delegated);
       expect(decodePartResponse(encodePartResponse(answered))).toEqual(answered);
       const encoded = encodePartResponse(answered);
       for (let cut = 0; cut < encoded.length; cut++) {

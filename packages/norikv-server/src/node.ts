@@ -416,6 +416,7 @@ class NodeLifecycle {
       registry: this.#registry,
       events: this.#events,
       watch: this.#health.watcher,
+      contention: async () => this.#parts.txns?.contention.survey() ?? { keys: [], missing: [this.#config.nodeId] },
       dashboardFile: DASHBOARD_FILE,
       logger: this.#logger,
       tracing: this.#telemetry.tracing,

@@ -2,6 +2,7 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { TimedPosition } from '../domain/kv/timed-position.js';
 import type { Change } from '../domain/watch/change.js';
+import type { KeyRanges } from '../domain/watch/key-ranges.js';
 import type { LogPin } from './log-history.js';
 
 /** An applied entry. Raft's own entries, and those without effect, have no changes. */
@@ -32,13 +33,17 @@ export interface ChangeHistory {
    * which all replicas record their effects. The cluster must have the feature level.
    * @param withExpiries the group must also have expiry events from there on. The position then covers the keys that
    *   were due at the call, unless {@link ChangeHistory.areExpiriesLate}
+   * @param ranges transactions on other keys are not waited for. Default, or if empty: all keys
    * @throws NodeError such as `NOT_LEADER`
    */
-  barrier(group: GroupId, deadlineMs: number, withExpiries?: boolean): Promise<TimedPosition>;
+  barrier(group: GroupId, deadlineMs: number, withExpiries?: boolean, ranges?: KeyRanges): Promise<TimedPosition>;
   /** The index of the entry after which the group has expiry events. Undefined: the replica has applied none such. */
   expiriesSince(group: GroupId): number | undefined;
-  /** On the leader: whether a key that expired over a second ago may still lack its event. */
-  areExpiriesLate(group: GroupId): boolean;
+  /**
+   * On the leader: whether a key that expired over a second ago may still lack its event, because the sweeps are late
+   * or a failure keeps a key of the ranges locked.
+   */
+  areExpiriesLate(group: GroupId, ranges?: KeyRanges): boolean;
   /**
    * The consecutive applied entries after a position that is not beyond the applied one: about `bytesMax` of them, but
    * at least one unless `after` is the applied position.

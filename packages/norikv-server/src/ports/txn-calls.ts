@@ -2,6 +2,7 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { Txn } from '../domain/kv/txn.js';
 import type { AttemptId, ResolveStep, Vote } from '../domain/txn/step.js';
+import type { ContendedKey } from './contention.js';
 
 export interface PrepareRequest {
   readonly group: GroupId;
@@ -10,6 +11,8 @@ export interface PrepareRequest {
   readonly txn: Txn;
   /** Whether to wait for locked keys instead of responding `busy`. */
   readonly mayWait: boolean;
+  /** The attempt has locked keys of other groups, so the prepare passes those that have not. */
+  readonly holdsLocks: boolean;
   readonly timeoutMs: number;
 }
 
@@ -40,9 +43,16 @@ export interface TxnCalls {
   inquire(home: GroupId, inquiries: readonly Inquiry[]): Promise<Decisions>;
 }
 
+/** Adds the calls that concern a member, and not one of its groups. */
+export interface MemberTxnCalls extends TxnCalls {
+  contendedKeys(): Promise<readonly ContendedKey[]>;
+}
+
 /** A key lock in `group` that waits for the decision of `home`. */
-export interface OldestLock {
+export interface LockInDoubt {
   readonly group: GroupId;
   readonly home: GroupId;
   readonly ageMs: number;
+  /** Since the home last reported that the transaction is running. */
+  readonly inDoubtMs: number;
 }

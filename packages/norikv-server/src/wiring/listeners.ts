@@ -19,6 +19,7 @@ import { Access } from '../core/access/access.js';
 import type { EventFeed } from '../core/access/caller.js';
 import type { SlowOperations } from '../core/monitoring/slow-operations.js';
 import type { BackupSource } from '../ports/backup.js';
+import type { ContentionSurvey } from '../ports/contention.js';
 import type { Credentials } from '../ports/credentials.js';
 import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
@@ -34,6 +35,7 @@ export interface ListenerDependencies {
   readonly forwarder: KvOperations;
   readonly users: NodeUsers;
   readonly backup: BackupSource;
+  readonly contention: ContentionSurvey;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
@@ -59,7 +61,16 @@ export const createAccess = (deps: ListenerDependencies): Access => {
   return new Access({
     mode: auth,
     requiresTls: tls === 'require',
-    services: { node, forwarder, watch, events, metricsPage: page, users: users.admin, backup: deps.backup },
+    services: {
+      node,
+      forwarder,
+      watch,
+      events,
+      metricsPage: page,
+      users: users.admin,
+      backup: deps.backup,
+      contention: deps.contention,
+    },
     directory: users.directory,
     rootTokens: {
       has: (hash) => credentials?.current.rootTokenHashes.includes(hash) ?? false,

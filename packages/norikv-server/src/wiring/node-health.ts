@@ -40,7 +40,13 @@ import type { ServedWatches } from './watch.js';
 const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
 const BACKUP_POLL_INTERVAL_MS = 60_000;
 /** Problems whose cause no other component logs. */
-const LOGGED_PROBLEMS: readonly string[] = ['DISK_STALLED', 'LEADER_UNREACHABLE', 'UDP_BLOCKED'];
+const LOGGED_PROBLEMS: readonly string[] = [
+  'DISK_STALLED',
+  'LEADER_UNREACHABLE',
+  'UDP_BLOCKED',
+  'KEYS_LOCKED',
+  'KEY_CONTENDED',
+];
 
 /** The parts of a node that appear during its start. */
 export interface StartedParts {
@@ -84,7 +90,8 @@ export class NodeHealth {
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
   /** Learns of backups that completed before this node joined, or while it was unreachable. */
   readonly #backupPoller: PeerPoller;
-  #loggedCodes: readonly string[] = [];
+  /** By code and start time. */
+  #loggedProblems: readonly string[] = [];
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
 
   constructor(deps: NodeHealthDependencies) {
@@ -163,7 +170,8 @@ export class NodeHealth {
       workers: this.#deps.workers(),
       connections: process.connections,
       cpu: process.cpu,
-      oldestLock: this.#deps.parts.txns?.oldestLock,
+      lockInDoubt: this.#deps.parts.txns?.lockInDoubt,
+      contention: this.#deps.parts.txns?.contention.sample(),
     };
     this.#exportHealth(input);
     backups?.lastBackup.sample();
@@ -175,10 +183,10 @@ export class NodeHealth {
   #logProblems(): void {
     const { logger, monitor } = this.#deps;
     const problems = monitor.problems.filter(({ code }) => LOGGED_PROBLEMS.includes(code));
-    for (const { code, message, advice } of problems) {
-      if (!this.#loggedCodes.includes(code)) logger.warn({ code }, `${message} ${advice}`);
+    for (const { code, sinceMs, message, advice } of problems) {
+      if (!this.#loggedProblems.includes(`${code} ${sinceMs}`)) logger.warn({ code }, `${message} ${advice}`);
     }
-    this.#loggedCodes = problems.map(({ code }) => code);
+    this.#loggedProblems = problems.map(({ code, sinceMs }) => `${code} ${sinceMs}`);
   }
 
   /** @param sinceMs older samples and events are omitted */

@@ -1,4 +1,6 @@
 // Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
+
+import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
@@ -222,4 +224,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...CUT_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
+  ...CONTENTION_MUTANTS,
 ];

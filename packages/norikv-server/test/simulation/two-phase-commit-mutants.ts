@@ -276,23 +276,19 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'resolve-not-deferred',
     oneStore('unlocked after 5 ms'),
     'A resolve never waits to share an entry.',
-    patch(
-      'core/contention/locked-key-queue',
-      'queues !== undefined && (queues.ranges.size > 0',
-      'true || (queues.ranges.size > 0',
-    ),
+    patch('core/txn/deferred-resolves', 'this.#waits.areAwaited(group, part.keys)', 'true'),
   ),
   directed(
     'prepare-overtakes-a-waiter',
     oneStore('other keys of a waiting request'),
     'A prepare overtakes a request that waits for one of its keys.',
-    patch('core/contention/locked-key-queue', '? first !== waiter :', '? this.#places.get(first).isRunning :'),
+    patch('core/contention/group-waiters', 'isEarlier(waiter) &&', 'false &&'),
   ),
   directed(
     'prepare-overtakes-a-page',
     oneStore('serves its waiters in order'),
     'A prepare overtakes a waiting page of one hash tag.',
-    patch('core/contention/locked-key-queue', '!this.#followsRange(queues, waiter.keys, number)', 'true'),
+    patch('core/contention/group-waiters', 'isEarlier(range) &&', 'false &&'),
   ),
   directed(
     'bounded-get-ignores-locks',
@@ -328,7 +324,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'watch-starts-before-a-resolve',
     oneStore('delays a reverse page'),
     "A watch's read barrier does not wait for the parts of acknowledged transactions.",
-    patch('core/history/replica-changes', 'groups.settledMachine(group)?.txns.hasLocks', 'false'),
+    patch('core/history/replica-changes', 'awaited.length > 0', 'false'),
   ),
   directed(
     'restore-commits-undecided',

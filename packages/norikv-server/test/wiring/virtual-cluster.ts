@@ -9,8 +9,10 @@ import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
 import { type InspectingHost, startNodeOn } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
+import type { ContentionSurvey } from '../../src/ports/contention.js';
 import type { KvNode, KvOperations, ReadConsistency } from '../../src/ports/kv.js';
 import { silentLogger } from '../../src/ports/logger.js';
+import type { ClusterWatch } from '../../src/ports/monitoring.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
 import { type GossipEndpoints, startGossip } from '../simulation/gossip.js';
@@ -42,6 +44,8 @@ export interface VirtualNode {
   forwarder?: KvOperations;
   backup?: BackupSource;
   users?: NodeUsers;
+  watch?: ClusterWatch;
+  contention?: ContentionSurvey;
   parts?: Readonly<StartedParts>;
   /** Why the process has exited by itself. */
   failure?: Error & { readonly code?: string };
@@ -117,10 +121,18 @@ export class VirtualCluster {
       inspect: (parts) => {
         node.parts = parts;
       },
-      ports: ({ node: service, forwarder, backup, users, registry }) => {
-        Object.assign(node, { service, forwarder, backup, users, registry });
+      ports: ({ node: service, forwarder, backup, users, registry, watch, contention }) => {
+        Object.assign(node, { service, forwarder, backup, users, registry, watch, contention });
         const done = async (): Promise<void> => {};
-        return { rpcAddress: `${host}:7447`, httpAddress: `${host}:8080`, listen: done, drain: done, close: done };
+        const readiness = { verdict: () => undefined };
+        return {
+          readiness,
+          rpcAddress: `${host}:7447`,
+          httpAddress: `${host}:8080`,
+          listen: done,
+          drain: done,
+          close: done,
+        };
       },
       membership: async ({ bind, descriptor, policy }) => {
         const options = { nodeId, address: formatAddress(bind), descriptor, policy };

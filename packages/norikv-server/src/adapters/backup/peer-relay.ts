@@ -35,7 +35,8 @@ const nameMember = (nodeId: string, cause: NodeError): NodeError => {
     return new NodeError('UNAVAILABLE', message, { cause });
   }
   const isNamed = cause.message.toLowerCase().includes(`node ${nodeId.toLowerCase()} `);
-  return isNamed ? cause : new NodeError(cause.code, `Node ${nodeId}: ${cause.message}`, { cause });
+  const { code, message, retryAfterMs } = cause;
+  return isNamed ? cause : new NodeError(code, `Node ${nodeId}: ${message}`, { cause, retryAfterMs });
 };
 
 /** The handler of relayed calls. They are served by this node's own `member`, and never relayed again. */

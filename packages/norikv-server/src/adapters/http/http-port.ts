@@ -27,7 +27,15 @@ import type { RequestMetrics } from '../telemetry/request-metrics.js';
 import { DashboardPage } from './dashboard-page.js';
 import { type EventsFormat, type EventsLimits, type EventsScope, EventsSocket } from './events-socket.js';
 import { KvRoutes } from './kv-routes.js';
-import { healthReport, sendCluster, sendHealth, sendLiveness, sendMetrics, sendReadiness } from './node-routes.js';
+import {
+  healthReport,
+  sendCluster,
+  sendContention,
+  sendHealth,
+  sendLiveness,
+  sendMetrics,
+  sendReadiness,
+} from './node-routes.js';
 import OPENAPI from './openapi.json' with { type: 'json' };
 import { choiceParameter, parseQuery } from './query.js';
 import { sendError, sendHttpError, sendJson } from './reply.js';
@@ -277,6 +285,7 @@ export class HttpPort implements Transport {
       '/health': (response, _, caller) => sendHealth(response, caller!.node, readiness),
       '/metrics': (response, _, caller) => sendMetrics(response, caller!.metricsPage),
       '/meta/cluster': (response, _, caller) => sendCluster(response, caller!.node),
+      '/meta/contention': (response, _, caller) => sendContention(response, caller!.contention),
       '/openapi.json': (response) => sendJson(response, 200, OPENAPI),
     };
   }

@@ -3,8 +3,10 @@ import type { ServerResponse } from 'node:http';
 import type { MetricsPage } from '../../core/access/caller.js';
 import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';
 import { toHex } from '../../domain/codec/hex.js';
+import type { ContentionSurvey } from '../../ports/contention.js';
 import type { KvNode } from '../../ports/kv.js';
 import type { Readiness, Verdict } from '../requests/readiness.js';
+import { bytesField } from './bytes-field.js';
 import { sendJson, sendText } from './reply.js';
 
 /** Always 200. A supervisor that restarts on a failed liveness check must not restart a node for a lost quorum. */
@@ -61,6 +63,14 @@ export const sendHealth = (response: ServerResponse, node: KvNode, readiness: Re
 export const sendCluster = (response: ServerResponse, node: KvNode): void => {
   const { clusterId, ...cluster } = node.cluster();
   sendJson(response, 200, { clusterId: toHex(clusterId), ...cluster });
+};
+
+export const sendContention = async (response: ServerResponse, survey: ContentionSurvey): Promise<void> => {
+  const { keys, missing } = await survey();
+  sendJson(response, 200, {
+    keys: keys.map(({ key, ...queue }) => ({ ...bytesField('key', key), ...queue })),
+    missing,
+  });
 };
 
 export const sendMetrics = async (response: ServerResponse, page: MetricsPage): Promise<void> => {

@@ -41,6 +41,7 @@ export const NODE_ROUTES = {
   '/health': { GET: [], OPTIONS: [] },
   '/metrics': { GET: [] },
   '/meta/cluster': { GET: [] },
+  '/meta/contention': { GET: [] },
   '/openapi.json': { GET: [] },
 } as const satisfies Readonly<Record<string, Methods>>;
 
@@ -52,6 +53,7 @@ export const NODE_NEEDS: Readonly<Record<keyof typeof NODE_ROUTES, Need>> = {
   '/health': 'user',
   '/metrics': 'user',
   '/meta/cluster': 'user',
+  '/meta/contention': 'admin',
   '/openapi.json': 'public',
 };
 

@@ -445,6 +445,7 @@ const encodeError = (error: NodeError): Uint8Array => {
   const to = new ByteWriter(256);
   to.varint(ERROR_TABLE[error.code].number);
   for (const text of [error.message, error.leader?.id ?? '', error.leader?.address ?? '']) writeText(text, to);
+  if (error.retryAfterMs !== undefined) to.varint(Math.ceil(error.retryAfterMs));
   return to.view();
 };
 
@@ -455,7 +456,8 @@ const decodeError = (body: Uint8Array): NodeError => {
     const message = readText(from);
     const id = readText(from);
     const address = readText(from);
-    return new NodeError(code, message, id === '' ? {} : { leader: { id, address } });
+    const retryAfterMs = from.remaining > 0 ? from.varint() : undefined;
+    return new NodeError(code, message, { leader: id === '' ? undefined : { id, address }, retryAfterMs });
   } catch (cause) {
     return new NodeError('INTERNAL', 'The error response of another node is malformed.', { cause });
   }

@@ -7,7 +7,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
-import type { Decision, TxnCalls } from '../../ports/txn-calls.js';
+import type { Decision, MemberTxnCalls } from '../../ports/txn-calls.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 /** For resolves and inquiries, which their senders repeat. */
@@ -43,11 +43,18 @@ const encoded = <T>(value: T, encode: (value: T, to: ByteWriter) => void): Uint8
 };
 
 /** Returns the calls of each other node. */
-export const txnCaller = (peers: PeerCalls): ((nodeId: string) => TxnCalls) => {
+export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls) => {
   const call = protobufCaller(PEER_CALLS.transactions, peers);
   return (nodeId) => ({
-    async prepare({ group, attempt, txn, mayWait, timeoutMs }) {
-      const request = { group, attempt: messageOf(attempt), txn: encoded(txn, encodeTxn), mayWait, timeoutMs };
+    async prepare({ group, attempt, txn, mayWait, holdsLocks, timeoutMs }) {
+      const request = {
+        group,
+        attempt: messageOf(attempt),
+        txn: encoded(txn, encodeTxn),
+        mayWait,
+        holdsLocks,
+        timeoutMs,
+      };
       const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
       if (vote.isBusy) return 'busy';
       const verdict = decodeVerdict(new ByteReader(vote.verdict));
@@ -71,16 +78,20 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => TxnCalls) => {
       // A missing or unknown decision must not end a part.
       return { decisions: all.map((_, at) => DECISIONS[decisions[at] ?? 0] ?? 'running'), term: Number(term) };
     },
+    async contendedKeys() {
+      const { keys } = await call(nodeId, 'listContendedKeys', {}, TIMEOUT_MS);
+      return keys.map(({ group, key, waiters, waitMs }) => ({ group: asGroupId(group), key, waiters, waitMs }));
+    },
   });
 };
 
-export const txnHandler = (calls: TxnCalls): CallHandler =>
+export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
   protobufHandler(
     PEER_CALLS.transactions,
     {
-      async prepare({ group, attempt, txn, mayWait, timeoutMs }) {
+      async prepare({ group, attempt, txn, mayWait, holdsLocks, timeoutMs }) {
         const part = { group: asGroupId(group), attempt: attemptOf(attempt), txn: decodeTxn(new ByteReader(txn)) };
-        const vote = await calls.prepare({ ...part, mayWait, timeoutMs });
+        const vote = await calls.prepare({ ...part, mayWait, holdsLocks, timeoutMs });
         if (vote === 'busy') return { isBusy: true };
         const verdict = encoded(vote.verdict, encodeVerdict);
         return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes };
@@ -107,6 +118,7 @@ export const txnHandler = (calls: TxnCalls): CallHandler =>
         );
         return { decisions: decisions.map((decision) => DECISIONS.indexOf(decision)), term: BigInt(term) };
       },
+      listContendedKeys: async () => ({ keys: [...(await calls.contendedKeys())] }),
     },
     'This node does not know that call of a transaction.',
   );

@@ -2,6 +2,7 @@
 import type { VizEvent } from 'nori-observe';
 import type { NodeError } from '../../domain/node-error.js';
 import type { BackupSource } from '../../ports/backup.js';
+import type { ContentionSurvey } from '../../ports/contention.js';
 import type { KvNode, KvOperations } from '../../ports/kv.js';
 import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { UserAdmin } from '../../ports/users.js';
@@ -38,6 +39,7 @@ export interface Services {
   readonly metricsPage: MetricsPage;
   readonly users: UserAdmin;
   readonly backup: BackupSource;
+  readonly contention: ContentionSurvey;
 }
 
 /** The services, limited to what the sender of a request may do. */

@@ -7,6 +7,7 @@ import { commandProblem } from '../../domain/users/user-validation.js';
 import type { BackupNode, BackupSource } from '../../ports/backup.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
+import type { ContentionSurvey } from '../../ports/contention.js';
 import type {
   ClusterSnapshot,
   Departure,
@@ -219,6 +220,10 @@ export class GuardedCaller implements Caller {
 
   get backup(): BackupSource {
     return guardBackup(this.#services, this.#guard);
+  }
+
+  get contention(): ContentionSurvey {
+    return () => this.#guard.asUnloggedAdmin('contention', this.#services.contention);
   }
 
   // Every user may read the rest. It holds no keys, values or client IDs.

@@ -77,9 +77,9 @@ export class Sweeper {
     this.#context = context;
   }
 
-  /** Every key that expires before this time has had its event. */
+  /** Every key that expires before this time has had its event, unless it is locked. */
   get pendingFromMs(): number {
-    return Math.min(this.nextMs, this.#skippedFromMs, this.#machine.txns.oldest?.timeMs ?? Number.POSITIVE_INFINITY);
+    return Math.min(this.nextMs, this.#skippedFromMs);
   }
 
   get #skippedFromMs(): number {

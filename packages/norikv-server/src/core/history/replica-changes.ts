@@ -2,8 +2,10 @@ import { EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.
 import { countGroups, type GroupId } from '../../domain/cluster/groups.js';
 import { positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import { changesOf } from '../../domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../domain/watch/effect-record.js';
+import { type KeyRanges, keyBytes, NO_RANGES } from '../../domain/watch/key-ranges.js';
 import type { LogEntry } from '../../ports/backup.js';
 import type { ChangeHistory, ChangeListener, EntryChanges } from '../../ports/change-history.js';
 import type { EffectStorage } from '../../ports/effect-storage.js';
@@ -22,13 +24,17 @@ const RETRY_AFTER_MS = 100;
 /** A transaction whose home has no quorum must not keep the watches of other keys from starting. */
 const RESOLVE_WAIT_MS = 750;
 
+/** A watch that only takes its starting positions sends no ranges, so those stand for all keys. */
+const locksKeyOf = ({ keys }: PreparedPart, ranges: KeyRanges): boolean =>
+  ranges.keys.length + ranges.prefixes.length === 0 || keys.some((key) => ranges.has(keyBytes(key)));
+
 /** What the history needs of the store. */
 export interface RecordedGroups {
   /** The group's state machine, unless its state is being replaced or deleted. */
   settledMachine(group: GroupId): GroupStateMachine | undefined;
   readonly writes: Pick<Proposer, 'barrier'>;
-  readonly reads: { barrier(group: GroupId): Promise<void> };
-  readonly waits: Pick<LockedKeyQueue, 'untilResolved'>;
+  readonly reads: { barrier(group: GroupId): Promise<void>; groupNowMs(group: GroupId): number };
+  readonly waits: Pick<LockedKeyQueue, 'untilResolved' | 'holders'>;
 }
 
 export interface ReplicaChangesDependencies {
@@ -78,7 +84,12 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     return machine && positionOf(machine);
   }
 
-  async barrier(group: GroupId, deadlineMs: number, withExpiries = false): Promise<TimedPosition> {
+  async barrier(
+    group: GroupId,
+    deadlineMs: number,
+    withExpiries = false,
+    ranges: KeyRanges = NO_RANGES,
+  ): Promise<TimedPosition> {
     const { groups, level, expiries } = this.#deps;
     const isActive = (): boolean =>
       withExpiries ? this.expiriesSince(group) !== undefined : groups.settledMachine(group)?.recordsEffects === true;
@@ -87,8 +98,10 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
       const error = await new Promise((settled) => groups.writes.barrier(group, deadlineMs, settled));
       if (error !== undefined) throw error;
     }
-    // A transaction is acknowledged before its participants have applied their parts.
-    if (groups.settledMachine(group)?.txns.hasLocks) await groups.waits.untilResolved(group, RESOLVE_WAIT_MS);
+    // A transaction is acknowledged before its participants have applied their parts. Any part can delay an expiry.
+    const parts = [...(groups.settledMachine(group)?.txns.parts.values() ?? [])];
+    const awaited = parts.filter((part) => (withExpiries || part.writes.length > 0) && locksKeyOf(part, ranges));
+    if (awaited.length > 0) await groups.waits.untilResolved(group, awaited, RESOLVE_WAIT_MS);
     if (withExpiries) await expiries.untilSwept(group);
     if (isActive()) return this.applied(group)!;
     const message = `The leader of Raft group ${group} does not record changes yet. Retry shortly.`;
@@ -99,8 +112,16 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     return this.#deps.groups.settledMachine(group)?.expiriesSince;
   }
 
-  areExpiriesLate(group: GroupId): boolean {
-    return this.#deps.expiries.isLate(group);
+  areExpiriesLate(group: GroupId, ranges: KeyRanges = NO_RANGES): boolean {
+    const { groups, expiries } = this.#deps;
+    const table = groups.settledMachine(group)?.txns;
+    if (table?.hasLocks) {
+      const nowMs = groups.reads.groupNowMs(group);
+      for (const part of table.parts.values()) {
+        if (groups.waits.holders.isOverdue(part, nowMs) && locksKeyOf(part, ranges)) return true;
+      }
+    }
+    return expiries.isLate(group);
   }
 
   async read(group: GroupId, after: TimedPosition, bytesMax: number): Promise<readonly EntryChanges[] | undefined> {

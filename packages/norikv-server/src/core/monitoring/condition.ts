@@ -10,6 +10,7 @@ export type ProblemCode =
   | 'NO_LEADER'
   | 'NOT_LEADING'
   | 'KEYS_LOCKED'
+  | 'KEY_CONTENDED'
   | 'FEW_COPIES'
   | 'ZONE_AT_RISK'
   | 'REPLICA_BEHIND'

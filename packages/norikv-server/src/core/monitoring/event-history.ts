@@ -142,7 +142,9 @@ export class EventHistory {
   recordProblems(problems: readonly Problem[], nowMs: number): void {
     const lasting = new Map<string, Entry>();
     for (const { code, sinceMs, message } of problems) {
-      const id = `${code} ${sinceMs}`;
+      let id = `${code} ${sinceMs}`;
+      // Problems of several groups or nodes can begin with the same sample.
+      while (lasting.has(id)) id += '+';
       const kept = this.#lasting.get(id) ?? this.#add(id, { code, atMs: sinceMs, lastMs: nowMs, isBad: true, message });
       kept.incident = { ...kept.incident, lastMs: nowMs, message };
       lasting.set(id, kept);

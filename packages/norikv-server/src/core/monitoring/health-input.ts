@@ -1,10 +1,12 @@
 // The input of the health checks.
+
+import type { Contention } from '../../ports/contention.js';
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
 import type { FitnessStatus } from '../../ports/leader-fitness.js';
 import type { BackupStatus, ReportedModes } from '../../ports/monitoring.js';
 import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
-import type { OldestLock } from '../../ports/txn-calls.js';
+import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
 import type { ConnectionHealth } from './connection-checks.js';
@@ -102,5 +104,6 @@ export interface HealthInput {
   readonly connections?: ConnectionHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */
-  readonly oldestLock?: OldestLock | undefined;
+  readonly lockInDoubt?: LockInDoubt | undefined;
+  readonly contention?: readonly Contention[] | undefined;
 }

@@ -1,24 +1,40 @@
-// The health check of transactions over several Raft groups.
+// The health checks of transactions over several Raft groups. Every user can read their messages, so they name no key.
+import type { Contention } from '../../ports/contention.js';
+import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
 
 /** Longer than an election of the home, and the inquiry that follows it. */
 const STUCK_MS = 5_000;
 
-export const txnConditions = ({ oldestLock }: Pick<HealthInput, 'oldestLock'>): Condition[] => {
-  if (oldestLock === undefined || oldestLock.ageMs < STUCK_MS) return [];
-  const { group, home, ageMs } = oldestLock;
-  return [
-    {
-      code: 'KEYS_LOCKED',
-      subject: String(home),
-      isCritical: true,
-      message:
-        `A transaction has locked keys of Raft group ${group} for ${Math.floor(ageMs / 1000)} s, and waits for ` +
-        `Raft group ${home}. Reads and writes of those keys time out.`,
-      advice:
-        `Restore the quorum of Raft group ${home}, and check that this node reaches its leader and accepts writes. ` +
-        'The keys then unlock by themselves.',
-    },
-  ];
-};
+const keysLocked = ({ group, home, ageMs }: LockInDoubt): Condition => ({
+  code: 'KEYS_LOCKED',
+  subject: String(home),
+  isCritical: true,
+  message:
+    `A transaction has locked keys of Raft group ${group} for ${Math.floor(ageMs / 1000)} s, and waits for ` +
+    `Raft group ${home}. Reads and writes of those keys time out.`,
+  advice:
+    `Restore the quorum of Raft group ${home}, and check that this node reaches its leader and accepts writes. ` +
+    'The keys then unlock by themselves.',
+});
+
+const keyContended = ({ group, waiters, waitMs }: Contention): Condition => ({
+  code: 'KEY_CONTENDED',
+  subject: String(group),
+  isCritical: false,
+  message:
+    `${waiters} requests are waiting for one key of Raft group ${group}, the oldest for ${waitMs} ms. ` +
+    'Transactions over several groups lock it one at a time.',
+  advice:
+    'An admin can see the key at /meta/contention on the HTTP port. ' +
+    'Give the keys of those transactions a common hash tag, or split the key.',
+});
+
+export const txnConditions = ({
+  lockInDoubt,
+  contention = [],
+}: Pick<HealthInput, 'lockInDoubt' | 'contention'>): Condition[] => [
+  ...(lockInDoubt !== undefined && lockInDoubt.inDoubtMs >= STUCK_MS ? [keysLocked(lockInDoubt)] : []),
+  ...contention.map(keyContended),
+];

@@ -44,6 +44,8 @@ interface Attempt extends SplitTxn {
   readonly arrivedMs: number;
   /** The participants that may hold locks. */
   readonly asked: Set<GroupId>;
+  /** The position in `parts` of the lowest participant that was busy, in this attempt or an earlier one. */
+  busyAt: number | undefined;
 }
 
 /** A retry grows older while its votes are collected. */
@@ -56,7 +58,7 @@ const notPrepared = (group: GroupId, cause: unknown): NodeError => {
   const message = `Raft group ${group} did not confirm its part of the transaction (${error.code}).`;
   return new NodeError('UNAVAILABLE', `${message} Nothing was written. Retry it.`, {
     cause,
-    retryAfterMs: RETRY_AFTER_MS,
+    retryAfterMs: error.retryAfterMs ?? RETRY_AFTER_MS,
   });
 };
 
@@ -74,10 +76,13 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  *     A transaction without writes reads the home's part instead.
  *  3. Respond, and let the {@link Resolver} tell the participants.
  *
- * Several participants are first prepared at once, without waiting for locks. If one is busy, a second attempt prepares
- * them in ascending order and waits. A transaction therefore waits only in groups above those in which it holds locks,
- * so there is no deadlock. With the highest group as home, retries also find the same one, and a restore needs one
- * descending pass. High groups coordinate more in return.
+ * Several participants are first prepared at once, without waiting for locks. If one is busy, the next attempt waits
+ * for that one while it holds no lock. It then prepares the lower groups without waiting, and the higher ones in
+ * ascending order. A transaction therefore waits only in groups above those in which it holds locks, so there is no
+ * deadlock. Each further attempt starts at a lower group, so the attempts end.
+ *
+ * With the highest group as home, retries find the same one, and a restore needs one descending pass. High groups
+ * coordinate more in return.
  *
  * Invariants:
  *
@@ -108,7 +113,9 @@ export class Coordinator {
     this.#parts += parts.length;
     this.#bytes += bytes;
     try {
-      for (let mayWait = parts.length === 2; ; mayWait = true) {
+      // A single participant is waited for at once.
+      let busyAt = parts.length === 2 ? 0 : undefined;
+      for (;;) {
         const term = store.log.leaderTerm(home) ?? (await store.awaitLeadership(home));
         const stored = identity && txn.writes.length > 0 ? store.settledMachine(home)?.outcomeOf(identity) : undefined;
         if (stored !== undefined) return orThrow(resultOfOutcome(txn, stored));
@@ -116,8 +123,10 @@ export class Coordinator {
         const refusal = store.writes.readOnlyReason(home);
         if (refusal !== undefined) throw refusal;
         const id = { home, term, counter: ++this.#counter };
-        const result = await this.#attempt({ id, request, parts, layout, arrivedMs, asked: new Set() }, mayWait);
+        const attempt: Attempt = { id, request, parts, layout, arrivedMs, asked: new Set(), busyAt };
+        const result = await this.#attempt(attempt);
         if (result !== 'busy') return orThrow(result);
+        busyAt = attempt.busyAt;
       }
     } finally {
       this.#parts -= parts.length;
@@ -125,12 +134,15 @@ export class Coordinator {
     }
   }
 
-  async #attempt(attempt: Attempt, mayWait: boolean): Promise<TxnResult | NodeError | 'busy'> {
+  async #attempt(attempt: Attempt): Promise<TxnResult | NodeError | 'busy'> {
     this.#running.add(nameOf(attempt.id));
     let votes: Vote[] | 'busy';
     let isDeciding = false;
     try {
-      votes = await (mayWait ? this.#prepareInOrder(attempt) : this.#prepareAtOnce(attempt));
+      const { busyAt, parts } = attempt;
+      votes = await (busyAt === undefined
+        ? this.#prepareAtOnce(attempt, parts.length - 1)
+        : this.#prepareFrom(attempt, busyAt));
       if (votes === 'busy') return votes;
       if (attempt.layout.writes.length === 0) return await this.#read(attempt, votes);
       this.#checkWanted(attempt);
@@ -141,14 +153,22 @@ export class Coordinator {
     return this.#decide(attempt, votes);
   }
 
-  async #prepareAtOnce(attempt: Attempt): Promise<Vote[] | 'busy'> {
-    const votes = await Promise.all(attempt.parts.slice(0, -1).map((part) => this.#prepare(attempt, part, false)));
-    return votes.includes('busy') ? 'busy' : (votes as Vote[]);
+  /** Prepares the first `count` parts without waiting for locks. */
+  async #prepareAtOnce(attempt: Attempt, count: number): Promise<Vote[] | 'busy'> {
+    const votes = await Promise.all(attempt.parts.slice(0, count).map((part) => this.#prepare(attempt, part, false)));
+    if (!votes.includes('busy')) return votes as Vote[];
+    attempt.busyAt = votes.indexOf('busy');
+    return 'busy';
   }
 
-  async #prepareInOrder(attempt: Attempt): Promise<Vote[]> {
-    const votes: Vote[] = [];
-    for (const part of attempt.parts.slice(0, -1)) votes.push((await this.#prepare(attempt, part, true)) as Vote);
+  async #prepareFrom(attempt: Attempt, busyAt: number): Promise<Vote[] | 'busy'> {
+    const { parts } = attempt;
+    const first = (await this.#prepare(attempt, parts[busyAt]!, true)) as Vote;
+    const votes = busyAt === 0 ? [] : await this.#prepareAtOnce(attempt, busyAt);
+    if (votes === 'busy') return votes;
+    votes.push(first);
+    while (votes.length < parts.length - 1)
+      votes.push((await this.#prepare(attempt, parts[votes.length]!, true)) as Vote);
     return votes;
   }
 
@@ -157,9 +177,10 @@ export class Coordinator {
     const { id, request, arrivedMs, asked } = attempt;
     this.#checkWanted(attempt);
     const timeoutMs = Math.max(1, Math.ceil(Math.min(request.deadlineMs, arrivedMs + TIMEOUT_MS) - clock.monotonic()));
+    const holdsLocks = mayWait && asked.size > 0;
     asked.add(group);
     try {
-      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, timeoutMs });
+      const vote = await participants.prepare({ group, attempt: id, txn, mayWait, holdsLocks, timeoutMs });
       if (vote === 'busy') asked.delete(group);
       return vote;
     } catch (error) {

@@ -4,8 +4,9 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
 import type { TxnRequest } from '../../ports/kv.js';
-import type { OldestLock, TxnCalls } from '../../ports/txn-calls.js';
+import type { LockInDoubt, MemberTxnCalls, TxnCalls } from '../../ports/txn-calls.js';
 import type { Store } from '../store/store.js';
+import { ContentionMonitor } from './contention-monitor.js';
 import { Coordinator } from './coordinator.js';
 import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
 import { Participant } from './participant.js';
@@ -18,7 +19,7 @@ export interface CrossGroupTxnsDependencies extends Omit<LeaderCallsDependencies
   readonly clock: Clock;
   readonly meter: Meter;
   /** The calls of another node. */
-  readonly remote: (nodeId: string) => TxnCalls;
+  readonly remote: (nodeId: string) => MemberTxnCalls;
 }
 
 /**
@@ -29,7 +30,8 @@ export interface CrossGroupTxnsDependencies extends Omit<LeaderCallsDependencies
  */
 export class CrossGroupTxns {
   /** What this node serves to itself and to its peers. */
-  readonly calls: TxnCalls;
+  readonly calls: MemberTxnCalls;
+  readonly contention: ContentionMonitor;
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #coordinator: Coordinator;
@@ -52,10 +54,12 @@ export class CrossGroupTxns {
     this.#resolver = new Resolver({ store, clock, participants: leaders });
     this.#coordinator = new Coordinator({ store, clock, participants: leaders, resolver: this.#resolver });
     this.#participant = new Participant({ store, clock, homes: leaders, leaderOf, preparedBytes });
+    this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),
       resolve: (group, resolutions) => this.#participant.resolve(group, resolutions),
       inquire: (home, inquiries) => this.#coordinator.inquire(home, inquiries),
+      contendedKeys: async () => this.contention.recentKeys,
     };
     this.#ageGauge = meter.gauge('norikv_txn_oldest_lock_age_seconds', undefined, {
       help: 'Age of the oldest key lock of a transaction, in the Raft groups that this node leads.',
@@ -69,16 +73,20 @@ export class CrossGroupTxns {
     return this.#coordinator.run(request, split);
   }
 
-  /** In the groups that this node leads. A follower may only be behind. */
-  get oldestLock(): OldestLock | undefined {
-    let oldest: OldestLock | undefined;
+  /** The lock that has been in doubt the longest, in the groups that this node leads. A follower may only be behind. */
+  get lockInDoubt(): LockInDoubt | undefined {
+    const store = this.#store;
+    let longest: LockInDoubt | undefined;
     for (const group of this.#groups.keys()) {
-      const part = this.#store.tableOf(group)?.oldest;
-      if (part === undefined || !this.#store.leads(group)) continue;
-      const ageMs = Math.max(0, this.#store.reads.groupNowMs(group) - part.timeMs);
-      if (oldest === undefined || ageMs > oldest.ageMs) oldest = { group, home: part.attempt.home, ageMs };
+      if (!store.leads(group)) continue;
+      const nowMs = store.reads.groupNowMs(group);
+      for (const part of store.tableOf(group)?.parts.values() ?? []) {
+        const inDoubtMs = store.waits.holders.inDoubtMs(part, nowMs);
+        if (inDoubtMs <= (longest?.inDoubtMs ?? 0)) continue;
+        longest = { group, home: part.attempt.home, ageMs: nowMs - part.timeMs, inDoubtMs };
+      }
     }
-    return oldest;
+    return longest;
   }
 
   close(): void {
@@ -95,6 +103,7 @@ export class CrossGroupTxns {
 
   #tick(): void {
     this.#timer = undefined;
+    let ageMs = 0;
     for (const [group, bytes] of this.#groups) {
       if (this.#store.tableOf(group)?.isEmpty !== false) {
         this.#preparedBytes -= bytes;
@@ -103,9 +112,11 @@ export class CrossGroupTxns {
       }
       this.#track(group);
       if (!this.#store.leads(group)) continue;
+      const { oldest } = this.#store.tableOf(group)!;
+      if (oldest !== undefined) ageMs = Math.max(ageMs, this.#store.reads.groupNowMs(group) - oldest.timeMs);
       this.#participant.inquire(group);
       this.#resolver.run(group);
     }
-    this.#ageGauge.set((this.oldestLock?.ageMs ?? 0) / 1000);
+    this.#ageGauge.set(ageMs / 1000);
   }
 }

@@ -7,17 +7,20 @@ import type { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
-import type { KeyWaiter } from '../contention/locked-key-queue.js';
+import type { KeyWaiter } from '../contention/group-waiters.js';
 import { isWithdrawn, type PrepareProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
 import type { PrepareOutcome } from '../state-machine/entry-steps.js';
 import type { Store } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
+import { DeferredResolves } from './deferred-resolves.js';
 import type { KnownLeader } from './leader-calls.js';
 
 /** The age of a lock at which its home is asked about it. */
 const INQUIRE_AFTER_MS = 500;
 const INQUIRE_AGAIN_MS = 100;
+/** Longer than an attempt may wait for keys. One that still runs then cannot log its decision. */
+const RUNNING_MS_MAX = 45_000;
 /** Of the prepared parts in all groups of a node. */
 const NODE_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -42,6 +45,7 @@ interface PendingPrepare {
  */
 export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   readonly #deps: ParticipantDependencies;
+  readonly #deferred: DeferredResolves;
   /** By group and attempt. */
   readonly #pending = new Map<string, PendingPrepare>();
   /** The latest term of each home that a call has revealed. */
@@ -50,6 +54,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
 
   constructor(deps: ParticipantDependencies) {
     this.#deps = deps;
+    this.#deferred = new DeferredResolves(deps.clock, deps.store.waits);
   }
 
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {
@@ -69,7 +74,10 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
     }
   }
 
-  #lock({ group, attempt, txn, mayWait }: PrepareRequest, pending: PendingPrepare): Promise<Vote | 'busy'> | 'busy' {
+  #lock(
+    { group, attempt, txn, mayWait, holdsLocks }: PrepareRequest,
+    pending: PendingPrepare,
+  ): Promise<Vote | 'busy'> | 'busy' {
     const { waits, writes } = this.#deps.store;
     const keys = keysOf(txn);
     if (!mayWait && !waits.areFree(group, keys)) return 'busy';
@@ -102,6 +110,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         group,
         mode: 'prepare',
         keys,
+        holdsLocks,
         bytes: txnBytes(txn),
         deadlineMs: pending.deadlineMs,
         isCancelled: () => isWithdrawn(write),
@@ -137,7 +146,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         if (part !== undefined && !isSettled) waits.setReleasing(group, part, true);
       };
       if (part === undefined) propose();
-      else waits.deferResolve(group, part, propose);
+      else this.#deferred.add(group, part, propose);
     });
   }
 
@@ -158,17 +167,22 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   }
 
   async #inquire(group: GroupId, home: GroupId, parts: readonly PreparedPart[]): Promise<void> {
-    const { homes, clock } = this.#deps;
+    const { homes, clock, store } = this.#deps;
     const inquiries = parts.map(({ attempt, index }): Inquiry => ({ attempt, group, index }));
     try {
       const { decisions, term } = await homes.inquire(home, inquiries);
       this.#noteTerm(home, term);
+      const nowMs = store.reads.groupNowMs(group);
+      for (const [at, part] of parts.entries()) {
+        const isRunning = decisions[at] === 'running' && nowMs - part.timeMs < RUNNING_MS_MAX;
+        if (isRunning) store.waits.holders.noteRunning(part, nowMs);
+      }
       const resolutions = inquiries.flatMap(({ attempt, index }, at) =>
         decisions[at] === 'running' ? [] : { attempt, index, commits: decisions[at] === 'commit' },
       );
       await this.resolve(group, resolutions);
     } catch {
-      // A later round asks again, and the age of the locks shows a lasting failure.
+      // A later round asks again, and the health check reports a lasting failure.
     }
     await sleepUnref(clock, INQUIRE_AGAIN_MS);
     for (const part of parts) this.#inquired.delete(part);

@@ -92,7 +92,8 @@ export class ChangeReader {
       for (const result of results) await this.#checkTime(result);
       await this.#collect(results, collector);
     }
-    for (const result of results) result.areExpiriesLate = this.#deps.history.areExpiriesLate(result.group);
+    const { history } = this.#deps;
+    for (const result of results) result.areExpiriesLate = history.areExpiriesLate(result.group, request.ranges);
     return results;
   }
 
@@ -112,7 +113,7 @@ export class ChangeReader {
     };
   }
 
-  async #confirmAll({ groups, expiries = false }: ReadRequest, results: Progress[]): Promise<void> {
+  async #confirmAll({ groups, ranges, expiries = false }: ReadRequest, results: Progress[]): Promise<void> {
     const { history, store, features, clock } = this.#deps;
     // The caller knows the level, but this node's replica of the meta group may be behind.
     await (expiries ? features.requireExpiries() : features.requireTransactions());
@@ -124,7 +125,7 @@ export class ChangeReader {
       if (!confirm) continue;
       // A polled group has passed a barrier before, so it already records its effects. It may have keys to sweep.
       if (!expiries && this.#polledMs.has(group) && hasLease(group)) passed.add(group);
-      else barriers.push(history.barrier(group, deadlineMs, expiries).then(() => passed.add(group)));
+      else barriers.push(history.barrier(group, deadlineMs, expiries, ranges).then(() => passed.add(group)));
     }
     if (barriers.length > 0) await within(clock, BARRIER_TIMEOUT_MS, Promise.allSettled(barriers));
     for (const [at, { group, after, confirm }] of groups.entries()) {

@@ -5,6 +5,7 @@ import { eventually } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NodeTransport } from '../../../src/adapters/peer/peer-transport.js';
 import { applicantIncarnation } from '../../../src/domain/cluster/incarnation.js';
+import { NodeError } from '../../../src/domain/node-error.js';
 import { encodeForwarded } from '../../../src/domain/peer-calls/forwarded-operation.js';
 import { PEER_METHOD, type PeerHandler } from '../../../src/ports/peer-calls.js';
 
@@ -99,6 +100,20 @@ test('reports a peer port that is in use, and names its flag', async () => {
     code: 'ADDRESS_IN_USE',
     message: `${address} is in use. Choose another --peer-addr.`,
   });
+});
+
+test('a refusal of any call keeps its retry delay, or its lack of one', async () => {
+  const delaysMs = [undefined, 0, 250, 0.5];
+  const leader = { id: 'n3', address: 'n3:7447' };
+  const refuse: PeerHandler = (_from, _method, [at]) =>
+    Promise.reject(new NodeError('RESOURCE_EXHAUSTED', 'Busy.', { leader, retryAfterMs: delaysMs[at] }));
+  const [caller, callee] = await Promise.all([startNode('n1'), startNode('n2', refuse)]);
+  await link(caller, callee);
+  for (const method of Object.values(PEER_METHOD)) {
+    const calls = delaysMs.map((_, at) => caller.transport.call('n2', method, Uint8Array.of(at), TIMEOUT_MS));
+    const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
+    expect(errors).toMatchObject([undefined, 0, 250, 1].map((retryAfterMs) => ({ leader, retryAfterMs })));
+  }
 });
 
 test("ignores an older peer's response to the previous process, and a response with another method", async () => {

@@ -89,6 +89,7 @@ export type TestAccessOptions = Partial<Pick<AccessOptions, 'mode' | 'requiresTl
 export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
   const users = new MemoryUsers();
   const events = new EventHub();
+  const contention = async () => ({ keys: [], missing: [] });
   const metricsPage = () => ({ contentType: 'text/plain; version=0.0.4; charset=utf-8', text: 'up 1\n' });
   const watch = { since: (from: number) => ({ next: from + 1, report: { ...NO_REPORT, epoch: from } }) };
   let rootHash = hashToken(ROOT_TOKEN);
@@ -96,7 +97,7 @@ export const testAccess = (node: KvNode, options: TestAccessOptions = {}) => {
   const access = new Access({
     ...{ mode: 'off', requiresTls: false, clock: systemClock, logger: silentLogger, meter: noopMeter },
     ...options,
-    services: { node, forwarder: node, watch, events, metricsPage, users, backup: new BackupService('n1') },
+    services: { node, forwarder: node, watch, events, metricsPage, users, contention, backup: new BackupService('n1') },
     directory: users,
     rootTokens: { has: (hash) => hash === rootHash, onChange: (listener) => (onRootChange = listener) },
     sha256: hashToken,

@@ -214,6 +214,7 @@ export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[
   'OPTIONS /health': empty('user'),
   'GET /metrics': empty('user'),
   'GET /meta/cluster': empty('user'),
+  'GET /meta/contention': empty('admin'),
   'GET /openapi.json': empty('public'),
   'GET /ws/events': [
     { allowed: 'user', request: () => ({}) },

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transactions.proto.
  */
 export const file_peer_v1_transactions: GenFile = /*@__PURE__*/
-  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSI2CgdBdHRlbXB0EgwKBGhvbWUYASABKA0SDAoEdGVybRgCIAEoBBIPCgdjb3VudGVyGAMgASgEInUKDlByZXBhcmVSZXF1ZXN0Eg0KBWdyb3VwGAEgASgNEiEKB2F0dGVtcHQYAiABKAsyEC5wZWVyLnYxLkF0dGVtcHQSCwoDdHhuGAMgASgMEhAKCG1heV93YWl0GAQgASgIEhIKCnRpbWVvdXRfbXMYBSABKA0iZAoPUHJlcGFyZVJlc3BvbnNlEg8KB2lzX2J1c3kYASABKAgSDAoEdGVybRgCIAEoBBINCgVpbmRleBgDIAEoBBIPCgd2ZXJkaWN0GAQgASgMEhIKCnNpemVfYnl0ZXMYBSABKA0iTwoKUmVzb2x1dGlvbhIhCgdhdHRlbXB0GAEgASgLMhAucGVlci52MS5BdHRlbXB0Eg0KBWluZGV4GAIgASgEEg8KB2NvbW1pdHMYAyABKAgiSQoOUmVzb2x2ZVJlcXVlc3QSDQoFZ3JvdXAYASABKA0SKAoLcmVzb2x1dGlvbnMYAiADKAsyEy5wZWVyLnYxLlJlc29sdXRpb24iEQoPUmVzb2x2ZVJlc3BvbnNlIkoKB0lucXVpcnkSIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVncm91cBgCIAEoDRINCgVpbmRleBgDIAEoBCJDCg5JbnF1aXJlUmVxdWVzdBIMCgRob21lGAEgASgNEiMKCWlucXVpcmllcxgCIAMoCzIQLnBlZXIudjEuSW5xdWlyeSJFCg9JbnF1aXJlUmVzcG9uc2USJAoJZGVjaXNpb25zGAEgAygOMhEucGVlci52MS5EZWNpc2lvbhIMCgR0ZXJtGAIgASgEKk0KCERlY2lzaW9uEhgKFERFQ0lTSU9OX1VOU1BFQ0lGSUVEEAASEwoPREVDSVNJT05fQ09NTUlUEAESEgoOREVDSVNJT05fQUJPUlQQAjLIAQoMVHJhbnNhY3Rpb25zEjwKB1ByZXBhcmUSFy5wZWVyLnYxLlByZXBhcmVSZXF1ZXN0GhgucGVlci52MS5QcmVwYXJlUmVzcG9uc2USPAoHUmVzb2x2ZRIXLnBlZXIudjEuUmVzb2x2ZVJlcXVlc3QaGC5wZWVyLnYxLlJlc29sdmVSZXNwb25zZRI8CgdJbnF1aXJlEhcucGVlci52MS5JbnF1aXJlUmVxdWVzdBoYLnBlZXIudjEuSW5xdWlyZVJlc3BvbnNlYgZwcm90bzM");
+  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSI2CgdBdHRlbXB0EgwKBGhvbWUYASABKA0SDAoEdGVybRgCIAEoBBIPCgdjb3VudGVyGAMgASgEIooBCg5QcmVwYXJlUmVxdWVzdBINCgVncm91cBgBIAEoDRIhCgdhdHRlbXB0GAIgASgLMhAucGVlci52MS5BdHRlbXB0EgsKA3R4bhgDIAEoDBIQCghtYXlfd2FpdBgEIAEoCBISCgp0aW1lb3V0X21zGAUgASgNEhMKC2hvbGRzX2xvY2tzGAYgASgIImQKD1ByZXBhcmVSZXNwb25zZRIPCgdpc19idXN5GAEgASgIEgwKBHRlcm0YAiABKAQSDQoFaW5kZXgYAyABKAQSDwoHdmVyZGljdBgEIAEoDBISCgpzaXplX2J5dGVzGAUgASgNIk8KClJlc29sdXRpb24SIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVpbmRleBgCIAEoBBIPCgdjb21taXRzGAMgASgIIkkKDlJlc29sdmVSZXF1ZXN0Eg0KBWdyb3VwGAEgASgNEigKC3Jlc29sdXRpb25zGAIgAygLMhMucGVlci52MS5SZXNvbHV0aW9uIhEKD1Jlc29sdmVSZXNwb25zZSJKCgdJbnF1aXJ5EiEKB2F0dGVtcHQYASABKAsyEC5wZWVyLnYxLkF0dGVtcHQSDQoFZ3JvdXAYAiABKA0SDQoFaW5kZXgYAyABKAQiQwoOSW5xdWlyZVJlcXVlc3QSDAoEaG9tZRgBIAEoDRIjCglpbnF1aXJpZXMYAiADKAsyEC5wZWVyLnYxLklucXVpcnkiRQoPSW5xdWlyZVJlc3BvbnNlEiQKCWRlY2lzaW9ucxgBIAMoDjIRLnBlZXIudjEuRGVjaXNpb24SDAoEdGVybRgCIAEoBCIaChhMaXN0Q29udGVuZGVkS2V5c1JlcXVlc3QiTAoMQ29udGVuZGVkS2V5Eg0KBWdyb3VwGAEgASgNEgsKA2tleRgCIAEoDBIPCgd3YWl0ZXJzGAMgASgNEg8KB3dhaXRfbXMYBCABKA0iQAoZTGlzdENvbnRlbmRlZEtleXNSZXNwb25zZRIjCgRrZXlzGAEgAygLMhUucGVlci52MS5Db250ZW5kZWRLZXkqTQoIRGVjaXNpb24SGAoUREVDSVNJT05fVU5TUEVDSUZJRUQQABITCg9ERUNJU0lPTl9DT01NSVQQARISCg5ERUNJU0lPTl9BQk9SVBACMqQCCgxUcmFuc2FjdGlvbnMSPAoHUHJlcGFyZRIXLnBlZXIudjEuUHJlcGFyZVJlcXVlc3QaGC5wZWVyLnYxLlByZXBhcmVSZXNwb25zZRI8CgdSZXNvbHZlEhcucGVlci52MS5SZXNvbHZlUmVxdWVzdBoYLnBlZXIudjEuUmVzb2x2ZVJlc3BvbnNlEjwKB0lucXVpcmUSFy5wZWVyLnYxLklucXVpcmVSZXF1ZXN0GhgucGVlci52MS5JbnF1aXJlUmVzcG9uc2USWgoRTGlzdENvbnRlbmRlZEtleXMSIS5wZWVyLnYxLkxpc3RDb250ZW5kZWRLZXlzUmVxdWVzdBoiLnBlZXIudjEuTGlzdENvbnRlbmRlZEtleXNSZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message peer.v1.Attempt
@@ -71,6 +71,13 @@ export type PrepareRequest = Message<"peer.v1.PrepareRequest"> & {
    * @generated from field: uint32 timeout_ms = 5;
    */
   timeoutMs: number;
+
+  /**
+   * The attempt has locked keys of other groups, so the prepare passes those that have not. Older nodes ignore it.
+   *
+   * @generated from field: bool holds_locks = 6;
+   */
+  holdsLocks: boolean;
 };
 
 /**
@@ -267,6 +274,72 @@ export const InquireResponseSchema: GenMessage<InquireResponse> = /*@__PURE__*/
   messageDesc(file_peer_v1_transactions, 8);
 
 /**
+ * @generated from message peer.v1.ListContendedKeysRequest
+ */
+export type ListContendedKeysRequest = Message<"peer.v1.ListContendedKeysRequest"> & {
+};
+
+/**
+ * Describes the message peer.v1.ListContendedKeysRequest.
+ * Use `create(ListContendedKeysRequestSchema)` to create a new message.
+ */
+export const ListContendedKeysRequestSchema: GenMessage<ListContendedKeysRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 9);
+
+/**
+ * @generated from message peer.v1.ContendedKey
+ */
+export type ContendedKey = Message<"peer.v1.ContendedKey"> & {
+  /**
+   * @generated from field: uint32 group = 1;
+   */
+  group: number;
+
+  /**
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+
+  /**
+   * @generated from field: uint32 waiters = 3;
+   */
+  waiters: number;
+
+  /**
+   * How long the oldest waiter had waited.
+   *
+   * @generated from field: uint32 wait_ms = 4;
+   */
+  waitMs: number;
+};
+
+/**
+ * Describes the message peer.v1.ContendedKey.
+ * Use `create(ContendedKeySchema)` to create a new message.
+ */
+export const ContendedKeySchema: GenMessage<ContendedKey> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 10);
+
+/**
+ * @generated from message peer.v1.ListContendedKeysResponse
+ */
+export type ListContendedKeysResponse = Message<"peer.v1.ListContendedKeysResponse"> & {
+  /**
+   * At most one for each group.
+   *
+   * @generated from field: repeated peer.v1.ContendedKey keys = 1;
+   */
+  keys: ContendedKey[];
+};
+
+/**
+ * Describes the message peer.v1.ListContendedKeysResponse.
+ * Use `create(ListContendedKeysResponseSchema)` to create a new message.
+ */
+export const ListContendedKeysResponseSchema: GenMessage<ListContendedKeysResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 11);
+
+/**
  * @generated from enum peer.v1.Decision
  */
 export enum Decision {
@@ -330,6 +403,16 @@ export const Transactions: GenService<{
     methodKind: "unary";
     input: typeof InquireRequestSchema;
     output: typeof InquireResponseSchema;
+  },
+  /**
+   * Lists the keys for which many requests have recently waited on the callee.
+   *
+   * @generated from rpc peer.v1.Transactions.ListContendedKeys
+   */
+  listContendedKeys: {
+    methodKind: "unary";
+    input: typeof ListContendedKeysRequestSchema;
+    output: typeof ListContendedKeysResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_peer_v1_transactions, 0);

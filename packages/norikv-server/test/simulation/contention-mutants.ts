@@ -70,4 +70,10 @@ export const CONTENTION_MUTANTS: readonly DirectedMutant[] = [
     'A refusal loses its retry delay between nodes.',
     patch('adapters/peer/peer-transport', 'error.retryAfterMs !== undefined', 'false'),
   ),
+  directed(
+    'blocked-scan-keeps-its-slot',
+    cluster('do not delay other scans'),
+    'A scan keeps its slot while it waits for a lock.',
+    patch('core/scan/scan-admission', 'this.#blocked >= BLOCKED_MAX', 'true'),
+  ),
 ];

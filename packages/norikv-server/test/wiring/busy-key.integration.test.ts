@@ -77,6 +77,16 @@ const start = async (leaderPlacement, ids = IDS) => {
   for (const node of nodes()) node.syncMs = 20;
 };
 
+const expectUnrelatedScansToPass = async () => {
+  const counts = (prefix) => nodes().map(async (node) => (await count(node, prefix)).count);
+  const finish = await hold(keyIn(1, 'ticket:'));
+  const blocked = Promise.all(Array.from({ length: 8 }, () => counts('ticket:')).flat());
+  await pass(150);
+  expect(new Set(await cluster.settle(Promise.all(counts('config:'))))).toEqual(new Set([3]));
+  await finish();
+  expect(new Set(await cluster.settle(blocked))).toEqual(new Set([1]));
+};
+
 afterEach(() => {
   vi.restoreAllMocks();
   cluster.close();
@@ -125,6 +135,8 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     await load.stop();
     await cluster.settle(Promise.all(fenced));
   });
+
+  test('scans that wait for a lock do not delay other scans', () => expectUnrelatedScansToPass());
 
   test('contention is a warning that names the group, and only the survey has the key', async () => {
     const key = keyIn(1, 'secret:');
@@ -183,6 +195,11 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
       }
     }
   });
+});
+
+test('scans that wait for a lock do not delay other scans on a node without that replica', async () => {
+  await start('spread', [...IDS, 'n4']);
+  await expectUnrelatedScansToPass();
 });
 
 test('an attempt that runs longer than any wait raises KEYS_LOCKED', async () => {

@@ -4,6 +4,8 @@ import type { ScanQuery } from '../../ports/kv.js';
 
 const RUNNING_MAX = 4;
 const WAITING_MAX = 1024;
+/** Of the scans that have given up their slot. Each may hold a cursor, and a part on every other member. */
+const BLOCKED_MAX = 100;
 const RETRY_AFTER_MS = 100;
 
 interface Waiting {
@@ -20,7 +22,10 @@ interface Waiting {
 export class ScanAdmission {
   readonly #clock: Clock;
   readonly #waiting = new Set<Waiting>();
+  /** The scans that were blocked and need a slot again. They go first. */
+  readonly #resuming: (() => void)[] = [];
   #running = 0;
+  #blocked = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,10 +42,40 @@ export class ScanAdmission {
     try {
       return await read();
     } finally {
-      const next = this.#waiting.values().next();
-      if (next.done === true) this.#running--;
-      else next.value.start();
+      this.#release();
     }
+  }
+
+  /**
+   * For a scan that has a slot: lets another scan use it while this one waits for a transaction.
+   * @param afterMs the scan keeps its slot this long
+   */
+  async whileBlocked<T>(wait: Promise<T>, afterMs = 0): Promise<T> {
+    let hasSlot = true;
+    const giveUp = (): void => {
+      if (this.#blocked >= BLOCKED_MAX) return;
+      hasSlot = false;
+      this.#blocked++;
+      this.#release();
+    };
+    const timer = afterMs > 0 ? this.#clock.setTimer(afterMs, giveUp, { unref: true }) : undefined;
+    if (timer === undefined) giveUp();
+    try {
+      return await wait;
+    } finally {
+      timer?.cancel();
+      if (!hasSlot) {
+        if (this.#running < RUNNING_MAX) this.#running++;
+        else await new Promise<void>((resume) => this.#resuming.push(resume));
+        this.#blocked--;
+      }
+    }
+  }
+
+  #release(): void {
+    const next = this.#resuming.shift() ?? this.#waiting.values().next().value?.start;
+    if (next === undefined) this.#running--;
+    else next();
   }
 
   #wait({ deadlineMs, signal }: Pick<ScanQuery, 'deadlineMs' | 'signal'>): Promise<void> {

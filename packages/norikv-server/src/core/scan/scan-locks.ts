@@ -5,8 +5,10 @@ import type { ScanRange } from '../../domain/kv/read.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Store } from '../store/store.js';
 
-/** A waiting scan keeps its admission, so it gives up as soon as one that waits for a group without a leader. */
+/** A scan gives up as soon as one that waits for a group without a leader. */
 const WAIT_MS_MAX = 4_000;
+/** Most parts that meet no lock take less. */
+const LATE_PART_MS = 50;
 
 /** By `keyText`. */
 export type LockedKeys = ReadonlyMap<string, { readonly group: GroupId; readonly part: PreparedPart }>;
@@ -17,6 +19,21 @@ export const coverOf = ({ lower, lowerExclusive, upper, upperExclusive }: ScanRa
   return (key) =>
     (from === undefined || (lowerExclusive ? key > from : key >= from)) &&
     (to === undefined || (upperExclusive ? key < to : key <= to));
+};
+
+/**
+ * After how long to assume that the members which read these groups are waiting for a lock in the range. The local
+ * replicas show most such locks, but may be behind or absent. Undefined: nothing suggests one.
+ */
+export const blockedAfterMs = (store: Store, groups: Iterable<GroupId>, range: ScanRange): number | undefined => {
+  let afterMs: number | undefined;
+  for (const group of groups) {
+    const table = store.tableOf(group);
+    if (table?.isEmpty) continue;
+    if (table?.hasLocks && [...table.locks.keys()].some(coverOf(range))) return 0;
+    afterMs = LATE_PART_MS;
+  }
+  return afterMs;
 };
 
 /**

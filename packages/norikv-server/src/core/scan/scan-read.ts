@@ -11,6 +11,7 @@ import type { ReadConsistency } from '../../ports/kv.js';
 import type { Store } from '../store/store.js';
 import { LocalScanReader } from './local-scan-reader.js';
 import { PageBuilder, type PageShape } from './page-builder.js';
+import type { ScanAdmission } from './scan-admission.js';
 import { ScanExpiry } from './scan-expiry.js';
 import { coverOf, ScanLocks } from './scan-locks.js';
 import { EMPTY_PART, mergeInto, type Part } from './scan-merge.js';
@@ -43,6 +44,8 @@ export interface PageRead {
   readonly deadlineMs: number;
   readonly clock: Clock;
   readonly slicer: ScanSlicer;
+  /** Set if the scan has a slot. */
+  readonly admission?: ScanAdmission | undefined;
   /** The read indexes of the groups that this node reads as a follower. Default: there are none. */
   readonly followed?: readonly ReadIndex[];
 }
@@ -93,7 +96,10 @@ export const readMerged = async (
       reader.cursor.close();
     }
     if (expiry.needsLeader || read.followed?.some(({ group }) => locks?.blocks(group))) throw new LeaderNeeded();
-    if (locks?.isBlocked) await locks.untilResolved(deadlineMs);
+    if (locks?.isBlocked) {
+      const resolved = locks.untilResolved(deadlineMs);
+      await (read.admission?.whileBlocked(resolved) ?? resolved);
+    }
     await expiry.commitDue();
     slicer.check();
     reader.checkReplicas();

@@ -13,6 +13,7 @@ import { ScanAdmission } from './scan-admission.js';
 import { ScanCoverage } from './scan-coverage.js';
 import { readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
+import { blockedAfterMs } from './scan-locks.js';
 import { BARRIER_MS_MAX, type PartContext, readableGroups, selectReadable } from './scan-part.js';
 import { type Delegations, type PlanContext, planScan, type ScanPlan } from './scan-plan.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
@@ -52,6 +53,8 @@ interface PageContext {
   readonly range: ScanRange;
   readonly shape: PageShape;
   readonly slicer: ScanSlicer;
+  /** Set once the scan has a slot. */
+  readonly admission?: ScanAdmission;
 }
 
 /** What lets this node read groups that other nodes lead. */
@@ -75,7 +78,7 @@ const LEADERS_ONLY: Replicas = { indexes: [], delegations: new Map() };
  *  4. Meanwhile pass the read barriers of the groups led here, and capture the local groups (local-scan-reader.ts).
  *  5. Once every group is covered (scan-coverage.ts), merge the keys (scan-merge.ts).
  *  6. If the page depends on an expiry that is not committed, commit it and reread the local groups (scan-read.ts).
- *     If it depends on a prepared transaction, wait for that and do the same (scan-locks.ts).
+ *     If it depends on a prepared transaction, wait for that without the slot, and do the same (scan-locks.ts).
  *  7. Read the local values that the page returns (page-builder.ts).
  *
  * The page starts over from step 3 if that expiry or transaction is in a group that another node leads, or if a node's
@@ -111,7 +114,7 @@ const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
     case 'remoteGroup':
       return readGroups([plan.group], page, LEADERS_ONLY);
     case 'leaders':
-      return admission.run(query, () => readGroups(allGroups, page, LEADERS_ONLY));
+      return admission.run(query, () => readGroups(allGroups, { ...page, admission }, LEADERS_ONLY));
     case 'replicas': {
       const { consistency } = query;
       const { followed, delegations } = plan;
@@ -120,7 +123,7 @@ const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
       const round = needsRound ? followerReads.join(consistency, followed) : undefined;
       return admission.run(query, async () => {
         const indexes = (round && (await indexesOf(round, page))) ?? [];
-        return readGroups(allGroups, page, { indexes, delegations });
+        return readGroups(allGroups, { ...page, admission }, { indexes, delegations });
       });
     }
   }
@@ -184,7 +187,11 @@ const readGroups = async (
     merged = await readMerged(
       [...readable, ...followed.map(({ group }) => group)].filter((group) => coverage.serve(group)),
       readOf(page, SHARED_SKIP_BUDGET, followed),
-      () => gathering.finish(),
+      () => {
+        const afterMs =
+          page.admission && coverage.openCount > 0 ? blockedAfterMs(store, coverage.open, range) : undefined;
+        return afterMs === undefined ? gathering.finish() : context.admission.whileBlocked(gathering.finish(), afterMs);
+      },
     );
   } catch (error) {
     if (!(error instanceof LeaderNeeded)) throw error;
@@ -197,7 +204,7 @@ const readGroups = async (
 };
 
 const readOf = (
-  { query, range, shape, slicer, context: { store, clock } }: PageContext,
+  { query, range, shape, slicer, admission, context: { store, clock } }: PageContext,
   skipBudget: SkipBudget,
   followed: readonly ReadIndex[] = [],
 ): PageRead => ({
@@ -210,6 +217,7 @@ const readOf = (
   deadlineMs: query.deadlineMs,
   clock,
   slicer,
+  admission,
   followed,
 });
 

@@ -116,7 +116,7 @@ type core struct {
 	// arrivals counts the operations that have been routed.
 	arrivals uint64
 	// shardCount is 0 until a node has sent a usable view.
-	shardCount int
+	shardCount atomic.Int32
 	// cluster is empty until the first node has responded, unless WithClusterID has set it.
 	cluster clusterID
 	// isInUse means that Connect has returned the client.

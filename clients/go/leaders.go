@@ -2,6 +2,8 @@ package norikv
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,14 +16,19 @@ import (
 // keyHash names the mapping that shardOf implements.
 const keyHash = "xxh64-jump-v1"
 
-// shardOf maps a key to one of count shards, as packages/norikv-protocol/README.md specifies.
-func shardOf(key string, count int) int {
+// hashTagOf returns the hash tag of a key, or the whole key if it has none.
+func hashTagOf(key string) string {
 	if _, rest, found := strings.Cut(key, "{"); found {
 		if tag, _, found := strings.Cut(rest, "}"); found && tag != "" {
-			key = tag
+			return tag
 		}
 	}
-	hash, shard := xxhash.Sum64String(key), int64(0)
+	return key
+}
+
+// shardOf maps a key to one of count shards, as packages/norikv-protocol/README.md specifies.
+func shardOf(key string, count int) int {
+	hash, shard := xxhash.Sum64String(hashTagOf(key)), int64(0)
 	for next := int64(0); next < int64(count); {
 		shard = next
 		hash = hash*2862933555777941757 + 1
@@ -72,12 +79,32 @@ func (w *viewStream) remote() string {
 // apply replaces the node's claims with those of a view, which may be nil.
 func (w *viewStream) apply(view *norikvpb.ClusterView) {
 	p, claims := w.pipeline, w.claimsOf(view)
+	leadsMost := claims != nil && nodeLeadsMost(view, claims)
 	p.client.mu.Lock()
 	defer p.client.mu.Unlock()
-	p.claims, p.hasNewView = claims, true
+	p.claims, p.leadsMost, p.hasNewView = claims, leadsMost, true
 	if claims != nil {
-		p.client.shardCount = len(claims)
+		p.client.shardCount.Store(int32(len(claims)))
 	}
+}
+
+// nodeLeadsMost reports whether the store with these claims and the other workers of its node lead most shards.
+func nodeLeadsMost(view *norikvpb.ClusterView, claims []uint64) bool {
+	claimed := slices.IndexFunc(claims, func(claim uint64) bool { return claim > 0 })
+	if claimed < 0 {
+		return false
+	}
+	nodeOf := func(leader uint32) string {
+		node, _, _ := strings.Cut(view.Stores[leader-1].NodeId, "~")
+		return node
+	}
+	own, led := nodeOf(view.ShardLeaders[claimed]), 0
+	for _, leader := range view.ShardLeaders {
+		if leader > 0 && nodeOf(leader) == own {
+			led++
+		}
+	}
+	return 2*led > len(claims)
 }
 
 // claimsOf returns the term plus 1 for each shard that the node itself leads, and 0 for the others. At term 0, a view
@@ -106,10 +133,15 @@ func (w *viewStream) claimsOf(view *norikvpb.ClusterView) []uint64 {
 
 // leaderFor returns the pipeline that should send an operation, or nil if any may. The caller holds c.mu.
 func (c *core) leaderFor(o *operation) *pipeline {
-	if len(c.pipelines) == 1 || !o.firstSent.IsZero() || o.rows[0].kind == kindScan {
+	if len(c.pipelines) == 1 || !o.firstSent.IsZero() {
 		return nil
 	}
-	leader := c.leaderOf(o.rows[0].key)
+	var leader *pipeline
+	if scan := o.demands.scan; scan == nil {
+		leader = c.leaderOf(o.rows[0].key)
+	} else if scan.Consistency != norikvpb.Consistency_CONSISTENCY_STALE_OK {
+		leader = c.leaderOfPrefix(stringOf(scan.Prefix))
+	}
 	// A stream that is full without a current attempt has nothing that could become overdue and end the wait.
 	if leader == nil || leader.state != healthy || (leader.isFull.Load() && leader.backlog == 0) {
 		return nil
@@ -117,16 +149,35 @@ func (c *core) leaderFor(o *operation) *pipeline {
 	return leader
 }
 
+// leaderOfPrefix returns the leader of the prefix's hash tag. Without a tag, it returns a random healthy worker of the
+// node that leads most shards, or nil. The caller holds c.mu.
+func (c *core) leaderOfPrefix(prefix string) *pipeline {
+	if hashTagOf(prefix) != prefix {
+		return c.leaderOf(prefix)
+	}
+	var chosen *pipeline
+	candidates := 0
+	for _, p := range c.pipelines {
+		if p.leadsMost && p.state == healthy {
+			if candidates++; rand.IntN(candidates) == 0 {
+				chosen = p
+			}
+		}
+	}
+	return chosen
+}
+
 // leaderOf returns the pipeline with the highest claim to the shard of a key, or nil. The caller holds c.mu.
 func (c *core) leaderOf(key string) *pipeline {
-	if c.shardCount == 0 {
+	count := int(c.shardCount.Load())
+	if count == 0 {
 		return nil
 	}
-	shard := shardOf(key, c.shardCount)
+	shard := shardOf(key, count)
 	var leader *pipeline
 	var highest uint64
 	for _, p := range c.pipelines {
-		if len(p.claims) == c.shardCount && p.claims[shard] > highest {
+		if len(p.claims) == count && p.claims[shard] > highest {
 			leader, highest = p, p.claims[shard]
 		}
 	}

@@ -1,6 +1,7 @@
 package norikv
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"os"
@@ -47,7 +48,7 @@ func (w *network) view(term uint64, leaders ...uint32) *norikvpb.ClusterView {
 		ShardTerms:   slices.Repeat([]uint64{term}, len(leaders)),
 	}
 	for _, n := range w.nodes {
-		view.Stores = append(view.Stores, &norikvpb.StoreView{Address: n.address})
+		view.Stores = append(view.Stores, &norikvpb.StoreView{NodeId: n.address, Address: n.address})
 	}
 	return view
 }
@@ -98,6 +99,56 @@ func TestOperationsGoToTheirLeaderWhileItIsHealthy(t *testing.T) {
 		}
 		time.Sleep(2 * avoidMin)
 		w.wantRoute(db, shardKeys[0], leader)
+	})
+}
+
+// wantReceivers checks which nodes get a series of requests. Each is cancelled when it has arrived.
+func (w *network) wantReceivers(request func(context.Context), want ...*node) {
+	w.Helper()
+	got := map[*node]bool{}
+	for range 60 {
+		ctx, cancel := context.WithCancel(context.Background())
+		go request(ctx)
+		n, _ := w.arrival()
+		got[n] = true
+		cancel()
+		synctest.Wait()
+	}
+	for _, n := range w.nodes {
+		if got[n] != slices.Contains(want, n) {
+			w.Errorf("%s has received a request: %v", n.address, got[n])
+		}
+	}
+}
+
+func TestScansGoToTheNodeThatLeadsMostOfThem(t *testing.T) {
+	simulate(t, threeNodes, func(w *network) {
+		db := w.connect()
+		count := func(prefix string, options ...ReadOption) func(context.Context) {
+			return func(ctx context.Context) { _, _ = db.Count(ctx, Range{Prefix: prefix}, options...) }
+		}
+		publish(w.view(1, 1, 2, 2), w.nodes...)
+		w.wantReceivers(count("user:"), w.nodes[1])
+		w.wantReceivers(count("{user:42}:"), w.nodes[0])
+		w.wantReceivers(count("user:", Stale(0)), w.nodes...)
+		publish(w.view(2, 1, 2, 3), w.nodes...)
+		w.wantReceivers(count("user:"), w.nodes...)
+		workers := w.view(3, 1, 2, 3)
+		workers.Stores[2].NodeId = workers.Stores[1].NodeId + "~1"
+		publish(workers, w.nodes...)
+		w.wantReceivers(count("user:"), w.nodes[1:]...)
+	})
+}
+
+func TestTransactionsGoToTheLeaderOfTheirHighestShard(t *testing.T) {
+	simulate(t, threeNodes, func(w *network) {
+		db := w.connect()
+		publish(w.view(1, 1, 2, 3), w.nodes...)
+		for _, keys := range [][]string{shardKeys[:2], {shardKeys[1], shardKeys[0]}} {
+			w.wantReceivers(func(ctx context.Context) {
+				_, _ = db.Txn(ctx).If(Absent(keys[0])).Then(Delete(keys[1])).Commit()
+			}, w.nodes[1])
+		}
 	})
 }
 

@@ -51,6 +51,8 @@ type demands struct {
 	revision uint32
 	// wait is how long a healthy node may hold it.
 	wait time.Duration
+	// scan is the request if the operation fetches a page. It is read only to route the first attempt.
+	scan *norikvpb.ScanRequest
 }
 
 // operation is the unit of sending and retrying: one row, or the rows of an atomic batch.

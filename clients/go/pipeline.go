@@ -70,6 +70,8 @@ type pipeline struct {
 	redirected queue
 	// claims is nonzero for each shard that the node reports to lead. The highest claim wins.
 	claims []uint64
+	// leadsMost means that the node reports to lead more than half of the shards, counting all its workers.
+	leadsMost bool
 	// led holds the first attempts for those shards. It is empty unless the node is healthy.
 	led queue
 	// sent maps the ID of each in-flight row to its operation.

@@ -102,7 +102,7 @@ func (c *Client) pages(
 				request.Limit = uint32(size)
 			}
 			page := new(norikvpb.ScanResponse)
-			err := c.exchange(ctx, kindScan, "", demands{}, request, page)
+			err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
 			if err == nil && request.WithExpiry && len(page.Entries) > 0 && page.Entries[0].ExpiresAtMs == nil {
 				err = &Error{Code: ErrUnimplemented, Message: "The node does not return expiries; upgrade all nodes"}
 			}

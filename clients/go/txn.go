@@ -192,7 +192,7 @@ func (t *Txn) Commit() (TxnResult, error) {
 		kind = kindTxn
 	}
 	response := new(norikvpb.TxnResponse)
-	if err := t.client.exchange(t.ctx, kind, t.firstKey(), t.demands(), request, response); err != nil {
+	if err := t.client.exchange(t.ctx, kind, t.homeKey(), t.demands(), request, response); err != nil {
 		return TxnResult{}, err
 	}
 	if response.Failure != nil {
@@ -212,15 +212,25 @@ func (t *Txn) demands() demands {
 	return d
 }
 
-func (t *Txn) firstKey() string {
-	switch request := &t.request; {
-	case len(request.Checks) > 0:
-		return stringOf(request.Checks[0].Key)
-	case len(request.Reads) > 0:
-		return stringOf(request.Reads[0])
-	default:
-		return stringOf(request.Writes[0].Key)
+// homeKey returns the key with the highest shard. Its Raft group is the transaction's home, whose leader coordinates
+// the commit.
+func (t *Txn) homeKey() string {
+	home, highest, count := "", -1, int(t.client.shardCount.Load())
+	consider := func(key []byte) {
+		if shard := shardOf(stringOf(key), count); shard > highest {
+			home, highest = stringOf(key), shard
+		}
 	}
+	for _, check := range t.request.Checks {
+		consider(check.Key)
+	}
+	for _, key := range t.request.Reads {
+		consider(key)
+	}
+	for _, write := range t.request.Writes {
+		consider(write.Key)
+	}
+	return home
 }
 
 var errTxnResponse = &Error{Code: ErrInternal, Message: "The node's response does not match the transaction"}

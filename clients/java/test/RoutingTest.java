@@ -13,7 +13,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -85,6 +87,32 @@ final class RoutingTest {
       one.endWatch();
       awaitRoute(db, KEY_0, one, two);
       check(one.streams.size() == 1, "the connection outlives its watch");
+    }
+  }
+
+  /** Waits until a series of requests arrives at exactly these nodes, which add themselves to {@code seen}. */
+  private static void awaitReceivers(NoriClient db, Set<ScriptedNode> seen, Runnable request, ScriptedNode... nodes) {
+    HealthClock.runUntil(db, "the requests go to the expected nodes", () -> {
+      seen.clear();
+      for (int i = 0; i < 20; i++) request.run();
+      return seen.equals(Set.of(nodes));
+    });
+  }
+
+  static void scansAndTransactionsGoToTheNodeThatLeadsThem(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(one, two)) {
+      Set<ScriptedNode> seen = ConcurrentHashMap.newKeySet();
+      one.onRow = two.onRow = row -> {
+        seen.add(row.node());
+        if (row.key().isEmpty()) row.found("");
+        else row.commit(0);
+      };
+      awaitReceivers(db, seen, () -> db.txn(Txn.create().check(Check.absent(KEY_0)).write(Delete.of(KEY_1))), two);
+      awaitReceivers(db, seen, () -> db.scan().count(), one, two);
+      two.publish(leading(two, 1, 1).setShardLeaders(2, 1));
+      awaitReceivers(db, seen, () -> db.scan().count(), two);
+      awaitReceivers(db, seen, () -> db.scan().prefix("{" + KEY_0 + "}").count(), one);
+      awaitReceivers(db, seen, () -> db.withConsistency(Consistency.STALE).scan().count(), one, two);
     }
   }
 

@@ -65,6 +65,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       checkCall,
       rows: pooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
+      shardOf: (key) => this.#shardOf(key),
       watch: (...args) => new ChangeFeed(scope, watchRoutes.open, ...args),
       updateHost: () => this.#updateHost(),
       scanSource: (range, timeoutMs) => new Scanner(dispatcher, range, timeoutMs, (key) => this.#shardOf(key)),

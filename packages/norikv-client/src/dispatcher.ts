@@ -7,7 +7,7 @@ import type { ClientStats } from './common/types.js';
 import { WriteIdentity } from './common/write-identity.js';
 import { Deadlines } from './deadlines.js';
 import { describeState } from './diagnostics.js';
-import { type AttemptFailure, type Operation, STATE } from './operation.js';
+import { ALL_SHARDS, ANY_SHARD, type AttemptFailure, type Operation, STATE } from './operation.js';
 import type { ResolvedOptions } from './options.js';
 import type { ClusterMap } from './routing/cluster-map.js';
 import { HedgedReads } from './routing/hedged-reads.js';
@@ -262,6 +262,8 @@ export class Dispatcher implements LinkHost {
 
   #dispatch(operation: Operation, via?: Channel): void {
     let channel = via ?? this.#routes.route(operation.shard);
+    // A retry may go to any node.
+    if (operation.shard === ALL_SHARDS) operation.shard = ANY_SHARD;
     if (via === undefined && operation.mayBeStale) channel = this.#hedgedReads.route(operation, channel);
     if (channel.state !== 'ready' && isMismatch(channel.lastError)) {
       this.#fail(operation, 'CLUSTER_MISMATCH', channel.lastError.message, {}, channel.lastError);

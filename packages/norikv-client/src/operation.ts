@@ -11,6 +11,8 @@ export type OperationState = (typeof STATE)[keyof typeof STATE];
 
 /** The `shard` of an operation that any node can serve. */
 export const ANY_SHARD = -1;
+/** Likewise, but it involves the leaders of all shards, so it is cheapest on a node that leads most of them. */
+export const ALL_SHARDS = -2;
 
 /** The channel that holds a queued or in-flight operation. */
 export interface OperationHolder {
@@ -85,7 +87,7 @@ export class Operation implements DeadlineEntry, OperationRow {
   traceparent = '';
   /** How often the read was routed to a replica other than the leader. */
   hedges = 0;
-  /** The key's shard, or {@link ANY_SHARD}. */
+  /** The key's shard, {@link ANY_SHARD} or {@link ALL_SHARDS}. */
   shard = 0;
   signal: AbortSignal | undefined = undefined;
   /** The submission time and the deadline, in milliseconds of the client's clock. */

@@ -1,7 +1,7 @@
-import { encodeScanRequest, hashTagOf, OPERATION_KIND } from 'norikv-protocol';
+import { Consistency, encodeScanRequest, hashTagOf, OPERATION_KIND } from 'norikv-protocol';
 import type { ScanPage, ScanRange, ScanSource } from './common/scan-pages.js';
 import type { Dispatcher } from './dispatcher.js';
-import { ANY_SHARD, Operation } from './operation.js';
+import { ALL_SHARDS, ANY_SHARD, Operation } from './operation.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -26,8 +26,9 @@ export class Scanner implements ScanSource {
     this.#dispatcher = dispatcher;
     this.#range = range;
     this.#timeoutMs = timeoutMs ?? dispatcher.options.timeoutMs;
+    const untagged = range.consistency === Consistency.STALE_OK ? ANY_SHARD : ALL_SHARDS;
     // A prefix that contains a complete hash tag selects one shard.
-    this.#shard = hashTagOf(range.prefix) === range.prefix ? ANY_SHARD : shardOf(range.prefix);
+    this.#shard = hashTagOf(range.prefix) === range.prefix ? untagged : shardOf(range.prefix);
     this.#traceparent = dispatcher.options.traceparent();
   }
 

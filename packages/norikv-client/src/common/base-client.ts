@@ -11,7 +11,7 @@ import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
 import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
-import { Transactions, type TxnSender } from './transactions.js';
+import { type ShardOf, Transactions, type TxnSender } from './transactions.js';
 import type { Counter, IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite } from './txn-types.js';
 import type {
   Bytes,
@@ -45,6 +45,8 @@ interface ClientBackend {
   readonly checkCall: CallChecker;
   readonly rows: RowBuilders;
   readonly sendTxn: TxnSender;
+  /** Absent if the client does not route to leaders. */
+  readonly shardOf?: ShardOf;
   readonly locks: LockSession;
   readonly watch: RecipeClient['watch'];
   /** Returns the operations for one update. They all join the trace that is active at this call. */
@@ -65,7 +67,7 @@ export abstract class BaseClient {
 
   protected constructor(backend: ClientBackend) {
     this.#backend = backend;
-    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.checkCall);
+    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.checkCall, backend.shardOf);
     this.#recipes = {
       scope: backend.scope,
       get: (...args) => this.get(...args),

@@ -48,13 +48,24 @@ const keyOf = ({ key }: { readonly key: Bytes }): Bytes => key;
 const keepsTtl = (write: TxnWriteFields): boolean => write.kind === 'put' && write.keepTtl === true;
 const hasBigint = (write: TxnWrite): boolean => write.type === 'increment' && typeof write.by === 'bigint';
 
+export type ShardOf = (key: Uint8Array) => number;
+
+/** The key with the highest shard. Its Raft group is the transaction's home, whose leader coordinates the commit. */
+const homeKeyOf = ({ checks, reads, writes }: TxnFields, shardOf: ShardOf): Uint8Array => {
+  const keys = [...checks, ...writes].map(({ key }) => key).concat(reads);
+  const shards = keys.map(shardOf);
+  return keys[shards.indexOf(Math.max(...shards))]!;
+};
+
 /** Implements `txn`, `increment` and `touch` for both clients. */
 export class Transactions {
   readonly #send: TxnSender;
   readonly #checkCall: CallChecker;
   readonly #convert: (txn: Txn) => TxnFields;
+  readonly #shardOf: ShardOf | undefined;
 
-  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker) {
+  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, shardOf?: ShardOf) {
+    this.#shardOf = shardOf;
     this.#send = send;
     this.#checkCall = checkCall;
     this.#convert = txnConverter(rows, checkCall);
@@ -107,7 +118,11 @@ export class Transactions {
 
   /** @throws NoriError `INVALID_ARGUMENT` if the request is too large */
   #run(fields: TxnFields, options: OperationOptions): Promise<TxnResultFields> | TxnResultFields {
-    const key = fields.checks[0]?.key ?? fields.reads[0] ?? fields.writes[0]?.key;
+    const { checks, reads, writes } = fields;
+    const key =
+      this.#shardOf !== undefined && checks.length + reads.length + writes.length > 1
+        ? homeKeyOf(fields, this.#shardOf)
+        : (checks[0]?.key ?? reads[0] ?? writes[0]?.key);
     if (key === undefined) {
       checkSignal(options.signal);
       if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs);
@@ -119,7 +134,7 @@ export class Transactions {
       const limit = LIMITS.requestBytesMax;
       throw invalidArgument(`The transaction has ${bytes} bytes including overhead; the request limit is ${limit}`);
     }
-    const response = this.#send(key, request, fields.writes.length > 0, options);
-    return fields.writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
+    const response = this.#send(key, request, writes.length > 0, options);
+    return writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
   }
 }

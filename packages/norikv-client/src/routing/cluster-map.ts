@@ -74,6 +74,7 @@ export class ClusterMap {
   #leaders: (Leader | undefined)[] = [];
   /** Replica addresses, indexed by shard: all of them, and those that the last view did not report as dead. */
   #replicas: Replicas[] = [];
+  #leadingNode: readonly string[] = [];
   #nodeOf = new Map<string, string>();
   /** In a single-store cluster, the address that works, whatever the view advertises. */
   #single: string | undefined;
@@ -105,6 +106,11 @@ export class ClusterMap {
 
   get shardCount(): number {
     return this.#view?.shardCount ?? 0;
+  }
+
+  /** The addresses of the node that leads more than half of the shards, one for each worker. Empty if none does. */
+  get leadingNode(): readonly string[] {
+    return this.#leadingNode;
   }
 
   /** The address of the leader for `shard`, if known. */
@@ -202,6 +208,7 @@ export class ClusterMap {
     const view = Object.freeze({ ...base, shardLeaders: this.#positions(base) });
     if (before !== undefined && isSame(before, view)) return hasMoved;
     this.#view = view;
+    this.#leadingNode = single === undefined ? leadingNodeOf(view) : [];
     this.#revision++;
     for (const listener of [...this.#listeners]) listener();
     return true;
@@ -291,6 +298,13 @@ export class ClusterMap {
     }
   }
 }
+
+const leadingNodeOf = ({ stores, shardLeaders }: ClusterView): string[] => {
+  const nodes = stores.map(({ nodeId }) => nodeId.split('~')[0]);
+  const led = new Map<string | undefined, number>();
+  for (const position of shardLeaders) led.set(nodes[position], (led.get(nodes[position]) ?? 0) + 1);
+  return stores.filter((_, at) => 2 * (led.get(nodes[at]) ?? 0) > shardLeaders.length).map(({ address }) => address);
+};
 
 /**
  * Whether a view gives `shard` the same leader, term and replicas as the shard before it.

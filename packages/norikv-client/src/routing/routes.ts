@@ -1,5 +1,5 @@
 import { NoriError } from '../common/errors.js';
-import { ANY_SHARD } from '../operation.js';
+import { ALL_SHARDS, ANY_SHARD } from '../operation.js';
 import { Channel, type ChannelHost, type ChannelListener, isMismatch } from '../transport/channel.js';
 import type { ClusterMap } from './cluster-map.js';
 
@@ -143,6 +143,7 @@ export class Routes {
   /** Chooses the channel for an operation on `shard`. */
   route(shard: number): Channel {
     if (shard === ANY_SHARD) return this.#anyChannel();
+    if (shard === ALL_SHARDS) return this.#anyChannel(this.#channelsToLeadingNode());
     const direct = this.channelToLeader(shard);
     if (direct !== undefined) return direct;
     const leader = this.#map.leaderOf(shard);
@@ -155,12 +156,21 @@ export class Routes {
     return own === undefined || any.state === 'ready' || (isMismatch(own.lastError) && any.isOpening) ? any : own;
   }
 
+  /** The healthy channels to the node that leads most shards, or to its workers. Undefined if there are none. */
+  #channelsToLeadingNode(): Channel[] | undefined {
+    const healthy: Channel[] = [];
+    for (const address of this.#map.leadingNode) {
+      const channel = this.channelTo(address);
+      if (channel !== undefined && rankOf(channel) === 0) healthy.push(channel);
+    }
+    return healthy.length > 0 ? healthy : undefined;
+  }
+
   /**
    * Picks the less loaded of two random candidates among the best channels, so that slow nodes get less work and
    * clients do not all choose the same node (Mitzenmacher, The Power of Two Choices in Randomized Load Balancing).
    */
-  #anyChannel(): Channel {
-    const choice = best([...this.#channels.values()]);
+  #anyChannel(choice: readonly Channel[] = best([...this.#channels.values()])): Channel {
     if (choice.length === 0) return this.open(this.#endpoints[0]!);
     const { random } = this.#host.options;
     const at = Math.floor(random() * choice.length);

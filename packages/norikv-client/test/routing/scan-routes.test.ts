@@ -22,7 +22,7 @@ test('pages go to the node with fewer pending operations', async () => {
   const nodes = [await startNode(), await startNode()];
   const stores = nodes.map(({ address }, i) => ({ nodeId: `n${i + 1}`, store: 0, address }));
   for (const node of nodes) {
-    node.view = { ...node.view, stores, shardLeaders: new Array(16).fill(1) };
+    node.view = { ...node.view, stores, shardLeaders: Array.from({ length: 16 }, (_, i) => 1 + (i % 2)) };
     node.preset('k', 'v');
   }
   const client = await connect(nodes);

@@ -1,4 +1,4 @@
-// A scan of keys that share a hash tag goes to the leader of their shard; others go to any node.
+// A scan of keys that share a hash tag goes to the leader of their shard.
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
 import { connect, startNode, text, until } from '../support/harness.js';

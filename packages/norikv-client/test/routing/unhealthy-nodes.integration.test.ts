@@ -52,11 +52,11 @@ describe('QUORUM_UNAVAILABLE', () => {
     const client = await connect(isolated);
     await client.put('a', '1');
     expect(leader.keys).toContain('a');
-    for (let page = 0; page < 20; page++) await client.scan().next();
+    for (let page = 0; page < 20; page++) await client.scan({ consistency: 'stale_ok' }).next();
     expect(isolated.scans).toBe(0);
 
     Object.assign(isolated, { isReady: true, onRow: undefined, onScan: undefined });
-    while (isolated.scans === 0) await client.scan().next();
+    while (isolated.scans === 0) await client.scan({ consistency: 'stale_ok' }).next();
     expect(isolated.healthChecks).toBeGreaterThan(0);
   });
 

@@ -61,8 +61,8 @@ export interface KvBackend {
  * Executes requests on this node: validates them, finds the key's Raft group and calls the store. A request for a
  * group that another node leads fails with `NOT_LEADER`, which `RequestForwarder` or the client acts on.
  *
- * Only a transaction over several groups is always forwarded. A client routes it by its first key, and would take a
- * redirect to its home for news about that key's shard.
+ * Only a transaction over several groups is always forwarded. A client may route it by any of its keys, and would take
+ * a redirect to its home for news about that key's shard.
  *
  * The listeners start before the node has joined a cluster. Until {@link KvService.open} is called, the service reports
  * its status and rejects everything else with `UNAVAILABLE`.

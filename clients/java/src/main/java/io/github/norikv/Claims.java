@@ -6,12 +6,15 @@ import java.util.List;
 /** The shards that a node leads according to its own view. They are only hints, because any node forwards. */
 final class Claims {
   static final long UNCLAIMED = -1;
-  static final Claims NONE = new Claims(new long[0]);
+  static final Claims NONE = new Claims(new long[0], false);
 
   /** By shard. */
   private final long[] terms;
+  /** Whether the node leads more than half of the shards, counting all its workers. */
+  final boolean leadsMost;
 
-  private Claims(long[] terms) {
+  private Claims(long[] terms, boolean leadsMost) {
+    this.leadsMost = leadsMost;
     this.terms = terms;
   }
 
@@ -29,11 +32,20 @@ final class Claims {
       if (leader < 0 || leader > isSender.size()) return NONE;
       terms[shard] = leader > 0 && isSender.get(leader - 1) ? view.getShardTerms(shard) : UNCLAIMED;
     }
-    return new Claims(terms);
+    List<String> nodes = view.getStoresList().stream().map(store -> store.getNodeId().split("~", 2)[0]).toList();
+    int own = isSender.indexOf(true);
+    long led = view.getShardLeadersList().stream()
+        .filter(leader -> own >= 0 && leader > 0 && nodes.get(leader - 1).equals(nodes.get(own))).count();
+    return new Claims(terms, 2 * led > count);
   }
 
-  /** The Raft term in which the node leads the shard of a key, or {@link #UNCLAIMED}. */
-  long termOf(long keyHash) {
-    return terms.length == 0 ? UNCLAIMED : terms[KeyHash.shard(keyHash, terms.length)];
+  /** Zero without a usable view. */
+  int shardCount() {
+    return terms.length;
+  }
+
+  /** The Raft term in which the node leads a shard, or {@link #UNCLAIMED}. */
+  long termOf(int shard) {
+    return shard < terms.length ? terms[shard] : UNCLAIMED;
   }
 }

@@ -17,11 +17,18 @@ final class KeyHash {
 
   /** The hash of the key's hash tag, or of the whole key if it has none. */
   static long of(ByteString key) {
+    return xxHash64(hashedPart(key).order(ByteOrder.LITTLE_ENDIAN));
+  }
+
+  static boolean hasTag(ByteString key) {
+    return hashedPart(key).remaining() < key.size();
+  }
+
+  private static ByteBuffer hashedPart(ByteString key) {
     byte[] bytes = key.toByteArray();
     int start = indexOf(bytes, '{', 0) + 1;
     int end = indexOf(bytes, '}', start);
-    var input = start < end && end < bytes.length ? ByteBuffer.wrap(bytes, start, end - start) : ByteBuffer.wrap(bytes);
-    return xxHash64(input.order(ByteOrder.LITTLE_ENDIAN));
+    return start < end && end < bytes.length ? ByteBuffer.wrap(bytes, start, end - start) : ByteBuffer.wrap(bytes);
   }
 
   /** Jump consistent hash. */

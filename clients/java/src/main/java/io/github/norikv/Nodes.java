@@ -1,7 +1,7 @@
 package io.github.norikv;
 
-import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
+import io.github.norikv.v1.ScanRequest;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -26,6 +26,7 @@ final class Nodes {
   private @Nullable ClusterId clusterId;
   private int turn;
   private int watchTurn;
+  private int scanTurn;
   private long tokenCheckAt;
 
   Nodes(Dispatcher dispatcher, List<String> names, Security security, @Nullable ClusterId clusterId) {
@@ -142,18 +143,28 @@ final class Nodes {
 
   /** The connection that claims the operation's shard in the highest term. Null if there is none or it is unhealthy. */
   @Nullable Connection healthyLeader(Operation<?> operation) {
-    ByteString key = operation.request.firstKey();
-    if (key == null || connections.size() < 2) return null;
-    long hash = KeyHash.of(key);
+    ScanRequest scan = operation.request.scan();
+    if (connections.size() < 2 || scan != null && scan.getConsistency() == Consistency.STALE.message) return null;
+    if (scan != null && !KeyHash.hasTag(scan.getPrefix())) return leadingNode();
+    int shardCount = 0;
+    for (Connection connection : connections) shardCount = Math.max(shardCount, connection.claims.shardCount());
+    if (shardCount == 0) return null;
+    int shard = operation.request.shard(shardCount);
     Connection leader = null;
     long highest = Claims.UNCLAIMED;
     for (Connection connection : connections) {
-      long term = connection.isReady() ? connection.claims.termOf(hash) : Claims.UNCLAIMED;
+      long term = connection.isReady() ? connection.claims.termOf(shard) : Claims.UNCLAIMED;
       if (term <= highest) continue;
       highest = term;
       leader = connection;
     }
     return leader != null && leader.isHealthy() ? leader : null;
+  }
+
+  /** The node that leads most shards, or its workers in turn. Null if there is none or it is unhealthy. */
+  private @Nullable Connection leadingNode() {
+    var leading = connections.stream().filter(each -> each.claims.leadsMost && each.isHealthy()).toList();
+    return leading.isEmpty() ? null : leading.get(Math.floorMod(scanTurn++, leading.size()));
   }
 
   /** The healthiest connection for an operation. Null if it must wait: a worse node is not used for lack of room. */

@@ -74,7 +74,13 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
     return txn != null ? txn.message().getWritesCount() > 0 : key == null && scan == null;
   }
 
-  /** The key that determines the shard. Null for a scan. */
+  /** The shard whose leader serves the request. The prefix of a scan must have a hash tag. */
+  int shard(int shardCount) {
+    if (txn != null) return txn.homeShard(shardCount);
+    return KeyHash.shard(KeyHash.of(scan == null ? firstKey() : scan.getPrefix()), shardCount);
+  }
+
+  /** Null for a scan. */
   @Nullable ByteString firstKey() {
     if (txn != null) return txn.firstKey();
     if (writes.isEmpty()) return key;

@@ -10,6 +10,7 @@ import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.TxnWrite.Builder;
 import io.github.norikv.v1.TxnWrite.Kind;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
@@ -33,6 +34,16 @@ final class TxnCodec {
     ByteString firstKey() {
       if (message.getChecksCount() > 0) return message.getChecks(0).getKey();
       return message.getReadsCount() > 0 ? message.getReads(0) : message.getWrites(0).getKey();
+    }
+
+    /** The highest shard. Its Raft group is the transaction's home, whose leader coordinates the commit. */
+    int homeShard(int shardCount) {
+      var keys = new ArrayList<>(message.getReadsList());
+      for (var check : message.getChecksList()) keys.add(check.getKey());
+      for (var write : message.getWritesList()) keys.add(write.getKey());
+      int highest = 0;
+      for (ByteString key : keys) highest = Math.max(highest, KeyHash.shard(KeyHash.of(key), shardCount));
+      return highest;
     }
 
     boolean keepsTtl() {

@@ -4,12 +4,4 @@ set -eu
 cd "$(dirname "$0")/.."
 sh scripts/build.sh --no-declarations
 
-case "${1-}" in
-  publish | ycsb | security | backup | repair | sdks | transactions | coordination | writes | workers | duel | \
-    impaired | long-link | alternate | raft-duel)
-    command=$1
-    shift
-    exec node "bench/src/$command.mjs" "$@"
-    ;;
-esac
 exec node bench/src/main.mjs "$@"

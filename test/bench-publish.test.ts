@@ -6,21 +6,54 @@ import { ROWS } from '../bench/src/publish/rows.mjs';
 import { readText } from './workspace.js';
 
 const published = JSON.parse(readText('bench/published.json'));
-const report = { machine: published.machine, baseline: { busyPercent: 1, syncMs: 0.2 } };
-const on = (machine) => ({ ...report, machine: { ...report.machine, ...machine } });
+const machine = { ...published.machine, commit: 'abc1234', date: '2999-01-01' };
+const runs = { nori: [{ perSecond: 900 }], etcd: [{ perSecond: 300 }] };
+const record = {
+  suite: 'everyday',
+  id: 'put-16',
+  variants: ['nori', 'etcd', 'other'],
+  machine,
+  runs,
+  plan: { changed: ['rounds'] },
+  baseline: { busyPercent: 1, syncMs: 0.2 },
+  versions: { etcd: published.versions.etcd },
+};
+
+test('the last fit result replaces only its own row, which then names its commit', () => {
+  const better = { ...record, runs: { ...runs, nori: [{ perSecond: 999 }] } };
+  const next = collect(published, [better, record, { ...record, failure: 'a node exited' }]).published;
+  const [before, after] = [published, next].map((each) => readmeBlocks(each).headline.split('\n'));
+  expect(after.filter((line) => !before.includes(line))).toEqual([
+    `| puts, 16 callers | 900/s | etcd ${published.versions.etcd}: 300/s | abc1234 |`,
+  ]);
+});
 
 test.each([
-  [{ a: report, b: on({ commit: 'abc1234' }) }, /^b ran on .*abc1234, but another run on/],
-  [{ a: report, b: on({ processor: 'Other' }) }, /^b ran on Other/],
-  [{ a: on({ commit: 'abc1234+' }) }, /^a did not run on a clean checkout/],
-  [{ a: { ...report, baseline: { busyPercent: 60 } } }, /^a ran on a busy machine/],
-  [{ a: { ...report, missing: { redis: 'not installed' } } }, /^a could not measure redis/],
-  [
-    { writes: { ...report, results: { spread: { results: [{ callers: 1, ours: [1], peer: [] }] } } } },
-    /^writes lacks a store's result for put-1/,
-  ],
-])('unfit reports are refused: %#', (reports, message) => {
-  expect(() => collect(reports)).toThrow(message);
+  ['the workload failed', { failure: 'a node exited' }],
+  ['the run changed own', { plan: { changed: ['own'] } }],
+  ['the checkout was not clean', { machine: { ...machine, commit: 'abc1234+' } }],
+  ['they are newer', { machine: { ...machine, date: '2020-01-01' } }],
+  ['the machine was busy', { baseline: { busyPercent: 60 } }],
+  ['etcd was not measured', { runs: { nori: runs.nori } }],
+  ['operations of etcd failed', { runs: { ...runs, etcd: [{ perSecond: 1, errors: { TIMEOUT: 1 } }] } }],
+])('a row keeps its figures if %s', (reason, change) => {
+  expect(collect(published, [{ ...record, ...change }])).toMatchObject({ published, refused: { 'put-16': reason } });
+});
+
+test.each([
+  ['processor Other', { machine: { ...machine, processor: 'Other' } }],
+  ['etcd 9', { versions: { etcd: '9' } }],
+])('%s needs results for all rows', (setup, change) => {
+  expect(() => collect(published, [{ ...record, ...change }])).toThrow(`put-16 ran with ${setup}, unlike`);
+  const results = [Object.fromEntries(ROWS.map(({ figure }) => [figure, 1]))];
+  const all = ROWS.map(({ suite, workload }) => ({
+    ...record,
+    ...change,
+    suite,
+    id: workload,
+    runs: { nori: results, etcd: results },
+  }));
+  expect(collect(published, all).published).toMatchObject(change);
 });
 
 test('the advantage is over the best peer, and above 1 if NoriKV is better', () => {

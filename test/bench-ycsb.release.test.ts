@@ -15,9 +15,6 @@ const load = (path: string) => import(pathToFileURL(join(root, 'bench/src', path
 const { keyOf, newValue, scramble, sortedIds, verifyScan, verifyValue } = await load('ycsb/records.mjs');
 const { DISTRIBUTIONS, zeta } = await load('ycsb/distributions.mjs');
 const { TASKS } = await load('ycsb/tasks.mjs');
-const { joinLoads } = await load('ycsb/scenarios.mjs');
-const { timeWithin } = await load('ycsb/paired-load.mjs');
-const { renderYcsb } = await load('tables/ycsb.mjs');
 
 const ignore = (): void => undefined;
 
@@ -119,48 +116,4 @@ test('the generator loads a node, reads it back, and counts the reads of a damag
     await node.stop();
     await rm(dir, { recursive: true, force: true });
   }
-});
-
-test('a paired load is timed only during its own slices', () => {
-  const slices = [0, 200, 400, 600].map((start) => [start, start + 100]);
-  expect(timeWithin(slices, [70, 420])).toBe(150);
-});
-
-test.each([
-  [14, 'goal'],
-  [16, 'floor'],
-  [41, '**below the floor**'],
-])("a scan p95 of %i ms beside etcd's 40 ms is judged as %s", (p95Ms, verdict) => {
-  const result = { perSecond: 500, p50Ms: 5, p95Ms: 40, p99Ms: 50, maxMs: 60, errors: {} };
-  const table = renderYcsb({
-    ...{ machine: {}, baseline: { syncMs: 0.2, busyPercent: 0 }, versions: {}, skipped: [], failures: [] },
-    plan: { rows: ['scan-rate'], stores: ['nori', 'etcd'], records: 100_000, nodeFlags: {} },
-    results: { nori: { 'scan-rate': { ...result, p95Ms } }, etcd: { scan: result, 'scan-rate': result } },
-  });
-  expect(table).toContain('at 250/s');
-  expect(table).toContain(`| 1 x | 0.5 x and 15 ms | ${verdict} |`);
-});
-
-test('the table judges both parts of the load together, and shows failed puts', () => {
-  const part = (count: number, seconds: number, maxMs: number, errors: object) => ({
-    ...{ count, attempts: count, seconds, maxMs, errors },
-    ...{ p50Ms: 5, p95Ms: 10, p99Ms: 20, windows: [], serverCpuMicros: 50, generatorCpuMicros: 5 },
-  });
-  const table = renderYcsb({
-    machine: {},
-    baseline: { syncMs: 0.2, busyPercent: 0 },
-    plan: { rows: ['load'], stores: ['nori', 'etcd'], records: 100_000, nodeFlags: {} },
-    versions: { etcd: '3.7.0' },
-    results: {
-      nori: { load: joinLoads(part(10_000, 1, 900, { TIMEOUT: 2 }), part(90_000, 4, 100, { TIMEOUT: 1 })) },
-      etcd: { load: joinLoads(part(10_000, 5, 300, {}), part(90_000, 20, 450, {})) },
-    },
-    skipped: [],
-    failures: [],
-  }).split('\n');
-  expect(table[2]).toContain(
-    '| 20.0k/s | 20 ms, 900 ms | 3 | 4.0k/s | 20 ms, 450 ms | 0 | 5.00 x | 4 x | 8 x | floor |',
-  );
-  expect(table[3]).toContain('| 2.00 x | 1 x | 0.3 x | **below the floor** |');
-  expect(table[4]).toMatch(/failed puts \| 3 \|.*below the floor/);
 });

@@ -2,6 +2,7 @@
 
 export const perSecond = (figure) =>
   `${figure < 1e6 ? `${(figure / 1000).toFixed(figure < 1e5 ? 1 : 0)}k` : `${(figure / 1e6).toFixed(2)}M`}/s`;
+export const rate = (figure) => (figure < 1000 ? `${figure.toFixed(0)}/s` : perSecond(figure));
 export const times = (figure) => figure.toFixed(2);
 export const milliseconds = (figure) => `${figure.toFixed(1)} ms`;
 export const seconds = (figure) => (figure < 1 ? `${(figure * 1000).toFixed(0)} ms` : `${figure.toFixed(2)} s`);

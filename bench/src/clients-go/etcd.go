@@ -20,7 +20,19 @@ func connectEtcd(endpoints []string, value string, count, keys int) store {
 	for i := range clients {
 		clients[i] = connect(i)
 	}
+	get := func(options ...clientv3.OpOption) operation {
+		return func(ctx context.Context, caller int, key string) error {
+			response, err := clients[caller%count].Get(ctx, key, options...)
+			if err == nil && len(response.Kvs) == 0 {
+				return errors.New("a key was not found")
+			}
+			return err
+		}
+	}
 	operations := map[string]operation{
+		"get":              get(),
+		"get-linearizable": get(),
+		"get-stale":        get(clientv3.WithSerializable()),
 		"put": func(ctx context.Context, caller int, key string) error {
 			_, err := clients[caller%count].Put(ctx, key, value)
 			return err

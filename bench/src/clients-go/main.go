@@ -8,6 +8,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,6 +116,8 @@ func eachKey(count int) func() (int, bool) {
 }
 
 func main() {
+	// The heap is tiny, so the default would collect garbage many times a second.
+	debug.SetGCPercent(800)
 	number := func(at int) int { return must(strconv.Atoi(os.Args[at])) }
 	endpoints, callers, keys := strings.Split(os.Args[1], ","), number(2), number(3)
 	value := make([]byte, number(4))
@@ -142,10 +145,8 @@ func main() {
 		switch name {
 		case "load":
 			fmt.Println(runCallers(callers, db.operations["put"], eachKey(keys)))
-		case "put-latency":
-			fmt.Println(medianLatency(db.operations["put"], randomKey))
-		case "transfer-latency":
-			fmt.Println(medianLatency(db.operations["transfer"], randomKey))
+		case "put-latency", "get-latency", "transfer-latency":
+			fmt.Println(medianLatency(db.operations[strings.TrimSuffix(name, "-latency")], randomKey))
 		case "key-latency":
 			fmt.Println(eventLatency(db, keyAt(0), false, func() (int, bool) { return 0, time.Now().Before(end) }))
 		case "prefix-latency":

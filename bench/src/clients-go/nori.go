@@ -16,6 +16,14 @@ func connectNori(endpoints []string, value []byte, callers, keys int) store {
 	operations := map[string]operation{
 		"put": func(ctx context.Context, _ int, key string) error { _, err := client.Put(ctx, key, value); return err },
 		"get": func(ctx context.Context, _ int, key string) error { _, err := client.Get(ctx, key); return err },
+		"get-linearizable": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Get(ctx, key, norikv.Linearizable())
+			return err
+		},
+		"get-stale": func(ctx context.Context, _ int, key string) error {
+			_, err := client.Get(ctx, key, norikv.Stale(0))
+			return err
+		},
 		"scan": func(ctx context.Context, _ int, key string) error {
 			for _, err := range client.Scan(ctx, norikv.Range{Start: key, Limit: 50}) {
 				if err != nil {

@@ -11,6 +11,13 @@ const first = async (entries) => {
 
 const connectNori = async ({ endpoints, tls, token }) => {
   const client = await NoriClient.connect({ endpoints, tls, token });
+  const sell = (counter) =>
+    client.txn({
+      writes: [
+        { type: 'increment', key: `sold:${counter}` },
+        { type: 'put', key: `ticket:${Math.random()}`, value: 'sold' },
+      ],
+    });
   return {
     keyForm: (text) => new TextEncoder().encode(text),
     put: (key, value) => client.put(key, value),
@@ -18,6 +25,10 @@ const connectNori = async ({ endpoints, tls, token }) => {
     'get-linearizable': (key) => client.get(key, { consistency: 'linearizable' }),
     'get-stale': (key) => client.get(key, { consistency: 'stale_ok' }),
     scan: (key) => first(client.scan({ gte: key, limit: 1 })),
+    // Ten keys share this prefix.
+    'scan-prefix': (key) => first(client.scan({ prefix: key.subarray(0, -1) })),
+    'sell-one': () => sell('all'),
+    'sell-any': (key) => sell(Buffer.from(key)),
     close: () => client.close(),
   };
 };

@@ -1,5 +1,5 @@
 // Builds the Go programs of ../go, at the versions in its go.mod: the etcd server, and the load generator (etcd's own
-// client, and plain gRPC for NoriKV). Go's build cache makes every build after the first take seconds.
+// client, NoriKV's SDK and plain gRPC). Go's build cache makes every build after the first take seconds.
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -7,17 +7,14 @@ import { createInterface } from 'node:readline';
 import { text as textOf } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { inEmptyDirectory } from '../storage/directories.mjs';
-import { assertAlive, freePorts, startProcess, stopServers, until } from './servers.mjs';
+import { assertAlive, freePorts, startProcess, until } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The memory options that `norikv` sets itself (docs/operations/sizing.md). Runs with Node options need them. */
 const MEMORY = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' };
 const YOUNG_GENERATION = ['--min-semi-space-size=8', '--max-semi-space-size=32'];
-/** Leadership counts as balanced when the numbers of shards that the nodes lead differ by at most this. */
-const UNEVEN_MAX = 32;
-/** The workers may not divide the groups, so they may differ by one. */
-const GROUP_SHARDS_MAX = 45;
+/** The leaders have settled once none has moved for this long. */
+const STABLE_MS = 1000;
 const ANSWER_TIMEOUT_MS = 5000;
 const READY_TIMEOUT_MS = 300_000;
 const READY_POLL_MS = 200;
@@ -57,9 +54,15 @@ const startNode = (at, gossip, { dir, root, execArgv, flags, env }) => {
   });
 };
 
-/** The number of shards that each store leads. `shardLeaders` is 1-based; 0 means no leader. */
-const ledBy = ({ shardLeaders, stores }) =>
-  stores.map((_, at) => shardLeaders.filter((leader) => leader === at + 1).length);
+/** `[node, shards]` for each node that leads any, most first. `shardLeaders` is 1-based; 0 means no leader. */
+const ledBy = ({ shardLeaders, stores }) => {
+  const led = new Map();
+  for (const leader of shardLeaders.filter((each) => each > 0)) {
+    const [node] = stores[leader - 1].nodeId.split('~');
+    led.set(node, (led.get(node) ?? 0) + 1);
+  }
+  return [...led].toSorted((a, b) => b[1] - a[1]);
+};
 
 class NoriCluster {
   #access;
@@ -88,35 +91,35 @@ class NoriCluster {
     return JSON.parse((await this.#get(http, path)).body);
   }
 
-  /** Waits until all nodes are alive and the leaders are spread or gathered, so that no transfer disturbs the load. */
+  /** Waits until all nodes are alive and the leaders have stopped moving, wherever they are. */
   async settle(workers = 1) {
     if (this.servers.length === 1) return;
+    let last = {};
     await until('the leaders have settled', this.servers, async () => {
       const views = await Promise.all(this.https.map((http) => this.#getJson(http, '/meta/cluster')));
-      return views.every((view) => {
-        const led = ledBy(view);
-        return (
-          view.epoch === views[0].epoch &&
-          view.nodes.length === this.servers.length * workers &&
-          view.replicaCounts.every((count) => count === view.replicationFactor) &&
-          view.nodes.every(({ state }) => state === 'alive') &&
-          led.reduce((sum, n) => sum + n, 0) === view.shardCount &&
-          (Math.max(...led) - Math.min(...led) <= (workers === 1 ? UNEVEN_MAX : GROUP_SHARDS_MAX) ||
-            led.includes(view.shardCount))
-        );
-      });
+      const leaders = views.map(({ shardLeaders }) => shardLeaders).join();
+      if (leaders !== last.leaders) last = { leaders, sinceMs: performance.now() };
+      const isComplete = (view) =>
+        view.epoch === views[0].epoch &&
+        view.nodes.length === this.servers.length * workers &&
+        view.replicaCounts.every((count) => count === view.replicationFactor) &&
+        view.nodes.every(({ state }) => state === 'alive') &&
+        view.shardLeaders.filter((leader) => leader > 0).length === view.shardCount;
+      return views.every(isComplete) && performance.now() - last.sinceMs >= STABLE_MS;
     });
   }
 
-  /** Whether one node leads all groups. */
-  async isGathered() {
+  /** The percentage of the shards that each leading node has, such as `100` or `33/33/33`. */
+  async leaderShares() {
     const view = await this.#getJson(this.https[0], '/meta/cluster');
-    return ledBy(view).includes(view.shardCount);
+    return ledBy(view)
+      .map(([, shards]) => Math.round((100 * shards) / view.shardCount))
+      .join('/');
   }
 
-  /** With `auto`, this takes half a minute after the start, or after the last heavy load. */
+  /** Waits until one node leads all groups. */
   awaitGathered() {
-    return until('the leaders are gathered', this.servers, () => this.isGathered());
+    return until('the leaders are gathered', this.servers, async () => (await this.leaderShares()) === '100');
   }
 
   /** Starts a stopped node with its data, on new ports. Resolves when it listens, which is before it has caught up. */
@@ -157,16 +160,10 @@ class NoriCluster {
     return Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sumOf(name, labels[key])]));
   }
 
-  /** How many shards each node holds a replica of. */
-  activeShards() {
-    return Promise.all(this.https.map(async (http) => (await this.#getJson(http, '/health')).activeShards));
-  }
-
   /** The process of the node that leads the most shards. */
   async leader() {
     const view = await this.#getJson(this.https[0], '/meta/cluster');
-    const led = ledBy(view);
-    const { nodeId } = view.stores[led.indexOf(Math.max(...led))];
+    const [[nodeId]] = ledBy(view);
     return this.servers.find(({ name }) => name === nodeId);
   }
 }
@@ -198,13 +195,3 @@ export const openNori = async ({
   await cluster.settle(workers);
   return cluster;
 };
-
-/** Calls `work(cluster, dir)` with a new cluster, and then stops all servers and generators. */
-export const withNori = (nodes, work) =>
-  inEmptyDirectory('cluster', async (dir) => {
-    try {
-      return await work(await openNori({ nodes, dir, servers: [] }), dir);
-    } finally {
-      stopServers();
-    }
-  });

@@ -5,18 +5,15 @@ import { temporaryPath } from '../storage/children.mjs';
 
 const SOURCE = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
 
-/** A scenario that this machine cannot run. It leaves its rows empty without failing the run. */
-export class Unsupported extends Error {}
-
 /** @type {(calls: 'reads' | 'syncs') => Record<string, string>} Compiles the library, and returns the variables. */
 export const slowDiskEnv = (calls) => {
-  if (process.platform !== 'linux') throw new Unsupported(`delaying ${calls} with LD_PRELOAD needs Linux`);
+  if (process.platform !== 'linux') throw new Error(`delaying ${calls} with LD_PRELOAD needs Linux`);
   const library = `${temporaryPath('slow-disk')}.so`;
   const defines = calls === 'reads' ? ['-DSLOW_READS'] : [];
   try {
     execFileSync('cc', ['-O2', '-shared', '-fPIC', ...defines, '-o', library, SOURCE, '-ldl'], { stdio: 'pipe' });
   } catch (error) {
-    throw error.code === 'ENOENT' ? new Unsupported(`delaying ${calls} needs a C compiler (cc)`) : error;
+    throw error.code === 'ENOENT' ? new Error(`delaying ${calls} needs a C compiler (cc)`) : error;
   }
   // Calls through io_uring would bypass the library.
   return { LD_PRELOAD: library, UV_USE_IO_URING: '0' };

@@ -1,24 +1,31 @@
 // Cluster workloads. Each runs on servers that hold all keys; see preloaded.mjs.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsOf, peakResidentMibOf, residentMibOf } from '../process-stats.mjs';
+import { inRounds } from '../runner/compare.mjs';
 import { assertClean, generate, startLoad } from './generate.mjs';
 import { keysOfAllShards } from './keys.mjs';
 import { connectionSetups } from './peers.mjs';
-import { dataOf, withCluster, withReusableCluster } from './preloaded.mjs';
+import { dataOf, preload, withCluster, withReusableCluster } from './preloaded.mjs';
 import { assertAlive } from './servers.mjs';
+import { openVariant, storeOf } from './variants.mjs';
 
-const TRIAL = { warmupMs: 300, durationMs: 1200 };
+const TRIAL = { warmupMs: 200, durationMs: 800 };
 const QUICK_TRIAL = { warmupMs: 200, durationMs: 500 };
 /** Duration of the write load before and after the node is killed. */
 const BEFORE_KILL_MS = 5000;
 const AFTER_KILL_MS = 20_000;
 
+/** Longer than the time after which an idle node releases its garbage. */
+const IDLE_MS = 22_000;
 const OUTAGE_MS = 30_000;
 const QUICK_OUTAGE_MS = 4000;
 /** The healthy rate is measured for at most this long. */
 const HEALTHY_MS = 20_000;
 
-const timesOf = ({ warmupS, durationS }) => ({ warmupMs: warmupS * 1000, durationMs: durationS * 1000 });
+const timesOf = ({ warmupS, durationS }) => ({
+  warmupMs: Math.ceil(warmupS * 1000),
+  durationMs: Math.ceil(durationS * 1000),
+});
 
 /** For each cluster, the fastest connections for each operation that has been tried on it. */
 const fastestConnections = new WeakMap();
@@ -62,48 +69,54 @@ export const load =
   ({ nodes, operation, callers, client }) =>
   (store, plan) =>
     withReusableCluster(store, nodes, plan, async (cluster) => {
-      const driver = store === 'nori' ? (client ?? store) : store;
+      const driver = storeOf(store) === 'nori' ? (client ?? 'nori') : store;
       const job = { ...dataOf(plan), ...timesOf(plan), task: 'closed', operation, callers };
       return measured(driver, { ...job, ...(await connectionsOf(driver, cluster, job, plan)) }, cluster, plan);
     });
 
-/** Open-loop load at half the peak throughput of the first store measured. All stores receive that same rate. */
-export const halfLoad = ({ nodes, operation, callers }) => {
-  let greatestPerSecond;
-  return (store, plan) =>
-    withReusableCluster(store, nodes, plan, async (cluster) => {
-      const job = { ...dataOf(plan), ...timesOf(plan), operation, callers };
-      const connected = { ...job, ...(await connectionsOf(store, cluster, job, plan)) };
-      if (greatestPerSecond === undefined) {
-        const greatestMs = plan.quick ? job.durationMs : Math.min(job.durationMs, 15_000);
-        const greatest = await measured(store, { ...connected, task: 'closed', durationMs: greatestMs }, cluster, {});
-        greatestPerSecond = greatest.perSecond;
-      }
-      return measured(store, { ...connected, task: 'open', perSecond: greatestPerSecond / 2 }, cluster, plan);
-    });
+/** Open-loop load. All variants receive half the peak throughput of the last one, which is the peer. */
+export const halfLoad =
+  ({ nodes, operation, callers }) =>
+  async (plan) => {
+    const peak = await load({ nodes, operation, callers })(plan.variants.at(-1), plan);
+    const job = { ...dataOf(plan), ...timesOf(plan), operation, callers, task: 'open', perSecond: peak.perSecond / 2 };
+    return inRounds(plan, (variant) =>
+      withReusableCluster(variant, nodes, plan, async (cluster) => {
+        const store = storeOf(variant);
+        return measured(store, { ...job, ...(await connectionsOf(store, cluster, job, plan)) }, cluster, plan);
+      }),
+    );
+  };
+
+const idleUsage = async ({ servers }, { durationS }) => {
+  const before = servers.map(({ pid }) => cpuSecondsOf(pid));
+  await sleep(durationS * 1000);
+  const eachCpu = servers.map(({ pid }, i) => ((cpuSecondsOf(pid) - before[i]) / durationS) * 100);
+  const eachResident = servers.map(({ pid }) => residentMibOf(pid));
+  assertAlive(servers);
+  const peakResidentMib = Math.max(...servers.map(({ pid }) => peakResidentMibOf(pid)));
+  return {
+    cpuPercent: Math.max(...eachCpu),
+    residentMib: Math.max(...eachResident),
+    eachCpu,
+    eachResident,
+    peakResidentMib,
+  };
 };
 
-/** Measures CPU and memory of preloaded nodes that receive no requests. */
+/** CPU and memory of preloaded nodes without requests. Each round has new clusters, and all idle at the same time. */
 export const idle =
   ({ nodes }) =>
-  (store, plan) =>
-    withCluster(store, nodes, { ...plan, measuresMemory: true }, async (cluster) => {
-      const { servers } = cluster;
-      await sleep(plan.warmupS * 1000);
-      const before = servers.map(({ pid }) => cpuSecondsOf(pid));
-      await sleep(plan.durationS * 1000);
-      const cpu = servers.map(({ pid }, i) => ((cpuSecondsOf(pid) - before[i]) / plan.durationS) * 100);
-      const resident = servers.map(({ pid }) => residentMibOf(pid));
-      assertAlive(servers);
-      return {
-        cpuPercent: Math.max(...cpu),
-        residentMib: Math.max(...resident),
-        eachCpu: cpu,
-        eachResident: resident,
-        peakResidentMib: Math.max(...servers.map(({ pid }) => peakResidentMibOf(pid))),
-        shards: await cluster.activeShards?.(),
-      };
+  async (plan) => {
+    const clusters = await inRounds(plan, async (variant) => {
+      const cluster = await openVariant(variant, { ...plan, nodes, measuresMemory: true });
+      await preload(variant, cluster, plan);
+      return cluster;
     });
+    await sleep(plan.quick ? plan.warmupS * 1000 : IDLE_MS);
+    const usageOf = async ([variant, all]) => [variant, await Promise.all(all.map((each) => idleUsage(each, plan)))];
+    return Object.fromEntries(await Promise.all(Object.entries(clusters).map(usageOf)));
+  };
 
 /** Kills the node with the most leaderships while one caller per shard keeps writing its key. */
 export const failover =
@@ -116,7 +129,10 @@ export const failover =
       const job = { ...dataOf(plan), task: 'gaps', warmupMs: plan.warmupS * 1000, durationMs, endpoints, indexes };
       const victim = await cluster.leader();
       const onMeasuring = () => setTimeout(() => victim.end(), BEFORE_KILL_MS);
-      return { ...(await generate(store, { ...job, clients: 32 }, servers, { onMeasuring })), victim: victim.name };
+      return {
+        ...(await generate(storeOf(store), { ...job, clients: 32 }, servers, { onMeasuring })),
+        victim: victim.name,
+      };
     });
 
 const rateBetween = (from, to) => ((to.done - from.done) * 1000) / (to.atMs - from.atMs);
@@ -127,8 +143,8 @@ export const catchUp =
   (store, plan) =>
     withCluster(store, 3, plan, async (cluster) => {
       const { servers, endpoints } = cluster;
-      const victim = servers.length - 1;
-      const writes = await startLoad(store, { ...dataOf(plan), operation: 'put', callers, endpoints });
+      const victim = (servers.indexOf(await cluster.leader()) + 1) % servers.length;
+      const writes = await startLoad('nori', { ...dataOf(plan), operation: 'put', callers, endpoints });
       try {
         await sleep(plan.warmupS * 1000);
         const start = await writes.totals();

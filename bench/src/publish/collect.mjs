@@ -1,42 +1,81 @@
-// Reduces the reports of all runs to the saved result, and refuses those that cannot stand on one page.
-import { median } from '../median.mjs';
-import { BUSY_PERCENT_MAX } from '../report.mjs';
-import { ROWS } from './rows.mjs';
+// Replaces published rows with saved results, and refuses those that cannot stand on the page.
+import { BUSY_PERCENT_MAX } from '../runner/baseline.mjs';
+import { samplesOf } from '../runner/rows.mjs';
+import { ROWS, TABLES } from './rows.mjs';
 
 /**
  * @typedef {object} Published
- * @property {Record<string, string | number>} machine as ../machine.mjs describes it
+ * @property {Record<string, string | number>} machine as ../runner/machine.mjs describes it
  * @property {number} syncMs
  * @property {Record<string, string>} versions by program
  * @property {Record<string, import('./rows.mjs').Samples>} samples by row
+ * @property {Record<string, Record<string, string | number>>} [sources] by row, what overrides `machine` and `syncMs`
  */
 
-/** @type {(report: any) => string} A long run can cross midnight. */
-const setupOf = ({ machine: { date: _, ...setup } }) => Object.values(setup).join(', ');
+/** Options that change how long a workload is measured, but not what is measured. */
+const TIMING = ['rounds', 'windowMs', 'warmupMs', 'durationS', 'warmupS', 'settleS'];
+const STORES = ['nori', ...Object.values(TABLES).flatMap(({ peers }) => peers)];
 
-/** @type {(row: import('./rows.mjs').Row, report: any) => import('./rows.mjs').Samples} */
-const samplesOf = (row, report) => {
-  const entries = Object.entries(row.samplesOf(report));
-  const isValid = ([, samples]) => samples.length > 0 && samples.every((sample) => sample > 0);
-  if (entries.length < 2 || !entries.every(isValid)) throw new Error(`${row.run} lacks a store's result for ${row.id}`);
-  return Object.fromEntries(entries.map(([store, samples]) => [store, samples.map((one) => +one.toPrecision(4))]));
+/** @type {(record: any) => string[]} */
+const storesOf = ({ variants }) => variants.filter((variant) => STORES.includes(variant));
+
+/** @type {(row: import('./rows.mjs').Row, record: any, published: Published) => string | undefined} */
+const objectionTo = (row, record, published) => {
+  const { failure, machine, baseline, plan, runs } = record;
+  if (failure !== undefined) return 'the workload failed';
+  const changed = plan.changed.filter((option) => !TIMING.includes(option));
+  if (changed.length > 0) return `the run changed ${changed.join(', ')}`;
+  if (!/^[\da-f]+$/.test(machine.commit)) return 'the checkout was not clean';
+  if (baseline.busyPercent > BUSY_PERCENT_MAX) return 'the machine was busy';
+  if (machine.date < (published.sources?.[row.id] ?? published.machine).date) return 'they are newer';
+  for (const store of storesOf(record)) {
+    if (!(store in runs && samplesOf(row, runs[store]).every((sample) => sample > 0)))
+      return `${store} was not measured`;
+    if (runs[store].some(({ errors = {} }) => Object.keys(errors).length > 0)) return `operations of ${store} failed`;
+  }
 };
 
-/** @type {(reports: Record<string, any>) => Published} */
-export const collect = (reports) => {
-  const all = Object.values(reports);
-  for (const [run, report] of Object.entries(reports)) {
-    const [own, first] = [report, all[0]].map(setupOf);
-    if (own !== first) throw new Error(`${run} ran on ${own}, but another run on ${first}`);
-    if (!/^[\da-f]+$/.test(report.machine.commit)) throw new Error(`${run} did not run on a clean checkout`);
-    if (report.baseline.busyPercent > BUSY_PERCENT_MAX) throw new Error(`${run} ran on a busy machine`);
-    const [absent] = Object.keys(report.missing ?? {});
-    if (absent !== undefined) throw new Error(`${run} could not measure ${absent}`);
+/** @type {(setup: any) => Record<string, unknown>} What the page states once, for all rows. */
+const commonOf = ({ machine: { processor, cores, memoryGiB }, versions }) => {
+  const peers = Object.entries(versions).filter(([name]) => !/^(nori|other)/.test(name));
+  return { processor, cores, memoryGiB, ...Object.fromEntries(peers) };
+};
+
+/**
+ * Each row takes the last fit record, whether or not an earlier one was better.
+ * @type {(old: Published, records: any[]) =>
+ *   { published: Published, replaced: string[], refused: Record<string, string> }}
+ */
+export const collect = (old, records) => {
+  const published = structuredClone({ ...old, sources: old.sources ?? {} });
+  const [taken, refused] = [new Map(), {}];
+  for (const row of ROWS) {
+    const own = records.filter(({ suite, id }) => suite === row.suite && id === row.workload);
+    const fit = own.findLast((record) => objectionTo(row, record, old) === undefined);
+    if (fit !== undefined) taken.set(row, fit);
+    else if (own.length > 0) refused[row.id] = objectionTo(row, own.at(-1), old);
   }
-  return {
-    machine: all[0].machine,
-    syncMs: +median(all.map(({ baseline }) => baseline.syncMs)).toPrecision(2),
-    versions: Object.assign({}, ...all.map(({ versions }) => versions)),
-    samples: Object.fromEntries(ROWS.map((row) => [row.id, samplesOf(row, reports[row.run])])),
-  };
+  if (taken.size === ROWS.length) {
+    const all = [...taken.values()];
+    published.machine = all[0].machine;
+    published.versions = Object.assign({}, ...all.map(({ versions }) => versions));
+  }
+  const common = commonOf(published);
+  for (const [row, record] of taken) {
+    for (const [name, value] of Object.entries(commonOf(record))) {
+      if (name in common ? common[name] === value : name === 'etcd3') continue;
+      throw new Error(`${row.id} ran with ${name} ${value}, unlike other rows; measure all rows with one setup`);
+    }
+    const {
+      machine: { commit, date, kernel, node },
+      baseline,
+      plan,
+      runs,
+    } = record;
+    const rounded = (store) => samplesOf(row, runs[store]).map((sample) => +sample.toPrecision(4));
+    published.samples[row.id] = Object.fromEntries(storesOf(record).map((store) => [store, rounded(store)]));
+    const timing = TIMING.flatMap((name) => (name in plan ? `${name} ${plan[name]}` : [])).join(', ');
+    published.sources[row.id] = { commit, date, kernel, node, syncMs: +baseline.syncMs.toPrecision(2), timing };
+  }
+  return { published, replaced: [...taken.keys()].map(({ id }) => id), refused };
 };

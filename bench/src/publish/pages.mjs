@@ -1,8 +1,10 @@
 // Renders the saved result as the generated blocks of bench/README.md and of the root README, and as charts.
-import { mean, pairedRatio } from '../compare.mjs';
-import { grid } from '../report.mjs';
+import { rate } from '../figures.mjs';
+import { median } from '../median.mjs';
+import { geometricMean, pairedRatio } from '../runner/compare.mjs';
+import { grid } from '../runner/report.mjs';
 import { ratioChart } from './chart.mjs';
-import { ROWS, rate, TABLES } from './rows.mjs';
+import { ROWS, TABLES } from './rows.mjs';
 
 /**
  * @typedef {import('./collect.mjs').Published} Published
@@ -16,8 +18,8 @@ const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm' };
 const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
 const LINE_MAX = 120;
 
-/** @type {(samples: number[]) => number} */
-const geometricMean = (samples) => Math.exp(mean(samples.map(Math.log)));
+/** @type {(published: Published, row: Row) => Record<string, any>} When and where a row was measured. */
+const sourceOf = ({ machine, syncMs, sources }, { id }) => ({ ...machine, syncMs, ...sources?.[id] });
 
 /** @type {(row: Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
 export const resultOf = (row, { samples: { [row.id]: samples } }) => {
@@ -29,7 +31,7 @@ export const resultOf = (row, { samples: { [row.id]: samples } }) => {
     }))
     .toSorted((a, b) => a.ratio - b.ratio);
   const figures = Object.fromEntries(Object.entries(samples).map(([store, all]) => [store, geometricMean(all)]));
-  return { ...row, figures, ...best, error: nori.length > 1 ? best.error : undefined };
+  return { ...row, figures, ...best };
 };
 
 /** @type {(ratio: number, scale?: number) => string} */
@@ -53,19 +55,31 @@ const tableOf = (published, name) => {
       what,
       ...['nori', ...peers].map((store) => cell(result, store)),
       ratio < 1 ? `**${advantage}**` : advantage,
+      sourceOf(published, result).commit,
     ];
   });
-  return grid(['Workload', OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer]), 'Advantage'], rows);
+  return grid(
+    ['Workload', OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer]), 'Advantage', 'Commit'],
+    rows,
+  );
 };
 
 /** @type {(published: Published) => string} */
-const setupOf = ({ machine, syncMs, versions }) =>
-  wrapped(
-    `All results are of NoriKV ${versions['norikv-server']} at commit ${machine.commit}, on ${machine.date}. The ` +
-      `machine had ${machine.cores} cores (${machine.processor}), ${machine.memoryGiB} GiB, ${machine.kernel} and ` +
-      `Node.js ${machine.node.slice(1)}. A synced 1 KiB append took ${syncMs} ms. The peers were ` +
-      `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}.`,
-  );
+const setupOf = (published) => {
+  const { machine, versions } = published;
+  const runs = new Map();
+  for (const row of ROWS) {
+    const { commit, date, kernel, node, syncMs } = sourceOf(published, row);
+    const run = [commit, date, kernel, node.slice(1)].join('\n');
+    runs.set(run, [...(runs.get(run) ?? []), syncMs]);
+  }
+  const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
+  const text =
+    `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
+    `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}. ` +
+    'Each row names the commit at which all its stores were measured.';
+  return `${wrapped(text)}\n\n${grid(['Commit', 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'], rows)}`;
+};
 
 /** @type {(published: Published) => string} */
 const projectionOf = (published) => {
@@ -90,6 +104,7 @@ export const readmeBlocks = (published) => {
     result.what,
     cell(result, 'nori'),
     `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
+    sourceOf(published, result).commit,
   ]);
   const losses = results
     .filter(({ peer, ratio }) => ratio < 1 && peer !== 'one')
@@ -97,10 +112,11 @@ export const readmeBlocks = (published) => {
       `${TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : ''}${result.what}`,
       cell(result, 'nori'),
       `${NAMES[result.peer]}: ${cell(result, result.peer)}`,
+      sourceOf(published, result).commit,
     ]);
   return {
-    headline: grid(['Workload', 'NoriKV', 'Peer'], headline),
-    losses: grid(['Where a peer wins', 'NoriKV', 'Peer'], losses),
+    headline: grid(['Workload', 'NoriKV', 'Peer', 'Commit'], headline),
+    losses: grid(['Where a peer wins', 'NoriKV', 'Peer', 'Commit'], losses),
   };
 };
 

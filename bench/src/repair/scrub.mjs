@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { startLoad } from '../cluster/generate.mjs';
 import { CALLERS, jobFor, load, withCluster } from '../cluster/records.mjs';
-import { mean, pairedRatio } from '../compare.mjs';
+import { inRounds } from '../runner/compare.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
 
 /** The load generator reports twice a second. */
@@ -38,22 +38,17 @@ const startSide = async (node, job) => {
   };
 };
 
-const compareOn = async (nodes, { records, pairs }, operation) => {
+const compareOn = async (nodes, { records, pairs, variants }, operation) => {
   const sides = [];
   for (const node of nodes) sides.push(await startSide(node, { records, operation }));
   for (const side of sides) await side.window();
-  const windows = [[], []];
-  for (let pair = 0; pair < pairs; pair++) {
-    for (const at of pair % 2 === 0 ? [0, 1] : [1, 0]) windows[at].push(await sides[at].window());
-  }
+  const runs = await inRounds({ variants, rounds: pairs }, (variant) => sides[variant === 'on' ? 1 : 0].window());
   await Promise.all(sides.map((side) => side.end()));
-  const [without, during] = windows.map((list) => list.map(({ perSecond }) => perSecond));
-  const scrubMibPerSecond = mean(windows[1].map(({ scrubbed }) => scrubbed)) / 2 ** 20;
-  if (scrubMibPerSecond === 0) throw new Error('the scrub did not run');
-  return { operation, ...pairedRatio(without, during), without: mean(without), scrubMibPerSecond };
+  if (runs.on.every(({ scrubbed }) => scrubbed === 0)) throw new Error('the scrub did not run');
+  return runs;
 };
 
-export const compareScrubbing = (plan) =>
+export const compareScrubbing = (plan, operation) =>
   inEmptyDirectory('repair', (dir) => {
     const compare = async (...nodes) => {
       for (const node of nodes) {
@@ -62,7 +57,7 @@ export const compareScrubbing = (plan) =>
         await node.servers[0].end('SIGTERM');
         await node.restart(0);
       }
-      return [await compareOn(nodes, plan, 'get'), await compareOn(nodes, plan, 'put')];
+      return compareOn(nodes, plan, operation);
     };
     const withScrubbing = (other) =>
       withCluster(1, join(dir, 'on'), (node) => compare(other, node), ['--scrub-interval-s', '1']);

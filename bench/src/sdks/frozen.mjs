@@ -60,7 +60,7 @@ const runCallers = async (send, { callers, keys }, endMs) => {
   return result;
 };
 
-/** Freezes each node in turn. @returns the results of {@link runCallers} in each round, by SDK */
+/** Freezes the leading node. @returns the results of {@link runCallers} in each round, by SDK */
 export const measureFrozenNode = (plan) =>
   inEmptyDirectory('sdks', async (dir) => {
     await Promise.all(['go', 'java', 'python'].map(prepare));
@@ -70,8 +70,8 @@ export const measureFrozenNode = (plan) =>
       const runAll = (ms) => Promise.all(drivers.map((send) => runCallers(send, plan, performance.now() + ms)));
       await runAll(plan.warmupMs);
       const rounds = [];
-      for (let round = 0; round < plan.freezes; round++) {
-        const { child } = cluster.servers[round % 3];
+      for (let round = 0; round < plan.rounds; round++) {
+        const { child } = await cluster.leader();
         const running = runAll(HEALTHY_MS + FROZEN_MS);
         await sleep(HEALTHY_MS);
         child.kill('SIGSTOP');

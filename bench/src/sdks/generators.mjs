@@ -14,7 +14,7 @@ const startGenerator = (name, command) => {
   );
   const run = (operation, ms = 0) => {
     const result = new Promise((resolve) => (onResult = resolve));
-    program.send(`${operation} ${ms}`);
+    program.send(`${operation} ${Math.ceil(ms)}`);
     return Promise.race([result, program.failure]);
   };
   return { run, end: program.end };

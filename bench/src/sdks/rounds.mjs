@@ -1,29 +1,102 @@
-// Runs the load generators of ./generators.mjs side by side.
+// Workloads that drive every variant through its Go client, with the same warm-up.
 import { connectionSetups } from '../cluster/peers.mjs';
-import { startEtcdClient } from './generators.mjs';
+import { sharedCluster, untilIdle } from '../cluster/variants.mjs';
+import { cpuSecondsOf, loopSecondsOf, peakResidentMibOf } from '../process-stats.mjs';
+import { inRounds, sum } from '../runner/compare.mjs';
+import { monotonicMicros } from '../runner/profile.mjs';
+import { startEtcdClient, startGo } from './generators.mjs';
 
-/** Tries each way to connect to etcd, and returns the generator with the highest rate of `operation`. */
-export const fastestEtcdClient = async (etcd, plan, operation) => {
+/**
+ * @typedef {import('../runner/rows.mjs').Plan} Plan
+ * @typedef {{ run(operation: string, ms?: number): Promise<any>, end(): Promise<void>, setup?: object }} Generator
+ */
+
+/** @type {(etcd: any, plan: Plan, operation: string) => Promise<Generator>} Tries each way to connect to etcd. */
+const fastestEtcdClient = async (etcd, plan, operation) => {
   const trials = [];
-  for (const { clients, toLeader } of connectionSetups(etcd.endpoints.length)) {
-    const generator = await startEtcdClient(toLeader ? [await etcd.leaderEndpoint()] : etcd.endpoints, plan, clients);
-    if (trials.length === 0) await generator.run('load');
-    trials.push({ generator, perSecond: await generator.run(operation, plan.windowMs / 2) });
+  for (const setup of connectionSetups(etcd.endpoints.length)) {
+    const generator = await startEtcdClient(
+      setup.toLeader ? [await etcd.leaderEndpoint()] : etcd.endpoints,
+      plan,
+      setup.clients,
+    );
+    // Opens the connections.
+    await generator.run(operation, plan.windowMs / 20);
+    trials.push({ ...generator, setup, perSecond: await generator.run(operation, plan.windowMs / 3) });
   }
   const [fastest, ...others] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
-  await Promise.all(others.map(({ generator }) => generator.end()));
-  return fastest.generator;
+  await Promise.all(others.map((generator) => generator.end()));
+  return fastest;
 };
 
-/** Takes `{ name: [generator, operation] }`, and returns for each name the results of all rounds. */
-export const inRounds = async ({ rounds, windowMs }, loads) => {
-  const order = Object.entries(loads);
-  const results = Object.fromEntries(order.map(([name]) => [name, []]));
-  for (let round = 0; round < rounds; round++) {
-    // Every other round runs backwards, so that a drift of the machine's speed affects all loads equally.
-    for (const [name, [generator, operation]] of round % 2 === 0 ? order : order.toReversed()) {
-      results[name].push(await generator.run(operation, windowMs));
-    }
-  }
-  return results;
+/** @type {(cluster: any, plan: Plan) => Promise<Generator>} etcd's leader serves one caller fastest. */
+const connect = async (cluster, plan) =>
+  'leaderEndpoint' in cluster
+    ? startEtcdClient([await cluster.leaderEndpoint()], plan, 1)
+    : startGo(cluster.endpoints, plan);
+
+/** @type {(cluster: any, plan: Plan, operation: string, ms?: number) => Promise<any>} */
+export const runOnce = async (cluster, plan, operation, ms) => {
+  const generator = await connect(cluster, plan);
+  return generator.run(operation, ms).finally(generator.end);
 };
+
+/** @type {(cluster: any, plan: Plan) => Promise<void>} Writes every key, unless an earlier workload has. */
+const fill = async (cluster, plan) => {
+  const data = `${plan.keys} of ${plan.valueBytes} bytes`;
+  if (cluster.data !== data) await runOnce(cluster, { ...plan, callers: 512 }, 'load');
+  cluster.data = data;
+};
+
+/** @type {(cluster: any, generator: Generator, operation: string, ms: number) => Promise<object>} */
+const measureWindow = async (cluster, generator, operation, ms) => {
+  const { pids } = cluster;
+  const [loops, all, from] = [pids.map(loopSecondsOf), sum(pids.map(cpuSecondsOf)), monotonicMicros()];
+  const figure = await generator.run(operation, ms);
+  const to = monotonicMicros();
+  const microsEach = 1e12 / (figure * (to - from));
+  const figures = operation.endsWith('-latency')
+    ? { p50Ms: figure }
+    : {
+        perSecond: figure,
+        loopMicros: microsEach * Math.max(...pids.map((pid, at) => loopSecondsOf(pid) - loops[at])),
+        cpuMicros: microsEach * (sum(pids.map(cpuSecondsOf)) - all),
+        peakMibPerNode: sum(pids.map(peakResidentMibOf)) / cluster.servers.length,
+      };
+  return { ...figures, ...generator.setup, leaders: await cluster.leaderShares?.(), windows: [[from, to]] };
+};
+
+/**
+ * @param {object} load
+ * @param {string} load.operation one of ../clients-go
+ * @param {number} load.callers
+ * @param {string} [load.warmWith] a faster operation on the same code, because V8 optimizes only after many calls
+ * @param {(plan: Plan, variant: string) => Plan} [load.sizesOf] overrides parts of the plan
+ * @returns {Partial<import('../runner/rows.mjs').Workload>}
+ */
+export const goLoad = ({ operation, callers, warmWith, sizesOf }) => ({
+  variants: ['nori', 'etcd', 'other'],
+  sharesServers: true,
+  run: async (common) => {
+    const sides = {};
+    try {
+      for (const variant of common.variants) {
+        const plan = { ...common, callers, ...sizesOf?.(common, variant) };
+        const warmUp = (empty) => runOnce(empty, { ...plan, callers: 16 }, 'put', 2 * plan.warmupMs);
+        const cluster = await sharedCluster(variant, plan, warmUp);
+        await fill(cluster, plan);
+        const isTuned = variant === 'etcd' && !operation.endsWith('-latency');
+        const generator = await (isTuned ? fastestEtcdClient(cluster, plan, operation) : connect(cluster, plan));
+        sides[variant] = [cluster, generator];
+        if (warmWith !== undefined) await generator.run(warmWith, plan.warmupMs);
+        await generator.run(operation, plan.warmupMs);
+      }
+      return await inRounds(common, async (variant) => {
+        await untilIdle();
+        return measureWindow(...sides[variant], operation, common.windowMs);
+      });
+    } finally {
+      await Promise.all(Object.values(sides).map(([, generator]) => generator.end()));
+    }
+  },
+});

@@ -9,6 +9,7 @@ import { keyAt, valuesOf } from '../cluster/keys.mjs';
 import { writeAll } from '../cluster/loops.mjs';
 import { assertAlive, startProcess, stopServers } from '../cluster/servers.mjs';
 import { cpuSecondsOf } from '../process-stats.mjs';
+import { inRounds } from '../runner/compare.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
 import { openCluster } from './clusters.mjs';
 import { VALUE_BYTES } from './throughput.mjs';
@@ -40,13 +41,12 @@ const startWriting = (client, { keys, writesPerS }) => {
   };
 };
 
-const openSide = async (mode, plan, dir, say) => {
+const openSide = async (mode, plan, dir) => {
   const { cluster, options } = await openCluster(mode, 3, join(dir, mode));
   const writer = await NoriClient.connect(options);
   // This starts every Raft group, so that their first elections are not counted.
   await writeAll({ keys: plan.keys, callers: 256 }, (index) => writer.put(keyAt(index), 'value'));
   await cluster.settle();
-  say(`reconnect: connecting ${plan.clients} clients (${mode})`);
   const job = JSON.stringify({ clients: plan.clients, nodesPerClient: plan.nodesPerClient, options });
   const clients = startProcess('the clients', process.execPath, [CLIENTS, job], { stdio: 'pipe' });
   const lines = createInterface({ input: clients.child.stdout });
@@ -80,21 +80,14 @@ const openSide = async (mode, plan, dir, say) => {
 };
 
 /** Returns the result of each reconnect, as `{ off, on }`. */
-export const measureReconnects = (plan, say) =>
+export const measureReconnects = (plan) =>
   inEmptyDirectory('security', async (dir) => {
+    if (plan.nodesPerClient > 3) throw new Error('--nodes-per-client must be 1, 2 or 3');
     const sides = {};
-    const results = { off: [], on: [] };
     try {
-      sides.off = await openSide('off', plan, dir, say);
-      sides.on = await openSide('auth', plan, dir, say);
-      for (let round = 0; round < plan.rounds; round++) {
-        say(`reconnect: ${round + 1} of ${plan.rounds}`);
-        for (const side of round % 2 === 0 ? ['on', 'off'] : ['off', 'on']) {
-          results[side].push(await sides[side].measure());
-          say(`reconnect: ${side}: ${JSON.stringify(results[side].at(-1))}`);
-        }
-      }
-      return results;
+      sides.off = await openSide('off', plan, dir);
+      sides.on = await openSide('auth', plan, dir);
+      return await inRounds(plan, (side) => sides[side].measure());
     } finally {
       for (const side of Object.values(sides)) await side.close();
       stopServers();

@@ -6,6 +6,7 @@ import { keyAt, valuesOf } from '../cluster/keys.mjs';
 import { closedLoop, writeAll } from '../cluster/loops.mjs';
 import { assertAlive, stopServers } from '../cluster/servers.mjs';
 import { cpuSecondsOf } from '../process-stats.mjs';
+import { inRounds } from '../runner/compare.mjs';
 import { syncDisks } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
 import { openCluster } from './clusters.mjs';
@@ -43,19 +44,14 @@ const openSide = async (mode, { nodes, operation, callers }, plan, dir) => {
  */
 export const measureRound = (row, plan, round) =>
   inEmptyDirectory('security', async (dir) => {
-    const orderAt = (at) => ((at + round) % 2 === 0 ? ['off', 'on'] : ['on', 'off']);
+    const variants = round % 2 === 0 ? ['off', 'on'] : ['on', 'off'];
     const sides = {};
-    const results = { off: [], on: [] };
     try {
-      for (const side of orderAt(0)) sides[side] = await openSide(row[side], row, plan, dir);
+      for (const side of variants) sides[side] = await openSide(row[side], row, plan, dir);
       syncDisks();
-      for (let pair = -plan.warmupPairs; pair < plan.pairs; pair++) {
-        for (const side of orderAt(pair)) {
-          const result = await sides[side].measure();
-          if (pair >= 0) results[side].push(result);
-        }
-      }
-      return results;
+      const measure = (side) => sides[side].measure();
+      await inRounds({ variants, rounds: plan.warmupPairs }, measure);
+      return await inRounds({ variants, rounds: plan.pairs }, measure);
     } finally {
       for (const side of Object.values(sides)) await side.close();
       stopServers();

@@ -1,7 +1,6 @@
 // Working directories for measurements: fresh ones, and prepared ones that several measurements share.
 import { dirname } from 'node:path';
-import { removeDirectory, runChild, temporaryPath } from './children.mjs';
-import { STORES } from './settings.mjs';
+import { removeDirectory, temporaryPath } from './children.mjs';
 
 /** Calls `work` with a path that does not exist yet, and removes it afterwards. */
 export const inEmptyDirectory = async (name, work) => {
@@ -34,19 +33,4 @@ export const forget = (name) => {
     removeDirectory(dirname(dir));
     preparedDirectories.delete(id);
   }
-};
-
-/** Returns the usable stores, and the error for each of the others. */
-export const findStores = async () => {
-  const available = [];
-  const missing = {};
-  for (const store of STORES) {
-    try {
-      await inEmptyDirectory(store, (dir) => runChild({ workload: 'probe', store, dir }));
-      available.push(store);
-    } catch (error) {
-      missing[store] = error.message.split('\n').slice(0, 2).join(' ');
-    }
-  }
-  return { available, missing };
 };

@@ -1,4 +1,4 @@
-// The tasks of the `ycsb` load generator for NoriKV. go/generator/ycsb.go runs `load` and `mix` on etcd.
+// The tasks of the `ycsb` load generator for NoriKV. go/generator/ycsb.go runs `load` and `mix` in Go.
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DISTRIBUTIONS } from './distributions.mjs';

@@ -11,13 +11,13 @@ const scan = { ...scans, shares: { scan: 1 }, scanMin: 50, scanMax: 50, distribu
 const zipfian = { distribution: 'zipfian', callers: CALLERS };
 
 /**
- * In execution order. `shares` are the fractions of the operations other than gets. `like` names the kind of traffic
+ * `shares` are the fractions of the operations other than gets. `like` names the kind of traffic
  * whose fastest connection setup etcd's client uses.
  */
 export const WORKLOADS = {
   get: { shares: {}, distribution: 'uniform', callers: CALLERS, like: 'get' },
   scan,
-  // The scenario adds `perSecond`. Only the generator is new, because `scan` has just warmed up the servers.
+  // The suite adds `perSecond`.
   'scan-rate': { ...scan, warmupCount: 2000, inFlightMax: 256 },
   a: { ...zipfian, shares: { update: 0.5 }, like: 'put' },
   b: { ...zipfian, shares: { update: 0.05 }, like: 'get' },

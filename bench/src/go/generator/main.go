@@ -1,4 +1,4 @@
-// The Go load generator: etcd through its own client, NoriKV through plain gRPC. It takes a JSON job as its argument
+// The Go load generator: etcd through its own client, NoriKV through its SDK or plain gRPC. It takes a JSON job
 // and prints JSON events, in the same formats as generator.mjs. go-programs.mjs builds it.
 package main
 
@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	norikv "github.com/norikv/norikv/clients/go"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -88,6 +89,7 @@ func newRecord() *record { return &record{errors: map[string]int{}} }
 type connection struct {
 	etcd *clientv3.Client
 	nori *grpc.ClientConn
+	sdk  *norikv.Client
 }
 
 // Performs one operation. Returns false if the key was not found.
@@ -144,6 +146,9 @@ func announce(w window) {
 
 // Spreads clients evenly over the endpoints. With `all`, each client gets every endpoint and can fail over.
 func connect(j job, all bool) []connection {
+	if j.Driver == "sdk" {
+		return []connection{{sdk: connectSDK(j.Endpoints)}}
+	}
 	clients := make([]connection, j.Clients)
 	for i := range clients {
 		endpoints := j.Endpoints

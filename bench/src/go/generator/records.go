@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 const (
@@ -80,11 +78,16 @@ func sortedIDs(count int) []uint32 {
 	return ids
 }
 
+type scanned struct {
+	Key   string
+	Value []byte
+}
+
 // Checks that entries are the limit records from ids[rank] on. Later inserts may lie between them.
-func verifyScan(ids []uint32, rank, limit int, entries []*mvccpb.KeyValue) error {
+func verifyScan(ids []uint32, rank, limit int, entries []scanned) error {
 	next, previous := rank, int64(ids[rank])-1
 	for _, entry := range entries {
-		id, err := strconv.ParseInt(string(entry.Key[len(keyPrefix):]), 16, 64)
+		id, err := strconv.ParseInt(entry.Key[len(keyPrefix):], 16, 64)
 		if err != nil || id <= previous {
 			return errScanOrder
 		}

@@ -1,4 +1,4 @@
-// The load and mix tasks of the ycsb table, for etcd. They follow ycsb/tasks.mjs.
+// The load and mix tasks of the ycsb table, for etcd's client and NoriKV's SDK. They follow ycsb/tasks.mjs.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	norikv "github.com/norikv/norikv/clients/go"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -27,10 +28,18 @@ type ycsbJob struct {
 	Shares                   struct{ Update, ReadModifyWrite, Insert, Scan float64 }
 }
 
+func connectSDK(endpoints []string) *norikv.Client {
+	client, err := norikv.Connect(context.Background(), endpoints)
+	if err != nil {
+		fail(err)
+	}
+	return client
+}
+
 // One of the concurrent callers, with its own results.
 type caller struct {
 	*record
-	client   *clientv3.Client
+	connection
 	window   window
 	attempts int
 }
@@ -55,12 +64,26 @@ func (c *caller) timed(start time.Time, operation func(context.Context) error) b
 }
 
 func (c *caller) put(ctx context.Context, id uint32) error {
-	_, err := c.client.Put(ctx, keyOf(id), newValue(id))
+	if c.sdk != nil {
+		_, err := c.sdk.Put(ctx, keyOf(id), []byte(newValue(id)))
+		return err
+	}
+	_, err := c.etcd.Put(ctx, keyOf(id), newValue(id))
 	return err
 }
 
 func (c *caller) get(ctx context.Context, id uint32) error {
-	response, err := c.client.Get(ctx, keyOf(id))
+	if c.sdk != nil {
+		entry, err := c.sdk.Get(ctx, keyOf(id))
+		if errors.Is(err, norikv.ErrNotFound) {
+			return errMissingKey
+		}
+		if err != nil {
+			return err
+		}
+		return verifyValue(id, entry.Value)
+	}
+	response, err := c.etcd.Get(ctx, keyOf(id))
 	if err != nil {
 		return err
 	}
@@ -73,15 +96,28 @@ func (c *caller) get(ctx context.Context, id uint32) error {
 // etcd counts all keys in a range, whatever the limit, so the range ends after twice as many keys as are requested.
 func (c *caller) scan(ctx context.Context, ids []uint32, id uint32, limit int) error {
 	rank, _ := slices.BinarySearch(ids, id)
+	entries := make([]scanned, 0, limit)
+	if c.sdk != nil {
+		for entry, err := range c.sdk.Scan(ctx, norikv.Range{Start: keyOf(id), Limit: limit}) {
+			if err != nil {
+				return err
+			}
+			entries = append(entries, scanned{entry.Key, entry.Value})
+		}
+		return verifyScan(ids, rank, limit, entries)
+	}
 	end := clientv3.GetPrefixRangeEnd(keyPrefix)
 	if rank+2*limit < len(ids) {
 		end = keyOf(ids[rank+2*limit])
 	}
-	response, err := c.client.Get(ctx, keyOf(id), clientv3.WithRange(end), clientv3.WithLimit(int64(limit)))
+	response, err := c.etcd.Get(ctx, keyOf(id), clientv3.WithRange(end), clientv3.WithLimit(int64(limit)))
 	if err != nil {
 		return err
 	}
-	return verifyScan(ids, rank, limit, response.Kvs)
+	for _, entry := range response.Kvs {
+		entries = append(entries, scanned{string(entry.Key), entry.Value})
+	}
+	return verifyScan(ids, rank, limit, entries)
 }
 
 func (c *caller) insert(number int) {
@@ -97,7 +133,7 @@ func runCallers(count int, clients []connection, w window, run func(*caller)) (r
 	callers := make([]*caller, count)
 	var group sync.WaitGroup
 	for at := range callers {
-		callers[at] = &caller{record: newRecord(), client: clients[at%len(clients)].etcd, window: w}
+		callers[at] = &caller{record: newRecord(), connection: clients[at%len(clients)], window: w}
 		group.Go(func() { run(callers[at]) })
 	}
 	group.Wait()

@@ -1,0 +1,28 @@
+// The stores that NoriKV is compared with, and whether they can run here.
+import { etcdVersion } from '../cluster/go-programs.mjs';
+import { findRedis } from '../cluster/peers.mjs';
+import { runChild } from '../storage/children.mjs';
+import { inEmptyDirectory } from '../storage/directories.mjs';
+import { versionsOf } from '../storage/versions.mjs';
+
+/** @typedef {() => Promise<Record<string, string>>} Probe Returns the versions of a peer's programs, or rejects. */
+
+/** @type {(store: string) => Probe} */
+const embedded = (store) => async () => {
+  await inEmptyDirectory(store, (dir) => runChild({ workload: 'probe', store, dir }));
+  return versionsOf([store]);
+};
+
+/** @type {Record<string, Probe>} `etcd3` is etcd through its Node.js client. */
+export const PROBES = {
+  etcd: async () => ({ etcd: await etcdVersion() }),
+  etcd3: async () => ({ etcd: await etcdVersion(), ...versionsOf(['etcd3']) }),
+  redis: async () => {
+    const { name, version } = findRedis();
+    return { [name]: version, ...versionsOf(['ioredis']) };
+  },
+  'classic-level': embedded('classic-level'),
+  lmdb: embedded('lmdb'),
+};
+
+export const PEERS = Object.keys(PROBES);

@@ -1,0 +1,44 @@
+// All suites, by the name that the command line gives them.
+
+import { backup } from './backup.mjs';
+import { cluster } from './cluster.mjs';
+import { coordination } from './coordination.mjs';
+import { embedded } from './embedded.mjs';
+import { everyday } from './everyday.mjs';
+import { grpc } from './grpc.mjs';
+import { impaired } from './impaired.mjs';
+import { longLink } from './long-link.mjs';
+import { placement } from './placement.mjs';
+import { raftCore } from './raft-core.mjs';
+import { raftMulti } from './raft-multi.mjs';
+import { repair } from './repair.mjs';
+import { sdks } from './sdks.mjs';
+import { security } from './security.mjs';
+import { storage } from './storage.mjs';
+import { transactions } from './transactions.mjs';
+import { workers } from './workers.mjs';
+import { writes } from './writes.mjs';
+import { ycsb } from './ycsb.mjs';
+
+/** @type {Record<string, import('../runner/rows.mjs').Suite>} */
+export const SUITES = {
+  everyday,
+  cluster,
+  ycsb,
+  placement,
+  writes,
+  grpc,
+  sdks,
+  transactions,
+  coordination,
+  workers,
+  security,
+  backup,
+  'long-link': longLink,
+  repair,
+  impaired,
+  storage,
+  embedded,
+  'raft-core': raftCore,
+  'raft-multi': raftMulti,
+};

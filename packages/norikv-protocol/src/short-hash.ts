@@ -2,7 +2,7 @@
 // https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. Both client and node hash the key of every operation,
 // and keys are usually short. WebAssembly takes three times as long for those, mostly in call overhead.
 //
-// A 64-bit number is passed as two 32-bit halves, high first.
+// A 64-bit number is passed as two 32-bit halves, high first. Destructuring a pair would allocate.
 
 /** The exclusive upper bound on the input length. */
 export const SHORT_HASH_BYTES_END = 32;
@@ -32,21 +32,24 @@ export const shortHash = (bytes: Uint8Array): number => {
   low = PRIME_5_LOW + length;
   let at = 0;
   for (; at + 8 <= length; at += 8) {
-    const [h, l] = [high, low];
+    const h = high;
+    const l = low;
     multiply(word(bytes, at + 4), word(bytes, at), PRIME_2_HIGH, PRIME_2_LOW);
     multiply((high << 31) | (low >>> 1), (low << 31) | (high >>> 1), PRIME_1_HIGH, PRIME_1_LOW);
     mix(h, l, 27, PRIME_1_HIGH, PRIME_1_LOW);
     add(PRIME_4_HIGH, PRIME_4_LOW);
   }
   if (at + 4 <= length) {
-    const [h, l] = [high, low];
+    const h = high;
+    const l = low;
     multiply(0, word(bytes, at), PRIME_1_HIGH, PRIME_1_LOW);
     mix(h, l, 23, PRIME_2_HIGH, PRIME_2_LOW);
     add(PRIME_3_HIGH, PRIME_3_LOW);
     at += 4;
   }
   for (; at < length; at++) {
-    const [h, l] = [high, low];
+    const h = high;
+    const l = low;
     multiply(0, bytes[at]!, PRIME_5_HIGH, PRIME_5_LOW);
     mix(h, l, 11, PRIME_1_HIGH, PRIME_1_LOW);
   }
@@ -62,7 +65,8 @@ const word = (bytes: Uint8Array, at: number): number =>
 
 /** Sets the accumulator to rotl(accumulator ^ (h, l), by) * prime. */
 const mix = (h: number, l: number, by: number, primeHigh: number, primeLow: number): void => {
-  const [a, b] = [high ^ h, low ^ l];
+  const a = high ^ h;
+  const b = low ^ l;
   multiply((a << by) | (b >>> (32 - by)), (b << by) | (a >>> (32 - by)), primeHigh, primeLow);
 };
 
@@ -73,8 +77,10 @@ const add = (h: number, l: number): void => {
 
 const multiply = (h: number, l: number, byHigh: number, byLow: number): void => {
   // The upper half of the product of the lower halves is built from 16-bit parts.
-  const [a, b] = [l & 0xffff, l >>> 16];
-  const [c, d] = [byLow & 0xffff, byLow >>> 16];
+  const a = l & 0xffff;
+  const b = l >>> 16;
+  const c = byLow & 0xffff;
+  const d = byLow >>> 16;
   const middle = b * c + ((a * c) >>> 16);
   const cross = a * d + (middle & 0xffff);
   const carry = b * d + (middle >>> 16) + (cross >>> 16);

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyFingerprint } from '../../domain/codec/byte-text.js';
 import { type ExpiryIndex, startOf } from '../../ports/expiry-index.js';
 import type { PendingFilter } from '../state-machine/entry-expiries.js';
 import { sleepUnref } from '../time/waiting.js';
@@ -12,13 +13,6 @@ const LOAD_ENTRIES_MIN = 32;
 const LOAD_ENTRIES_PER_WRITE = 4;
 /** About what the map needs for a key. */
 const KEY_BYTES = 64;
-
-/** FNV-1a, cut to the integers that V8 stores without allocating. A collision only costs a lookup. */
-const hashOf = (key: Uint8Array): number => {
-  let hash = 0x811c9dc5 | 0;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
-  return hash & 0x3fffffff;
-};
 
 export interface DueKeysContext {
   readonly index: ExpiryIndex;
@@ -37,7 +31,7 @@ export class DueKeys implements PendingFilter {
   readonly #context: DueKeysContext;
   /** How many keys applies have asked about since the last refresh. */
   asked = 0;
-  /** By the hash of a key: the latest expiry with which it was added. */
+  /** By the hash of a key: the latest expiry with which it was added. A collision only costs a lookup. */
   readonly #expiriesMs = new Map<number, number>();
   #coveredToMs = 0;
   /** Puts that expire up to this time were added since the last load began. A load cannot cover more. */
@@ -54,7 +48,13 @@ export class DueKeys implements PendingFilter {
 
   mayBePending(key: Uint8Array, timeMs: number): boolean {
     this.asked++;
-    return timeMs > this.#coveredToMs || (this.#expiriesMs.size > 0 && this.#expiriesMs.has(hashOf(key)));
+    return timeMs > this.#coveredToMs || (this.#expiriesMs.size > 0 && this.#expiriesMs.has(keyFingerprint(key)));
+  }
+
+  rulesOut(keys: number, timeMs: number): boolean {
+    if (timeMs > this.#coveredToMs || this.#expiriesMs.size > 0) return false;
+    this.asked += keys;
+    return true;
   }
 
   onIndexed(key: Uint8Array, expiresAtMs: number): void {
@@ -106,7 +106,7 @@ export class DueKeys implements PendingFilter {
   }
 
   #add(key: Uint8Array, expiresAtMs: number): void {
-    const hash = hashOf(key);
+    const hash = keyFingerprint(key);
     const knownMs = this.#expiriesMs.get(hash);
     if (knownMs === undefined) this.#context.memory.freeBytes -= KEY_BYTES;
     this.#expiriesMs.set(hash, Math.max(knownMs ?? 0, expiresAtMs));

@@ -1,6 +1,6 @@
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyText } from '../../domain/codec/byte-text.js';
+import { keyFingerprint, keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { type EntryFormat, encodeCommands, STEP_FORMAT } from '../../domain/kv/command.js';
 import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
@@ -215,9 +215,31 @@ const intersects = (texts: readonly string[], set: ReadonlySet<string> | undefin
   return false;
 };
 
+/** Beyond these sizes, a set of key texts is cheaper than comparing all pairs of fingerprints. */
+const FINGERPRINTS_MAX = 128;
+const FINGERPRINT_KEY_BYTES_MAX = 256;
+const fingerprints = new Int32Array(FINGERPRINTS_MAX);
+
+/** Proves without allocating that a few single puts and deletes can share one entry. False proves nothing. */
+const fitOneEntry = (requests: readonly Proposal[]): boolean => {
+  if (requests.length > Math.min(FINGERPRINTS_MAX, ENTRY_OPERATIONS_MAX)) return false;
+  let bytes = 0;
+  for (let i = 0; i < requests.length; i++) {
+    const { operations, marker } = requests[i]!;
+    if (operations.length !== 1 || marker !== undefined) return false;
+    const { key, value } = operations[0]!;
+    if (key.length > FINGERPRINT_KEY_BYTES_MAX) return false;
+    const fingerprint = keyFingerprint(key);
+    for (let j = 0; j < i; j++) if (fingerprints[j] === fingerprint) return false;
+    fingerprints[i] = fingerprint;
+    bytes += key.length + value.length;
+  }
+  return bytes < ENTRY_BYTES_MAX;
+};
+
 const splitIntoEntries = (requests: Proposal[]): Proposal[][] => {
   if (requests.length === 0) return [];
-  if (requests.length === 1 && requests[0]!.marker === undefined) return [requests];
+  if ((requests.length === 1 && requests[0]!.marker === undefined) || fitOneEntry(requests)) return [requests];
   const entries: Proposal[][] = [];
   let entry: Proposal[] = [];
   /** The keys that the entry writes, and those that its transactions check or read. */

@@ -13,7 +13,20 @@ import type { ApplyStorage } from '../../ports/storage.js';
 export interface PendingFilter {
   /** @param timeMs the group's time at the entry */
   mayBePending(key: Uint8Array, timeMs: number): boolean;
+  /** Whether no key at all is pending. If so, this call replaces those of `mayBePending` for so many keys. */
+  rulesOut?(keys: number, timeMs: number): boolean;
 }
+
+/** Whether an entry needs no {@link EntryExpiries}: it has only puts and deletes, and no key is pending. */
+export const needsNoExpiries = (commands: readonly Command[], timeMs: number, filter?: PendingFilter): boolean => {
+  let keys = 0;
+  for (let i = 0; i < commands.length; i++) {
+    const { length } = commands[i]!.operations;
+    if (length === 0) return false;
+    keys += length;
+  }
+  return filter?.rulesOut?.(keys, timeMs) === true;
+};
 
 /** Calls `visit` for the keys of a request that may be pending. Without a filter, those are all that it names. */
 export const forEachCandidate = (

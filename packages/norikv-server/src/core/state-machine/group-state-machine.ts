@@ -14,7 +14,7 @@ import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-rec
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
-import { EntryExpiries, type PendingFilter } from './entry-expiries.js';
+import { EntryExpiries, needsNoExpiries, type PendingFilter } from './entry-expiries.js';
 import { EntrySteps, stageChanges } from './entry-steps.js';
 import { EntryTxns } from './entry-txns.js';
 import { live } from './txn-evaluation.js';
@@ -192,13 +192,13 @@ export class GroupStateMachine {
     this.index = entry.index;
     this.timeMs = timeMs;
     if (format > 2) this.recordsEffects = true;
+    this.#horizonMs = expiries?.horizonMs ?? this.horizonMs;
     if (format > 3) this.expiriesSince ??= entry.index;
-    this.#horizonMs = expiries?.horizonMs ?? timeMs;
     this.dirty = true;
     return results;
   }
 
-  /** Undefined: the group has no expiry events yet. @param results receives the errors of sweeps */
+  /** Undefined: the group has no expiry events yet, or this entry has none. @param results receives the errors of sweeps */
   #findExpired(
     commands: readonly Command[],
     timeMs: number,
@@ -206,7 +206,7 @@ export class GroupStateMachine {
     pending: PendingFilter | undefined,
     results: ApplyResult[],
   ): EntryExpiries | undefined {
-    if (this.expiriesSince === undefined) return undefined;
+    if (this.expiriesSince === undefined || needsNoExpiries(commands, timeMs, pending)) return undefined;
     const expiries = new EntryExpiries(this.group, this.#horizonMs, timeMs, storage, this.txns);
     for (let i = 0; i < commands.length; i++) {
       const error = expiries.examine(commands[i]!, pending);
@@ -356,11 +356,12 @@ const decide = (
 ): Outcome | NodeError => {
   const { timeMs } = done;
   const single = operations.length === 1;
+  if (single && !readsKey(operations[0]!)) return done;
   const existed: boolean[] = [];
   for (let i = 0; i < operations.length; i++) {
     const operation = operations[i]!;
     if (!readsKey(operation)) {
-      if (!single) existed.push(true);
+      existed.push(true);
       continue;
     }
     let current: StoredValue | undefined;

@@ -20,3 +20,10 @@ export const readText = (from: ByteReader): string => {
 /** One character per byte, so that a key can index a map or a set. */
 export const keyText = (key: Uint8Array): string =>
   Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
+
+/** FNV-1a, cut to the integers that V8 stores without allocating. Different keys can have the same. */
+export const keyFingerprint = (key: Uint8Array): number => {
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
+  return hash & 0x3fffffff;
+};

@@ -53,6 +53,9 @@ export const effectRecordOf = (
   expired?: readonly ExpiredKey[],
   resolved?: readonly Change[],
 ): EffectRecord | undefined => {
+  if (expired === undefined && resolved === undefined && timeMs === entryTimeMs && areAllWritten(outcomes)) {
+    return undefined;
+  }
   const skipped: number[] = [];
   const computed: ComputedEffect[] = [];
   let position = 0;
@@ -79,6 +82,15 @@ export const effectRecordOf = (
   const needsTime = timeMs !== entryTimeMs && commands.some(hasPutWithTtl);
   if (skipped.length === 0 && computed.length === 0 && !needsTime) return undefined;
   return { timeMs, skipped: bitmapOf(skipped), computed };
+};
+
+/** The common case, tested without allocating. The array has holes, which `every` would skip. */
+const areAllWritten = (outcomes: readonly (Outcome | undefined)[]): boolean => {
+  for (let i = 0; i < outcomes.length; i++) {
+    const outcome = outcomes[i];
+    if (outcome?.status !== 'done' || outcome.existed.length !== 1 || !outcome.existed[0]) return false;
+  }
+  return true;
 };
 
 const hasPutWithTtl = (command: Command): boolean =>

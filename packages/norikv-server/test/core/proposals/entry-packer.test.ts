@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { EntryPacker, type PendingWrites } from '../../../src/core/proposals/entry-packer.js';
 import { txnProposal } from '../../../src/core/proposals/proposal.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
@@ -6,12 +6,12 @@ import type { WriteRequest } from '../../../src/ports/kv.js';
 import { utf8 } from '../fixture.js';
 import { check, deleteOf, requestOf, type TxnParts, touchOf } from '../txns.js';
 
-const put = (key: string): WriteRequest => ({
+const put = (key: string, value = 'v'): WriteRequest => ({
   operations: [
     {
       kind: 'put',
       key: utf8(key),
-      value: utf8('v'),
+      value: utf8(value),
       ttlMs: 0,
       ifAbsent: false,
       ifVersion: undefined,
@@ -63,4 +63,27 @@ test('an entry is limited by the stored values that its transactions may read or
     pack(Array.from({ length: 20 }, (_, i) => txn(parts(`k${i}`)))).map(({ length }) => length);
   expect(lengths((key) => ({ reads: [key], writes: [deleteOf(key)] }))).toEqual([16, 4]);
   expect(lengths((key) => ({ writes: [touchOf(key)] }))).toEqual(new Array(20).fill(1));
+});
+
+test('a few puts share an entry, unless they repeat a key or exceed its size', () => {
+  const repeated = [[put('a'), put('b'), put('c')], [put('a')]];
+  expect(pack(repeated[0])).toEqual([repeated[0]]);
+  expect(pack(repeated.flat())).toEqual(repeated);
+  expect(pack([...'abc'].map((key) => put(key, 'v'.repeat(600_000)))).map(({ length }) => length)).toEqual([2, 1]);
+});
+
+test('a reissued put among other puts directly follows its marker', () => {
+  const marker = { kind: 'marker', operations: [], identity: undefined };
+  const [first, reissued] = [put('a'), { ...put('b'), marker }];
+  expect(pack([first, reissued])).toEqual([[first, marker, reissued]]);
+});
+
+test('a proposal whose precondition is false fails, and the others are packed', () => {
+  const [fail, failed] = [vi.fn(), vi.fn()];
+  const kept = { ...put('a'), precondition: () => true };
+  const write = { ...put('b'), precondition: () => false, sink: { failed } };
+  const transaction = { ...txn({ writes: [deleteOf('c')] }), precondition: () => false, fail };
+  expect(pack([write, kept, transaction])).toEqual([[kept]]);
+  expect(failed.mock.calls).toMatchObject([[0, { code: 'CANCELLED' }]]);
+  expect(fail.mock.calls).toMatchObject([[{ code: 'CANCELLED' }]]);
 });

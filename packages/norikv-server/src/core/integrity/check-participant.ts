@@ -34,7 +34,7 @@ export interface ReplicaRepairs {
 }
 
 export interface CheckParticipantDependencies {
-  readonly store: Store;
+  readonly store: Pick<Store, 'hasReached' | 'isBlank' | 'leads' | 'settledMachine' | 'storage' | 'writes'>;
   /** The state machine of the meta group. */
   readonly meta: ReplicatedStateMachine;
   readonly repairs: ReplicaRepairs;

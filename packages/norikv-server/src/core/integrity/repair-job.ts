@@ -23,7 +23,7 @@ const HANDOVER_MS = 1_000;
 const HANDOVER_POLL_MS = 20;
 
 export interface RepairJobDependencies {
-  readonly store: Store;
+  readonly store: Pick<Store, 'damage' | 'position' | 'snapshots' | 'storage'>;
   readonly log: ReplicatedLog;
   readonly rebuild: ReplicaRebuild;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;

@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { Store } from '../store/store.js';
+import type { LockStore } from '../store/store.js';
 
 /** How long a new leader waits for the waiters of the previous one, before it gives a lock to anyone. */
 const GRACE_MS = 500;
@@ -16,13 +16,13 @@ const TIME_MAX_MS = 9e12;
 export class Leadership {
   readonly group: GroupId;
   readonly #term: number | undefined;
-  readonly #store: Store;
+  readonly #store: LockStore;
   readonly #clock: Clock;
   readonly #graceUntilMs: number;
   #lastTicket = 0;
 
   /** @param hasQueues whether the cluster already has the feature level, so that an earlier leader may have waiters */
-  constructor(group: GroupId, store: Store, clock: Clock, hasQueues: boolean) {
+  constructor(group: GroupId, store: LockStore, clock: Clock, hasQueues: boolean) {
     this.group = group;
     this.#term = store.log.leaderTerm(group);
     this.#store = store;

@@ -3,7 +3,7 @@ import { claimOf, type Txn, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ResultSink, TxnRequest } from '../../ports/kv.js';
 import { txnProposal } from '../proposals/proposal.js';
-import type { Store } from '../store/store.js';
+import type { LockStore } from '../store/store.js';
 import type { Leadership } from './leadership.js';
 
 /** The size of {@link RecentHolders} at which its older half is dropped. */
@@ -21,7 +21,7 @@ export type RecentHolders = Map<string, { readonly id: string; readonly token: V
 
 /** Reads a lock's key on the leader. @throws NodeError such as `NOT_LEADER` */
 export const readKey = (
-  store: Store,
+  store: LockStore,
   group: Leadership['group'],
   key: Uint8Array,
   deadlineMs: number,
@@ -41,10 +41,10 @@ export class LockKey {
   readonly leadership: Leadership;
   readonly #key: Uint8Array;
   readonly #text: string;
-  readonly #store: Store;
+  readonly #store: LockStore;
   readonly #holders: RecentHolders;
 
-  constructor(key: Uint8Array, leadership: Leadership, store: Store, holders: RecentHolders) {
+  constructor(key: Uint8Array, leadership: Leadership, store: LockStore, holders: RecentHolders) {
     this.leadership = leadership;
     this.#key = new Uint8Array(key);
     this.#text = keyText(key);

@@ -9,7 +9,7 @@ import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { TxnRequest, WriteRequest } from '../../ports/kv.js';
 import type { Proposal } from '../proposals/proposal.js';
 import type { ApplyResult } from '../state-machine/group-state-machine.js';
-import type { Store } from '../store/store.js';
+import type { LockStore } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
 import { Leadership } from './leadership.js';
 import { LockKey, type RecentHolders, readKey } from './lock-key.js';
@@ -25,7 +25,7 @@ const RETRY_AFTER_MS = 250;
 const RAISE_INTERVAL_MS = 1_000;
 
 export interface LockServiceDependencies {
-  readonly store: Store;
+  readonly store: LockStore;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly features: Pick<FeatureGate, 'requireExpiries'>;

@@ -355,3 +355,27 @@ export class Store {
     }
   }
 }
+
+/** What two-phase commit uses of the store. */
+export type TxnStore = Pick<
+  Store,
+  | 'activeGroups'
+  | 'awaitLeadership'
+  | 'isFenced'
+  | 'isStopped'
+  | 'leads'
+  | 'log'
+  | 'reads'
+  | 'responder'
+  | 'settledMachine'
+  | 'subscribe'
+  | 'tableOf'
+  | 'waits'
+  | 'writes'
+>;
+
+/** What the lock queues use of the store. */
+export type LockStore = Pick<
+  Store,
+  'activeGroups' | 'hasReached' | 'log' | 'reads' | 'settledMachine' | 'subscribe' | 'writes'
+>;

@@ -4,7 +4,7 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { ContendedKey, Contention, ContentionReport } from '../../ports/contention.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { MemberTxnCalls } from '../../ports/txn-calls.js';
-import type { Store } from '../store/store.js';
+import type { TxnStore } from '../store/store.js';
 
 /** A key is contended if this many requests wait for it, and the oldest has waited this long. */
 const WAITERS_MIN = 8;
@@ -13,7 +13,7 @@ const WAIT_MS_MIN = 100;
 const REMEMBER_MS = 60_000;
 
 export interface ContentionMonitorDependencies {
-  readonly store: Store;
+  readonly store: TxnStore;
   readonly clock: Clock;
   readonly meter: Meter;
   readonly peers: Pick<GroupPeers, 'reachable'>;

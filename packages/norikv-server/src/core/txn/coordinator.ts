@@ -13,7 +13,7 @@ import { leaderChanged } from '../contention/locked-key-queue.js';
 import type { DecideProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
 import { resultOfOutcome, resultOfVerdict } from '../proposals/txn-result.js';
-import type { Store } from '../store/store.js';
+import type { TxnStore } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
 import type { Resolver } from './resolver.js';
 
@@ -32,7 +32,7 @@ const FINAL: ReadonlySet<ErrorCodeName> = new Set([
 ]);
 
 export interface CoordinatorDependencies {
-  readonly store: Store;
+  readonly store: TxnStore;
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'prepare'>;
   readonly resolver: Resolver;

@@ -5,7 +5,7 @@ import type { TxnResult } from '../../domain/kv/txn.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
 import type { TxnRequest } from '../../ports/kv.js';
 import type { LockInDoubt, MemberTxnCalls, TxnCalls } from '../../ports/txn-calls.js';
-import type { Store } from '../store/store.js';
+import type { TxnStore } from '../store/store.js';
 import { ContentionMonitor } from './contention-monitor.js';
 import { Coordinator } from './coordinator.js';
 import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
@@ -15,7 +15,7 @@ import { Resolver } from './resolver.js';
 const TICK_MS = 100;
 
 export interface CrossGroupTxnsDependencies extends Omit<LeaderCallsDependencies, 'callsOf'> {
-  readonly store: Store;
+  readonly store: TxnStore;
   readonly clock: Clock;
   readonly meter: Meter;
   /** The calls of another node. */
@@ -32,7 +32,7 @@ export class CrossGroupTxns {
   /** What this node serves to itself and to its peers. */
   readonly calls: MemberTxnCalls;
   readonly contention: ContentionMonitor;
-  readonly #store: Store;
+  readonly #store: TxnStore;
   readonly #clock: Clock;
   readonly #coordinator: Coordinator;
   readonly #participant: Participant;

@@ -11,7 +11,7 @@ import type { KeyWaiter } from '../contention/group-waiters.js';
 import { isWithdrawn, type PrepareProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
 import type { PrepareOutcome } from '../state-machine/entry-steps.js';
-import type { Store } from '../store/store.js';
+import type { TxnStore } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
 import { DeferredResolves } from './deferred-resolves.js';
 import type { KnownLeader } from './leader-calls.js';
@@ -25,7 +25,7 @@ const RUNNING_MS_MAX = 45_000;
 const NODE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface ParticipantDependencies {
-  readonly store: Store;
+  readonly store: TxnStore;
   readonly clock: Clock;
   readonly homes: Pick<TxnCalls, 'inquire'>;
   readonly leaderOf: (group: GroupId) => KnownLeader | undefined;

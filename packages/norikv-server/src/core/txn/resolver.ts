@@ -3,13 +3,13 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { CommitRecord } from '../../domain/txn/txn-table.js';
 import type { Resolution, TxnCalls } from '../../ports/txn-calls.js';
-import type { Store } from '../store/store.js';
+import type { TxnStore } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
 
 const RETRY_AFTER_MS = 200;
 
 export interface ResolverDependencies {
-  readonly store: Store;
+  readonly store: TxnStore;
   readonly clock: Clock;
   readonly participants: Pick<TxnCalls, 'resolve'>;
 }

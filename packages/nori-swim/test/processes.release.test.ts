@@ -93,8 +93,11 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
       await first.call('join', [a!.address]);
       await started.agree();
       await first.call('setMetadata', 'x');
+      // On a busy machine, starting a process can take longer than detecting a failure.
+      for (const member of [a!, b!]) member.signal('SIGSTOP');
       await first.kill();
       const second = await started.add({ ...options, bind: first.address });
+      for (const member of [a!, b!]) member.signal('SIGCONT');
       await second.call('join', [b!.address]);
       await started.agree([a!, b!, second]);
       const reasons = (member: typeof second) =>
@@ -109,8 +112,10 @@ describe.concurrent('processes on loopback', { timeout: 60_000 }, () => {
   test('a restarted member without seeds is found by the nodes that probe it', async ({ onTestFinished }) => {
     const started = await cluster(onTestFinished, 2);
     const [a, b] = started.members;
+    a!.signal('SIGSTOP');
     await b!.kill();
     const again = await started.add({ id: b!.id, bind: b!.address });
+    a!.signal('SIGCONT');
     await started.agree([a!, again]);
   });
 

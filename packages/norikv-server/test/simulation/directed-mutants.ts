@@ -52,6 +52,24 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
     patch('core/state-machine/entry-expiries', 'of txn.reads)', 'of [])'),
   ),
   directed(
+    'puts-ignore-due-keys',
+    expiries('that overtakes the sweep'),
+    'An entry of plain puts overwrites a due key without its event.',
+    patch('core/expiry/due-keys', ' || this.#expiriesMs.size > 0) return false', ') return false'),
+  ),
+  directed(
+    'puts-ignore-unloaded-keys',
+    expiries('beyond the loaded due keys'),
+    'An entry of plain puts trusts the due keys beyond the time that they cover.',
+    patch('core/expiry/due-keys', 'if (timeMs > this.#coveredToMs || ', 'if ('),
+  ),
+  directed(
+    'puts-raise-the-horizon',
+    expiries('a put leaves the horizon'),
+    "The horizon depends on a replica's due keys, so replicas diverge.",
+    patch('core/state-machine/group-state-machine', '?? this.horizonMs;', '?? timeMs;'),
+  ),
+  directed(
     'late-sweep-lowers-the-horizon',
     expiries('a late or repeated sweep'),
     'A late sweep lowers the horizon, so events are repeated.',

@@ -93,6 +93,23 @@ test.each([
   expect(await changes()).toEqual(['put k0=', 'expire k0', ...after]);
 });
 
+test('a put reports an expiry that lies beyond the loaded due keys', async () => {
+  await open();
+  const { timeMs } = await append(putsOf(1, DAY_MS));
+  pauseSweeps();
+  await group.append([batchOf(putOf('k0', 'new'))], 4, timeMs + DAY_MS);
+  expect(await changes()).toEqual(['put k0=', 'expire k0', 'put k0=new']);
+});
+
+test('a put leaves the horizon, although no key is due', async () => {
+  await open();
+  await pass(2000);
+  const { horizonMs } = machine();
+  await append(putsOf(1, 0));
+  expect(machine().timeMs).toBeGreaterThan(horizonMs);
+  expect(machine().horizonMs).toBe(horizonMs);
+});
+
 test('a put that keeps the TTL has a new version and the old expiry', async () => {
   await open();
   const { timeMs } = await append(putsOf(1, 3000));

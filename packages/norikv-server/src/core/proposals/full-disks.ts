@@ -76,8 +76,8 @@ export class FullDisks {
     if (full.length === 0 || 2 * (writable.length + 1) > others.length + 1) return undefined;
     return new NodeError(
       'RESOURCE_EXHAUSTED',
-      `The disk is full on ${distinctHosts(full).join(', ')}, so no majority of Raft group ${group} can store the write. ` +
-        'It was not applied. Free some space to resume writes.',
+      `The disk is full on ${distinctHosts(full).join(', ')}, so no majority of Raft group ${group} can store ` +
+        'the write. It was not applied. Free some space to resume writes.',
     );
   }
 

@@ -198,7 +198,7 @@ export class GroupStateMachine {
     return results;
   }
 
-  /** Undefined: the group has no expiry events yet, or this entry has none. @param results receives the errors of sweeps */
+  /** Undefined: the entry can have no expiry event. @param results receives the errors of sweeps */
   #findExpired(
     commands: readonly Command[],
     timeMs: number,

@@ -6,13 +6,13 @@ import { toConnectError } from './error-details.js';
 /** Longest timeout that timers can hold, 24 days. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-const GRPC_TIMEOUT = /^(\d{1,8})([HMSmun])$/;
+const GRPC_TIMEOUT = /^\d{1,8}[HMSmun]$/;
 const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
 
 /** Parses `grpc-timeout`. Returns undefined if it is absent, invalid or too long for a timer. */
 export const grpcTimeoutMs = (header: string | null | undefined): number | undefined => {
-  const [, count, unit = ''] = GRPC_TIMEOUT.exec(header ?? '') ?? [];
-  const timeoutMs = Number(count) * UNITS_MS[unit]!;
+  if (!header || !GRPC_TIMEOUT.test(header)) return undefined;
+  const timeoutMs = Number.parseInt(header, 10) * UNITS_MS[header.at(-1)!]!;
   return timeoutMs <= TIMEOUT_MS_MAX ? timeoutMs : undefined;
 };
 

@@ -32,7 +32,7 @@ import { PipelineStream } from './pipeline-stream.js';
 import { type HttpVersion, sniffProtocol } from './protocol-sniffer.js';
 import { createRpcHandler, end, hasSingleRequest, type RpcHandler } from './rpc-handler.js';
 import { UNARY_METHODS } from './unary-methods.js';
-import { failCall, UnaryStream } from './unary-stream.js';
+import { failCall, UnaryDeadlines, UnaryStream } from './unary-stream.js';
 import { WATCH_PATH, WatchStream } from './watch-stream.js';
 
 export interface ClientPortOptions extends ListenerOptions, GateOptions {
@@ -133,6 +133,7 @@ export class ClientPort implements Transport {
   /** The HTTP version of each connection, once it is known. */
   readonly #versions = new WeakMap<net.Socket, HttpVersion>();
   readonly #held: BufferBudget;
+  readonly #deadlines: UnaryDeadlines;
   readonly #watches: Watches;
   readonly #sessions = new Map<http2.Http2Session, Session>();
   readonly #drainController = new AbortController();
@@ -149,6 +150,7 @@ export class ClientPort implements Transport {
     this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: defaultBufferBudget(), ...options.limits };
     this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#holders());
     this.#watches = { clock, budget: new WatchBudget(this.#limits.heldBytesMax, clock, logger), open: new Map() };
+    this.#deadlines = new UnaryDeadlines(clock);
     this.#clock = clock;
     this.#logger = logger;
     const connections = meter.gauge('rpc_connections', {}, { help: 'Open connections on the client port.' });
@@ -357,8 +359,9 @@ export class ClientPort implements Transport {
     const method = isGrpcCall(headers) ? UNARY_METHODS.get(path) : undefined;
     if (method !== undefined) {
       const caller = this.#authenticate(session, stream, headers);
-      if (caller !== undefined)
-        void new UnaryStream(stream, headers, method, this.#contextOf(caller.forwarder, headers), this.#held);
+      if (caller === undefined) return;
+      const context = this.#contextOf(caller.forwarder, headers);
+      this.#deadlines.add(new UnaryStream(stream, headers, method, context, this.#held));
       return;
     }
     if (headers.expect === '100-continue') stream.additionalHeaders({ ':status': 100 });

@@ -190,7 +190,9 @@ const PREFIX = new Uint8Array(MESSAGE_PREFIX_BYTES);
 const versions = new ByteWriter(AROUND_BYTES);
 
 const begun = (valueBytes: number): ByteWriter => {
-  const to = new ByteWriter(AROUND_BYTES + valueBytes);
+  // Pooled memory saves an ArrayBuffer per response. A plain view keeps `ByteWriter` monomorphic for its other users.
+  const { buffer, byteOffset, length } = Buffer.allocUnsafe(AROUND_BYTES + valueBytes);
+  const to = new ByteWriter(new Uint8Array(buffer, byteOffset, length));
   to.bytes(PREFIX);
   return to;
 };

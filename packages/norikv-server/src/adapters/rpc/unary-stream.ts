@@ -17,13 +17,11 @@ import { SingleMessage } from './single-message.js';
 import type { CallContext } from './unary-calls.js';
 import type { UnaryMethod } from './unary-methods.js';
 
-const HEAD = {
-  ':status': 200,
-  'content-type': 'application/grpc+proto',
-  'grpc-accept-encoding': 'identity,gzip',
-};
+const PLAIN_HEAD = { ':status': 200, 'content-type': 'application/grpc+proto' };
+/** gRPC requires the list of encodings only in the response to a request that uses one. */
+const HEAD = { ...PLAIN_HEAD, 'grpc-accept-encoding': 'identity,gzip' };
 const GZIP_HEAD = { ...HEAD, 'grpc-encoding': 'gzip' };
-const WITH_TRAILERS = { waitForTrailers: true };
+const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
 const TRAILERS_OK = grpcTrailers(undefined);
 /** Smaller responses are not worth compressing. */
 const COMPRESSED_BYTES_MIN = 1024;
@@ -43,9 +41,8 @@ export class UnaryStream implements CallContext, DisconnectSignal {
   readonly #held: BufferBudget;
   readonly #encoding: string;
   readonly #mayCompress: boolean;
-  /** Enforces the deadline until the request is complete. After that the operation does. */
-  readonly #deadline: TimerHandle | undefined;
   readonly #message = new SingleMessage();
+  #deadline: TimerHandle | undefined;
   #arrival: Arrival | undefined;
   /** Called if the client disconnects before the response. */
   #onDisconnect: (() => void) | undefined;
@@ -67,8 +64,6 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     this.#mayCompress = this.#encoding === 'gzip' && (!accepted || LISTS_GZIP.test(accepted));
     const timeoutMs = grpcTimeoutMs(headers['grpc-timeout'] as string | undefined);
     this.deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : context.clock.monotonic() + timeoutMs;
-    if (timeoutMs !== undefined)
-      this.#deadline = context.clock.setTimer(timeoutMs, () => this.#fail(incompleteRequest()));
     stream.on('data', (chunk: Uint8Array) => this.#read(chunk));
     stream.on('end', () => void this.#serve());
     stream.on('close', () => this.#closed());
@@ -91,6 +86,14 @@ export class UnaryStream implements CallContext, DisconnectSignal {
 
   addEventListener(_type: 'abort', listener: () => void): void {
     this.#onDisconnect = listener;
+  }
+
+  /** Enforces the deadline until the request is complete. After that the operation does. */
+  enforceDeadline(): void {
+    if (this.#isOver || this.#stream.readableEnded) return;
+    const { clock } = this.#context;
+    const leftMs = Math.max(0, this.deadlineMs - clock.monotonic());
+    this.#deadline = clock.setTimer(leftMs, () => this.#fail(incompleteRequest()));
   }
 
   #read(chunk: Uint8Array): void {
@@ -120,7 +123,7 @@ export class UnaryStream implements CallContext, DisconnectSignal {
       );
       if (this.#isOver) return;
       if (this.#mayCompress && response.length > COMPRESSED_BYTES_MIN) this.#respond(GZIP_HEAD, await packed(response));
-      else this.#respond(HEAD, response);
+      else this.#respond(this.#encoding === 'identity' ? PLAIN_HEAD : HEAD, response);
     } catch (error) {
       this.#fail(error);
     }
@@ -144,7 +147,7 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     }
   }
 
-  #respond(head: typeof HEAD, message: Uint8Array): void {
+  #respond(head: typeof PLAIN_HEAD, message: Uint8Array): void {
     const stream = this.#stream;
     if (this.#isOver || isGone(stream)) return;
     this.#isOver = true;
@@ -170,6 +173,27 @@ export class UnaryStream implements CallContext, DisconnectSignal {
     this.#isOver = true;
     this.#arrival?.ended();
     this.#onDisconnect?.();
+  }
+}
+
+/**
+ * Starts the deadline timers of new calls at the end of the event loop iteration. Nearly every request is complete by
+ * then, and needs no timer.
+ */
+export class UnaryDeadlines {
+  readonly #clock: Clock;
+  readonly #calls: UnaryStream[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(call: UnaryStream): void {
+    if (call.deadlineMs === Number.POSITIVE_INFINITY) return;
+    if (this.#calls.push(call) > 1) return;
+    this.#clock.nextTurn(() => {
+      for (const each of this.#calls.splice(0)) each.enforceDeadline();
+    });
   }
 }
 

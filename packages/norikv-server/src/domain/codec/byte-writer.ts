@@ -5,8 +5,9 @@ export class ByteWriter {
   #bytes: Uint8Array;
   #length = 0;
 
-  constructor(initialBytes = GROWTH_MIN_BYTES) {
-    this.#bytes = new Uint8Array(initialBytes);
+  /** @param initial the size of the first buffer, or that buffer */
+  constructor(initial: number | Uint8Array = GROWTH_MIN_BYTES) {
+    this.#bytes = typeof initial === 'number' ? new Uint8Array(initial) : initial;
   }
 
   /** Bytes written since the last reset. */

@@ -219,6 +219,27 @@ describe('the fast path agrees with connect-node', () => {
   });
 });
 
+test('each incomplete request among complete ones ends at its own deadline', async () => {
+  const body = frameMessage(get('a'));
+  const begin = (timeout) => {
+    const call = { ':method': 'POST', ':path': '/norikv.v1.Kv/Get', 'content-type': 'application/grpc' };
+    const stream = session.request({ ...call, 'grpc-timeout': timeout }).on('error', () => {});
+    stream.write(body.subarray(0, 6));
+    return stream.resume();
+  };
+  const complete = ask('/norikv.v1.Kv/Get', [body], { 'grpc-timeout': '1M' });
+  const [patient, ...late] = ['1M', '1n', '20m'].map(begin);
+  const responses = await Promise.all(late.map((stream) => once(stream, 'response')));
+  expect(responses.map(([headers]) => headers['grpc-status'])).toEqual(['4', '4']);
+  const [trailers] = await once(patient.end(body.subarray(6)), 'trailers');
+  expect([trailers['grpc-status'], (await complete).trailers['grpc-status']]).toEqual(['0', '0']);
+});
+
+test.each(['gzip', 'zstd'])('the response to a request in %s lists the accepted encodings', async (encoding) => {
+  const { headers } = await ask('/norikv.v1.Kv/Get', [compressed(get('a'))], { 'grpc-encoding': encoding });
+  expect(headers['grpc-accept-encoding']).toBe('identity,gzip');
+});
+
 test('a Connect call whose request is incomplete ends at its deadline', async () => {
   const call = { ':method': 'POST', ':path': '/norikv.v1.Kv/Get', 'content-type': 'application/proto' };
   const stream = session.request({ ...call, 'connect-timeout-ms': '10' }).on('error', () => {});

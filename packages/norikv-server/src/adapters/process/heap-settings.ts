@@ -1,5 +1,6 @@
 // V8 flags that make full garbage collections rare. On a small machine, one takes 100 ms of both cores and delays the
 // clients of this node and of its peers. A small memory budget accepts more collections for a smaller heap.
+import { executionAsyncResource } from 'node:async_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { isSmallBudget } from '../../config/memory-budget.js';
 
@@ -21,8 +22,18 @@ const SMALL_BUDGET_SETTINGS = [
   '--max-semi-space-size=2',
 ];
 
+const retained: object[] = [];
+
+/**
+ * Keeps one entry of the `process.nextTick` queue alive. A full collection that finds none frees their hidden classes,
+ * after which V8 builds every entry on a slow path for good. That triples the cost of a tick, and node:http2 uses
+ * several per request.
+ */
+export const retainTickObject = (): void => process.nextTick(() => retained.push(executionAsyncResource()));
+
 /** Call before loading anything else. */
 export const prepareHeap = (memoryBudgetBytes = Number.POSITIVE_INFINITY): void => {
+  retainTickObject();
   for (const setting of SETTINGS) setFlagsFromString(setting);
   if (isSmallBudget(memoryBudgetBytes)) for (const setting of SMALL_BUDGET_SETTINGS) setFlagsFromString(setting);
 };

@@ -119,7 +119,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Raft leaders are changing frequently
-          description: Heartbeats are arriving late. Check the network, fsync latency and event loop lag of all nodes.
+          description: >-
+            Check the network, fsync latency and event loop lag of all nodes. If their logs show that the leaders keep
+            spreading and gathering, set leader-placement to spread.
       - alert: NoriKVDiskSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(norikv_wal_fsync_duration_seconds_bucket[5m]))) > 0.02
         for: 10m

@@ -14,7 +14,7 @@ const notLeading = ({ reason, detail }: Impairment): Condition => ({
   subject: reason,
   isCritical: false,
   message: `This node leaves the leadership of its Raft groups to other nodes, because ${detail}.`,
-  advice: `${REMEDIES[reason]} The node leads again by itself once the fault has ended.`,
+  advice: `${REMEDIES[reason]} The node can lead again once the fault has ended.`,
 });
 
 const peerUnreachable = (nodeId: string): Condition => ({

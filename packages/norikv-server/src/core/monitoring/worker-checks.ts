@@ -82,7 +82,8 @@ const tooFewWorkers = (now: HealthInput, before: HealthInput): Condition[] => {
       advice:
         running < cpu.workersFitting || running === 1
           ? `Restart this node with --workers ${Math.max(2, cpu.workersFitting)}, and 1 GiB of memory-budget for each.`
-          : 'Spread the load over more keys and connections, and use an SDK that sends to the leading worker.',
+          : 'Spread the load over more keys and connections, and use an SDK that sends to the leading worker. ' +
+            'If this node leads all Raft groups of a cluster, set --leader-placement spread.',
     },
   ];
 };

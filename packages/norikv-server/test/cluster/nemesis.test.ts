@@ -1,13 +1,13 @@
 // Real clusters with TLS and workers under faults: kills, pauses, partitions, disk faults and clock jumps. They
 // serve plain operations, transfers, a watch and a lock at once. README.md describes the checks, soak runs, how to
 // repeat a failure, and the history files.
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { IS_LONG, Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { saveFailure, saveHistory } from './checker.js';
 import { Load } from './load.js';
 import { IDENTITY_KINDS, OPENING, runNemesis, SOAK_KINDS } from './nemesis.js';
-import { ServerCluster } from './server-cluster.js';
+import { ServerCluster, SPREAD } from './server-cluster.js';
 import { FencedLock } from './workload/fenced-lock.js';
 import { runRound } from './workload/round.js';
 import { Transfers } from './workload/transfers.js';
@@ -33,9 +33,10 @@ afterEach(async () => {
 });
 
 /** Starts a cluster, and waits until every worker has its share of the replicas. */
-const startCluster = async (nodes: number, workers: number): Promise<void> => {
+const startCluster = async (nodes: number, workers: number, isSpread: boolean): Promise<void> => {
   // A short replace-after-s keeps replicas moving all the time.
   const args = ['--replace-after-s', '1', '--replication-groups', String(2 * nodes * workers)];
+  if (isSpread) args.push(...SPREAD);
   cluster = await ServerCluster.start({ nodes, workers, tls: true, clientProxies: true, args });
   const leastShare = async (): Promise<number> => {
     const { replicas } = await cluster!.view(1);
@@ -109,8 +110,9 @@ test.each(NODES)(
     do {
       if (rounds % ROUNDS_PER_CLUSTER === 0) {
         await cluster?.close();
-        // Every third cluster of a soak has no workers.
-        await startCluster(nodes, (rounds / ROUNDS_PER_CLUSTER) % 3 === 2 ? 1 : 2);
+        const at = rounds / ROUNDS_PER_CLUSTER;
+        // Every third cluster of a soak has no workers. Every second has `spread`, with which the long form begins.
+        await startCluster(nodes, at % 3 === 2 ? 1 : 2, at % 2 === (IS_LONG ? 0 : 1));
       }
       await recordedRound(cluster!, seed + rounds, `${nodes}-nodes-seed-${seed + rounds}`);
       rounds++;

@@ -8,10 +8,13 @@ import type { FaultCommand } from './server-process.js';
 /** Logs a fault, injects it, and usually reverts it before it resolves. */
 export type Fault = (cluster: ServerCluster, rng: Rng, log: (what: string) => void) => Promise<void>;
 
+/** Picks n1 twice as often as another node, because it usually leads the meta group and all gathered groups. */
+const pickNode = (cluster: ServerCluster, rng: Rng): number => rng.pick([1, ...cluster.numbers]);
+
 const killedFor =
   (minMs: number, maxMs: number): Fault =>
   async (cluster, rng, log) => {
-    const number = rng.pick(cluster.numbers);
+    const number = pickNode(cluster, rng);
     const downMs = rng.range(minMs, maxMs);
     log(`kill n${number} for ${downMs} ms`);
     await cluster.kill(number);
@@ -25,7 +28,7 @@ const killedForLong = killedFor(5000, 9000);
 
 const workerKilled: Fault = async (cluster, rng, log) => {
   if (cluster.workers === 1) return killed(cluster, rng, log);
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const node = cluster.node(number)!;
   log(`kill a worker of n${number}`);
   node.killWorker([...node.workers][rng.int(cluster.workers)]);
@@ -40,7 +43,7 @@ const allKilled: Fault = async (cluster, rng, log) => {
 };
 
 const stopped: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const node = cluster.node(number)!;
   log(`stop n${number}`);
   node.signal('SIGSTOP');
@@ -51,7 +54,7 @@ const stopped: Fault = async (cluster, rng, log) => {
 const diskFault =
   (name: string, command: (rng: Rng) => FaultCommand): Fault =>
   async (cluster, rng, log) => {
-    const number = rng.pick(cluster.numbers);
+    const number = pickNode(cluster, rng);
     log(`the disk of n${number} is ${name}`);
     await cluster.inject(number, command(rng));
     await sleep(rng.range(300, 4000));
@@ -64,7 +67,7 @@ const diskIsFull = diskFault('full', () => ({ disk: 'full' }));
 
 /** Fails the next sync. The process exits, or is killed if it writes nothing. */
 const diskFails: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   log(`the disk of n${number} fails`);
   const node = cluster.expectExit(number)!;
   await node.inject({ disk: 'failing' });
@@ -76,7 +79,7 @@ const diskFails: Fault = async (cluster, rng, log) => {
 
 /** The jump is arbitrary. The rate stays within the drift that leases tolerate. */
 const clockJumps: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const jumpMs = rng.range(-20_000, 20_000);
   const rate = rng.range(96, 104) / 100;
   log(`the wall clock of n${number} jumps by ${jumpMs} ms, and runs at rate ${rate}`);
@@ -84,7 +87,7 @@ const clockJumps: Fault = async (cluster, rng, log) => {
 };
 
 export const nodePartitioned: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const mode = rng.pick(['held', 'cut'] as const);
   const gossip = rng.chance(0.5);
   log(`the links of n${number} are ${mode}${gossip ? ', gossip too' : ''}`);
@@ -107,7 +110,7 @@ const oneWay: Fault = async (cluster, rng, log) => {
 
 /** Partitions a node in one direction only. */
 const oneWayPartition: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const mode = rng.pick(['held', 'cut'] as const);
   const isOutbound = rng.chance(0.5);
   log(`the ${isOutbound ? 'outbound' : 'inbound'} links of n${number} are ${mode}`);
@@ -120,13 +123,13 @@ const oneWayPartition: Fault = async (cluster, rng, log) => {
 };
 
 const reset: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   log(`reset the links of n${number}`);
   for (const link of cluster.linksOf(number)) link.reset();
 };
 
 const slow: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const delayMs = rng.range(5, 400);
   log(`the links of n${number} are slower by ${delayMs} ms`);
   for (const link of cluster.linksOf(number)) link.delayMs = delayMs;
@@ -135,7 +138,7 @@ const slow: Fault = async (cluster, rng, log) => {
 };
 
 const lossy: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const lossRate = rng.range(1, 10) / 100;
   log(`the links of n${number} lose ${lossRate * 100} %`);
   for (const link of cluster.linksOf(number)) link.lossRate = lossRate;
@@ -145,7 +148,7 @@ const lossy: Fault = async (cluster, rng, log) => {
 
 /** Drops a node's responses to clients, which leaves the outcome of their requests unknown. */
 export const responsesLost: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   log(`responses of n${number} are lost`);
   const link = cluster.clientLink(number);
   for (let times = rng.range(2, 8); times > 0; times--) {
@@ -169,7 +172,7 @@ const staysConnected = async (cluster: ServerCluster, number: number): Promise<b
 
 /** A snapshot of a running node starts on other addresses, with the cluster's `join` or with its stored addresses. */
 const cloneStarts: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const seeds = rng.chance(0.5) ? cluster.numbers.map((each) => cluster.gossip(each)) : [];
   log(`a clone of n${number} starts ${seeds.length > 0 ? 'with' : 'without'} --join`);
   const clone = await Outsider.clone(cluster, number);
@@ -183,7 +186,7 @@ const cloneStarts: Fault = async (cluster, rng, log) => {
 
 /** A node dies, and a node of another cluster with the same id takes its addresses for a while. */
 const addressReused: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const stayMs = rng.range(1000, 6000);
   log(`a node of another cluster has the addresses of n${number} for ${stayMs} ms`);
   const foreign = await Outsider.blank(cluster, number);
@@ -199,7 +202,7 @@ const addressReused: Fault = async (cluster, rng, log) => {
 
 /** A server with a member's name, blank or a cluster of one, names this cluster in its `join`. */
 const wrongJoin: Fault = async (cluster, rng, log) => {
-  const number = rng.pick(cluster.numbers);
+  const number = pickNode(cluster, rng);
   const isBlank = rng.chance(0.5);
   const seed = cluster.gossip(rng.pick(cluster.numbers));
   log(`a ${isBlank ? 'blank' : 'single-node'} server named n${number} joins at ${seed}`);

@@ -1,7 +1,15 @@
 // One seed of the main profiles that seeds.test.ts leaves out. The long form runs all rotations of profiles in full.
 import { availableParallelism } from 'node:os';
 import { IS_LONG } from 'nori-testkit';
-import { FIRST_TXN_SEED, firstSeedOf, PROFILES, type ProfileName, QUICK_PROFILES, seedsOf } from './profiles.js';
+import {
+  FIRST_TXN_SEED,
+  firstSeedOf,
+  PROFILES,
+  type ProfileName,
+  placementOf,
+  QUICK_PROFILES,
+  seedsOf,
+} from './profiles.js';
 import { testSeeds } from './test-seeds.js';
 
 /** Variants and combinations of profiles that the short form runs. */
@@ -25,6 +33,9 @@ const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders'
 );
 const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
 const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
-const seeds = [...new Set([...others.map(firstSeedOf), ...placements, ...copies, ...scans, ...more])];
+/** `workers` has spread leaders, so the other profile with workers takes the default. */
+const seedOf = (name: ProfileName): number =>
+  name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
+const seeds = [...new Set([...others.map(seedOf), ...placements, ...copies, ...scans, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -74,7 +74,7 @@ export interface Profile {
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
   readonly historyBytes?: readonly number[];
-  /** A seed selects one of the three values of `leader-placement`. Default: `spread`. */
+  /** A seed selects one of the three values of `leader-placement`. Default: see {@link placementOf}. */
   readonly variesLeaders?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
@@ -543,6 +543,20 @@ export const profileOf = (seed: number): ProfileName => {
   return hasTransactions
     ? TXN_ROTATION[offset % TXN_ROTATION.length]!
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;
+};
+
+const PLACEMENTS = ['spread', 'auto', 'gather'] as const;
+/** These alternate between `auto` and `spread`. The others have the spread leaders that their mutants' seeds rely on. */
+const WITH_AUTO: readonly ProfileName[] = [
+  ...(['largeValues', 'backupsAndMoves', 'corruptionAndWipes', 'txnShortHistory', 'txnUpgrade', 'txnClocks'] as const),
+  ...(['txnMoves', 'txnWipes', 'txnRecovery', 'crossMixed', 'crossWorkers'] as const),
+];
+
+/** The value of `leader-placement`, unless the profile's `settings` have one. */
+export const placementOf = (seed: number): (typeof PLACEMENTS)[number] => {
+  const name = profileOf(seed);
+  if ('variesLeaders' in PROFILES[name]) return PLACEMENTS[seed % PLACEMENTS.length]!;
+  return WITH_AUTO.includes(name) && Math.floor((seed - 1) / ROTATION.length) % 2 === 0 ? 'auto' : 'spread';
 };
 
 /** The first `count` seeds from `first` on that select one of `profiles`; undefined: any profile. */

@@ -16,7 +16,7 @@ import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
-import { type Job, PROFILES, type Profile, type ProfileName } from './profiles.js';
+import { type Job, PROFILES, type Profile, type ProfileName, placementOf } from './profiles.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { varyScanPeers } from './scan-peers.js';
@@ -49,7 +49,6 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
-const PLACEMENTS = ['spread', 'auto', 'gather'] as const;
 const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix'];
 
 export interface RunReport {
@@ -148,7 +147,7 @@ export class Simulation {
       versions: new Map(),
       writes: [],
       founders,
-      leaderPlacement: this.profile.variesLeaders ? PLACEMENTS[plan.seed % PLACEMENTS.length]! : 'spread',
+      leaderPlacement: placementOf(plan.seed),
       groups: this.groups,
       clocks: new ClockSpread(),
       observer: this.selfRepair ?? this.#keyFiles,

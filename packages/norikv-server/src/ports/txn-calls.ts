@@ -18,6 +18,11 @@ export interface PrepareRequest {
 
 export type Resolution = Omit<ResolveStep, 'kind'>;
 
+export interface GroupResolutions {
+  readonly group: GroupId;
+  readonly resolutions: readonly Resolution[];
+}
+
 /** Asks about the part that `group` has prepared at `index`. */
 export interface Inquiry {
   readonly attempt: AttemptId;
@@ -45,6 +50,8 @@ export interface TxnCalls {
 
 /** Adds the calls that concern a member, and not one of its groups. */
 export interface MemberTxnCalls extends TxnCalls {
+  /** Returns for each item whether it has been applied. The others have failed, or are still in flight. */
+  resolveGroups(all: readonly GroupResolutions[]): Promise<boolean[]>;
   contendedKeys(): Promise<readonly ContendedKey[]>;
 }
 

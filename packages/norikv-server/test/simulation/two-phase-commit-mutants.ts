@@ -3,6 +3,7 @@ import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const failover = testsOf('wiring/txn-failover.integration');
 const oneStore = testsOf('core/txn/cross-group');
+const shared = testsOf('core/txn/shared-resolve-calls');
 const formats = testsOf('domain/txn/formats');
 const restore = testsOf('backup/restore/prepared-txns');
 
@@ -331,5 +332,17 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     restore('whole transactions and no locks'),
     'A restore commits a part whose home has no record.',
     patch('backup/restore/prepared-txns', ' && this.#commits(machine.group, part)', ''),
+  ),
+  directed(
+    'shared-call-confirms-all',
+    shared('confirms only the groups'),
+    'A call with the resolves of several groups confirms those that are not applied.',
+    patch('core/txn/shared-resolve-calls', 'all.map(() => false)', 'all.map(() => true)'),
+  ),
+  directed(
+    'older-member-not-resolved',
+    shared('an older member'),
+    'Resolves count as applied although the member does not know their call.',
+    patch('core/txn/shared-resolve-calls', 'if (applied[at])', 'if (applied[at] ?? all.length > 1)'),
   ),
 ];

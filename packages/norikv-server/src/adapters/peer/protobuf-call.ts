@@ -37,14 +37,30 @@ export type ProtobufHandlers<S extends DescService> = {
   ) => Promise<MessageInitShape<S['method'][R]['output']>>;
 };
 
+const headers = new Map<string, Uint8Array>();
+
+/** The encoded name of an RPC. It is cached, because transactions make several calls each. */
+const headerOf = (name: string): Uint8Array => {
+  let header = headers.get(name);
+  if (header === undefined) {
+    const to = new ByteWriter(64);
+    writeText(name, to);
+    header = to.view();
+    headers.set(name, header);
+  }
+  return header;
+};
+
 export const protobufCaller =
   <S extends DescService>({ method, service }: ProtobufCall<S>, calls: PeerCalls): ProtobufCaller<S> =>
   (nodeId, rpc, request, timeoutMs) => {
     const { name, input, output }: DescMethod = service.method[rpc]!;
-    const body = new ByteWriter(256);
-    writeText(name, body);
-    body.bytes(toBinary(input, create(input, request)));
-    return calls.call(nodeId, method, body.view(), timeoutMs).then((response) => fromBinary(output, response) as never);
+    const header = headerOf(name);
+    const message = toBinary(input, create(input, request));
+    const body = new Uint8Array(header.length + message.length);
+    body.set(header);
+    body.set(message, header.length);
+    return calls.call(nodeId, method, body, timeoutMs).then((response) => fromBinary(output, response) as never);
   };
 
 /** @param unknownRpc the message of the `UNIMPLEMENTED` error for an RPC that the service does not have */

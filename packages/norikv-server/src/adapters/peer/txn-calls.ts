@@ -7,7 +7,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
-import type { Decision, MemberTxnCalls } from '../../ports/txn-calls.js';
+import type { Decision, GroupResolutions, MemberTxnCalls } from '../../ports/txn-calls.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 /** For resolves and inquiries, which their senders repeat. */
@@ -33,6 +33,29 @@ const attemptOf = (message: AttemptMessage | undefined): AttemptId => {
   if (message === undefined) throw new NodeError('INVALID_ARGUMENT', 'A call of a transaction names no attempt.');
   return { home: asGroupId(message.home), term: Number(message.term), counter: Number(message.counter) };
 };
+
+interface ResolveMessage {
+  readonly group: number;
+  readonly resolutions: { attempt?: AttemptMessage | undefined; index: bigint; commits: boolean }[];
+}
+
+const resolveMessageOf = ({ group, resolutions }: GroupResolutions): ResolveMessage => ({
+  group,
+  resolutions: resolutions.map(({ attempt, index, commits }) => ({
+    attempt: messageOf(attempt),
+    index: BigInt(index),
+    commits,
+  })),
+});
+
+const resolutionsOf = ({ group, resolutions }: ResolveMessage): GroupResolutions => ({
+  group: asGroupId(group),
+  resolutions: resolutions.map(({ attempt, index, commits }) => ({
+    attempt: attemptOf(attempt),
+    index: Number(index),
+    commits,
+  })),
+});
 
 const scratch = new ByteWriter();
 
@@ -60,13 +83,11 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
       const verdict = decodeVerdict(new ByteReader(vote.verdict));
       return { group, term: Number(vote.term), index: Number(vote.index), verdict, bytes: vote.sizeBytes };
     },
-    async resolve(group, all) {
-      const resolutions = all.map(({ attempt, index, commits }) => ({
-        attempt: messageOf(attempt),
-        index: BigInt(index),
-        commits,
-      }));
-      await call(nodeId, 'resolve', { group, resolutions }, TIMEOUT_MS);
+    async resolve(group, resolutions) {
+      await call(nodeId, 'resolve', resolveMessageOf({ group, resolutions }), TIMEOUT_MS);
+    },
+    async resolveGroups(all) {
+      return (await call(nodeId, 'resolveGroups', { groups: all.map(resolveMessageOf) }, TIMEOUT_MS)).applied;
     },
     async inquire(home, all) {
       const inquiries = all.map(({ attempt, group, index }) => ({
@@ -96,17 +117,12 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
         const verdict = encoded(vote.verdict, encodeVerdict);
         return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes };
       },
-      async resolve({ group, resolutions }) {
-        await calls.resolve(
-          asGroupId(group),
-          resolutions.map(({ attempt, index, commits }) => ({
-            attempt: attemptOf(attempt),
-            index: Number(index),
-            commits,
-          })),
-        );
+      async resolve(request) {
+        const { group, resolutions } = resolutionsOf(request);
+        await calls.resolve(group, resolutions);
         return {};
       },
+      resolveGroups: async ({ groups }) => ({ applied: await calls.resolveGroups(groups.map(resolutionsOf)) }),
       async inquire({ home, inquiries }) {
         const { decisions, term } = await calls.inquire(
           asGroupId(home),

@@ -62,8 +62,7 @@ const tooManyWaiters = (group: GroupId): NodeError => {
  */
 export class LockedKeyQueue {
   readonly holders = new LockHolders();
-  /** Called before a request asks for keys of the group, and before the queue closes. */
-  onDemand: ((group: GroupId) => void) | undefined;
+  readonly #demandListeners: ((group: GroupId) => void)[] = [];
   readonly #deps: LockedKeyQueueDependencies;
   readonly #places = new Map<KeyWaiter, Place>();
   readonly #groups = new Map<GroupId, GroupWaiters>();
@@ -80,9 +79,14 @@ export class LockedKeyQueue {
     return this.#places.size;
   }
 
+  /** Calls `listener` before a request asks for keys of a group, and before the queue closes. */
+  onDemand(listener: (group: GroupId) => void): void {
+    this.#demandListeners.push(listener);
+  }
+
   /** Whether a prepare of these keys would run at once. */
   areFree(group: GroupId, keys: readonly string[]): boolean {
-    this.onDemand?.(group);
+    this.#notifyDemand(group);
     return this.#waitersOf(group).areFree(keys);
   }
 
@@ -94,7 +98,7 @@ export class LockedKeyQueue {
   /** Runs the waiter now or later, or fails it. */
   add(waiter: KeyWaiter): void {
     const waiters = this.#waitersOf(waiter.group);
-    this.onDemand?.(waiter.group);
+    this.#notifyDemand(waiter.group);
     if (this.#closed !== undefined) waiter.fail(this.#closed);
     else if (waiters.admits(waiter)) waiter.run();
     else if (this.#isFull(waiter)) waiter.fail(tooManyWaiters(waiter.group));
@@ -179,8 +183,12 @@ export class LockedKeyQueue {
     const message = 'The node is shutting down. The request was not applied. Retry on another node.';
     this.#closed = new NodeError('UNAVAILABLE', message);
     this.#timer?.cancel();
-    for (const group of this.#groups.keys()) this.onDemand?.(group);
+    for (const group of this.#groups.keys()) this.#notifyDemand(group);
     this.#failWhere(() => this.#closed);
+  }
+
+  #notifyDemand(group: GroupId): void {
+    for (const listener of this.#demandListeners) listener(group);
   }
 
   #waitersOf(group: GroupId): GroupWaiters {

@@ -11,6 +11,7 @@ import { Coordinator } from './coordinator.js';
 import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
 import { Participant } from './participant.js';
 import { Resolver } from './resolver.js';
+import { resolveGroups, SharedResolveCalls } from './shared-resolve-calls.js';
 
 const TICK_MS = 100;
 
@@ -46,7 +47,12 @@ export class CrossGroupTxns {
 
   constructor(deps: CrossGroupTxnsDependencies) {
     const { store, clock, meter, peers, remote, leaderOf } = deps;
-    const callsOf = (nodeId: string): TxnCalls => (nodeId === peers.nodeId ? this.calls : remote(nodeId));
+    const members = new Map<string, TxnCalls>();
+    const callsOf = (nodeId: string): TxnCalls => {
+      if (nodeId === peers.nodeId) return this.calls;
+      if (!members.has(nodeId)) members.set(nodeId, new SharedResolveCalls(remote(nodeId), clock));
+      return members.get(nodeId)!;
+    };
     const leaders = new LeaderCalls({ ...deps, callsOf });
     const preparedBytes = (): number => this.#preparedBytes;
     this.#store = store;
@@ -58,6 +64,7 @@ export class CrossGroupTxns {
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),
       resolve: (group, resolutions) => this.#participant.resolve(group, resolutions),
+      resolveGroups: (all) => resolveGroups(this.calls, clock, all),
       inquire: (home, inquiries) => this.#coordinator.inquire(home, inquiries),
       contendedKeys: async () => this.contention.recentKeys,
     };

@@ -19,7 +19,7 @@ export class DeferredResolves {
   constructor(clock: Clock, waits: LockedKeyQueue) {
     this.#clock = clock;
     this.#waits = waits;
-    waits.onDemand = (group) => this.#flush(group);
+    waits.onDemand((group) => this.#flush(group));
   }
 
   add(group: GroupId, part: PreparedPart, propose: () => void): void {

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transactions.proto.
  */
 export const file_peer_v1_transactions: GenFile = /*@__PURE__*/
-  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSI2CgdBdHRlbXB0EgwKBGhvbWUYASABKA0SDAoEdGVybRgCIAEoBBIPCgdjb3VudGVyGAMgASgEIooBCg5QcmVwYXJlUmVxdWVzdBINCgVncm91cBgBIAEoDRIhCgdhdHRlbXB0GAIgASgLMhAucGVlci52MS5BdHRlbXB0EgsKA3R4bhgDIAEoDBIQCghtYXlfd2FpdBgEIAEoCBISCgp0aW1lb3V0X21zGAUgASgNEhMKC2hvbGRzX2xvY2tzGAYgASgIImQKD1ByZXBhcmVSZXNwb25zZRIPCgdpc19idXN5GAEgASgIEgwKBHRlcm0YAiABKAQSDQoFaW5kZXgYAyABKAQSDwoHdmVyZGljdBgEIAEoDBISCgpzaXplX2J5dGVzGAUgASgNIk8KClJlc29sdXRpb24SIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVpbmRleBgCIAEoBBIPCgdjb21taXRzGAMgASgIIkkKDlJlc29sdmVSZXF1ZXN0Eg0KBWdyb3VwGAEgASgNEigKC3Jlc29sdXRpb25zGAIgAygLMhMucGVlci52MS5SZXNvbHV0aW9uIhEKD1Jlc29sdmVSZXNwb25zZSJKCgdJbnF1aXJ5EiEKB2F0dGVtcHQYASABKAsyEC5wZWVyLnYxLkF0dGVtcHQSDQoFZ3JvdXAYAiABKA0SDQoFaW5kZXgYAyABKAQiQwoOSW5xdWlyZVJlcXVlc3QSDAoEaG9tZRgBIAEoDRIjCglpbnF1aXJpZXMYAiADKAsyEC5wZWVyLnYxLklucXVpcnkiRQoPSW5xdWlyZVJlc3BvbnNlEiQKCWRlY2lzaW9ucxgBIAMoDjIRLnBlZXIudjEuRGVjaXNpb24SDAoEdGVybRgCIAEoBCIaChhMaXN0Q29udGVuZGVkS2V5c1JlcXVlc3QiTAoMQ29udGVuZGVkS2V5Eg0KBWdyb3VwGAEgASgNEgsKA2tleRgCIAEoDBIPCgd3YWl0ZXJzGAMgASgNEg8KB3dhaXRfbXMYBCABKA0iQAoZTGlzdENvbnRlbmRlZEtleXNSZXNwb25zZRIjCgRrZXlzGAEgAygLMhUucGVlci52MS5Db250ZW5kZWRLZXkqTQoIRGVjaXNpb24SGAoUREVDSVNJT05fVU5TUEVDSUZJRUQQABITCg9ERUNJU0lPTl9DT01NSVQQARISCg5ERUNJU0lPTl9BQk9SVBACMqQCCgxUcmFuc2FjdGlvbnMSPAoHUHJlcGFyZRIXLnBlZXIudjEuUHJlcGFyZVJlcXVlc3QaGC5wZWVyLnYxLlByZXBhcmVSZXNwb25zZRI8CgdSZXNvbHZlEhcucGVlci52MS5SZXNvbHZlUmVxdWVzdBoYLnBlZXIudjEuUmVzb2x2ZVJlc3BvbnNlEjwKB0lucXVpcmUSFy5wZWVyLnYxLklucXVpcmVSZXF1ZXN0GhgucGVlci52MS5JbnF1aXJlUmVzcG9uc2USWgoRTGlzdENvbnRlbmRlZEtleXMSIS5wZWVyLnYxLkxpc3RDb250ZW5kZWRLZXlzUmVxdWVzdBoiLnBlZXIudjEuTGlzdENvbnRlbmRlZEtleXNSZXNwb25zZWIGcHJvdG8z");
+  fileDesc("ChpwZWVyL3YxL3RyYW5zYWN0aW9ucy5wcm90bxIHcGVlci52MSI2CgdBdHRlbXB0EgwKBGhvbWUYASABKA0SDAoEdGVybRgCIAEoBBIPCgdjb3VudGVyGAMgASgEIooBCg5QcmVwYXJlUmVxdWVzdBINCgVncm91cBgBIAEoDRIhCgdhdHRlbXB0GAIgASgLMhAucGVlci52MS5BdHRlbXB0EgsKA3R4bhgDIAEoDBIQCghtYXlfd2FpdBgEIAEoCBISCgp0aW1lb3V0X21zGAUgASgNEhMKC2hvbGRzX2xvY2tzGAYgASgIImQKD1ByZXBhcmVSZXNwb25zZRIPCgdpc19idXN5GAEgASgIEgwKBHRlcm0YAiABKAQSDQoFaW5kZXgYAyABKAQSDwoHdmVyZGljdBgEIAEoDBISCgpzaXplX2J5dGVzGAUgASgNIk8KClJlc29sdXRpb24SIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVpbmRleBgCIAEoBBIPCgdjb21taXRzGAMgASgIIkkKDlJlc29sdmVSZXF1ZXN0Eg0KBWdyb3VwGAEgASgNEigKC3Jlc29sdXRpb25zGAIgAygLMhMucGVlci52MS5SZXNvbHV0aW9uIhEKD1Jlc29sdmVSZXNwb25zZSI/ChRSZXNvbHZlR3JvdXBzUmVxdWVzdBInCgZncm91cHMYASADKAsyFy5wZWVyLnYxLlJlc29sdmVSZXF1ZXN0IigKFVJlc29sdmVHcm91cHNSZXNwb25zZRIPCgdhcHBsaWVkGAEgAygIIkoKB0lucXVpcnkSIQoHYXR0ZW1wdBgBIAEoCzIQLnBlZXIudjEuQXR0ZW1wdBINCgVncm91cBgCIAEoDRINCgVpbmRleBgDIAEoBCJDCg5JbnF1aXJlUmVxdWVzdBIMCgRob21lGAEgASgNEiMKCWlucXVpcmllcxgCIAMoCzIQLnBlZXIudjEuSW5xdWlyeSJFCg9JbnF1aXJlUmVzcG9uc2USJAoJZGVjaXNpb25zGAEgAygOMhEucGVlci52MS5EZWNpc2lvbhIMCgR0ZXJtGAIgASgEIhoKGExpc3RDb250ZW5kZWRLZXlzUmVxdWVzdCJMCgxDb250ZW5kZWRLZXkSDQoFZ3JvdXAYASABKA0SCwoDa2V5GAIgASgMEg8KB3dhaXRlcnMYAyABKA0SDwoHd2FpdF9tcxgEIAEoDSJAChlMaXN0Q29udGVuZGVkS2V5c1Jlc3BvbnNlEiMKBGtleXMYASADKAsyFS5wZWVyLnYxLkNvbnRlbmRlZEtleSpNCghEZWNpc2lvbhIYChRERUNJU0lPTl9VTlNQRUNJRklFRBAAEhMKD0RFQ0lTSU9OX0NPTU1JVBABEhIKDkRFQ0lTSU9OX0FCT1JUEAIy9AIKDFRyYW5zYWN0aW9ucxI8CgdQcmVwYXJlEhcucGVlci52MS5QcmVwYXJlUmVxdWVzdBoYLnBlZXIudjEuUHJlcGFyZVJlc3BvbnNlEjwKB1Jlc29sdmUSFy5wZWVyLnYxLlJlc29sdmVSZXF1ZXN0GhgucGVlci52MS5SZXNvbHZlUmVzcG9uc2USTgoNUmVzb2x2ZUdyb3VwcxIdLnBlZXIudjEuUmVzb2x2ZUdyb3Vwc1JlcXVlc3QaHi5wZWVyLnYxLlJlc29sdmVHcm91cHNSZXNwb25zZRI8CgdJbnF1aXJlEhcucGVlci52MS5JbnF1aXJlUmVxdWVzdBoYLnBlZXIudjEuSW5xdWlyZVJlc3BvbnNlEloKEUxpc3RDb250ZW5kZWRLZXlzEiEucGVlci52MS5MaXN0Q29udGVuZGVkS2V5c1JlcXVlc3QaIi5wZWVyLnYxLkxpc3RDb250ZW5kZWRLZXlzUmVzcG9uc2ViBnByb3RvMw");
 
 /**
  * @generated from message peer.v1.Attempt
@@ -197,6 +197,42 @@ export const ResolveResponseSchema: GenMessage<ResolveResponse> = /*@__PURE__*/
   messageDesc(file_peer_v1_transactions, 5);
 
 /**
+ * @generated from message peer.v1.ResolveGroupsRequest
+ */
+export type ResolveGroupsRequest = Message<"peer.v1.ResolveGroupsRequest"> & {
+  /**
+   * @generated from field: repeated peer.v1.ResolveRequest groups = 1;
+   */
+  groups: ResolveRequest[];
+};
+
+/**
+ * Describes the message peer.v1.ResolveGroupsRequest.
+ * Use `create(ResolveGroupsRequestSchema)` to create a new message.
+ */
+export const ResolveGroupsRequestSchema: GenMessage<ResolveGroupsRequest> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 6);
+
+/**
+ * @generated from message peer.v1.ResolveGroupsResponse
+ */
+export type ResolveGroupsResponse = Message<"peer.v1.ResolveGroupsResponse"> & {
+  /**
+   * One for each item of the request.
+   *
+   * @generated from field: repeated bool applied = 1;
+   */
+  applied: boolean[];
+};
+
+/**
+ * Describes the message peer.v1.ResolveGroupsResponse.
+ * Use `create(ResolveGroupsResponseSchema)` to create a new message.
+ */
+export const ResolveGroupsResponseSchema: GenMessage<ResolveGroupsResponse> = /*@__PURE__*/
+  messageDesc(file_peer_v1_transactions, 7);
+
+/**
  * @generated from message peer.v1.Inquiry
  */
 export type Inquiry = Message<"peer.v1.Inquiry"> & {
@@ -223,7 +259,7 @@ export type Inquiry = Message<"peer.v1.Inquiry"> & {
  * Use `create(InquirySchema)` to create a new message.
  */
 export const InquirySchema: GenMessage<Inquiry> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 6);
+  messageDesc(file_peer_v1_transactions, 8);
 
 /**
  * @generated from message peer.v1.InquireRequest
@@ -245,7 +281,7 @@ export type InquireRequest = Message<"peer.v1.InquireRequest"> & {
  * Use `create(InquireRequestSchema)` to create a new message.
  */
 export const InquireRequestSchema: GenMessage<InquireRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 7);
+  messageDesc(file_peer_v1_transactions, 9);
 
 /**
  * @generated from message peer.v1.InquireResponse
@@ -271,7 +307,7 @@ export type InquireResponse = Message<"peer.v1.InquireResponse"> & {
  * Use `create(InquireResponseSchema)` to create a new message.
  */
 export const InquireResponseSchema: GenMessage<InquireResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 8);
+  messageDesc(file_peer_v1_transactions, 10);
 
 /**
  * @generated from message peer.v1.ListContendedKeysRequest
@@ -284,7 +320,7 @@ export type ListContendedKeysRequest = Message<"peer.v1.ListContendedKeysRequest
  * Use `create(ListContendedKeysRequestSchema)` to create a new message.
  */
 export const ListContendedKeysRequestSchema: GenMessage<ListContendedKeysRequest> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 9);
+  messageDesc(file_peer_v1_transactions, 11);
 
 /**
  * @generated from message peer.v1.ContendedKey
@@ -318,7 +354,7 @@ export type ContendedKey = Message<"peer.v1.ContendedKey"> & {
  * Use `create(ContendedKeySchema)` to create a new message.
  */
 export const ContendedKeySchema: GenMessage<ContendedKey> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 10);
+  messageDesc(file_peer_v1_transactions, 12);
 
 /**
  * @generated from message peer.v1.ListContendedKeysResponse
@@ -337,7 +373,7 @@ export type ListContendedKeysResponse = Message<"peer.v1.ListContendedKeysRespon
  * Use `create(ListContendedKeysResponseSchema)` to create a new message.
  */
 export const ListContendedKeysResponseSchema: GenMessage<ListContendedKeysResponse> = /*@__PURE__*/
-  messageDesc(file_peer_v1_transactions, 11);
+  messageDesc(file_peer_v1_transactions, 13);
 
 /**
  * @generated from enum peer.v1.Decision
@@ -393,6 +429,16 @@ export const Transactions: GenService<{
     methodKind: "unary";
     input: typeof ResolveRequestSchema;
     output: typeof ResolveResponseSchema;
+  },
+  /**
+   * Resolve for several groups. It responds once all are committed, one has failed, or 500 ms have passed.
+   *
+   * @generated from rpc peer.v1.Transactions.ResolveGroups
+   */
+  resolveGroups: {
+    methodKind: "unary";
+    input: typeof ResolveGroupsRequestSchema;
+    output: typeof ResolveGroupsResponseSchema;
   },
   /**
    * Asks a home group what has become of prepared parts. Safe to repeat.

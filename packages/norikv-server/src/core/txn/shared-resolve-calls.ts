@@ -1,0 +1,80 @@
+import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { asNodeError } from '../../domain/node-error.js';
+import type { GroupResolutions, MemberTxnCalls, Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import { within } from '../time/waiting.js';
+
+/** How long a group without a quorum can delay the confirmations of the others. Their keys do not wait for it. */
+const CONFIRM_MS_MAX = 500;
+/** After this long, an older member may have been upgraded. */
+const OLDER_MS = 60_000;
+
+interface Pending extends GroupResolutions {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Serves {@link MemberTxnCalls.resolveGroups}. It responds at the first failure, which the caller must act on. */
+export const resolveGroups = async (
+  calls: Pick<TxnCalls, 'resolve'>,
+  clock: Clock,
+  all: readonly GroupResolutions[],
+): Promise<boolean[]> => {
+  const applied = all.map(() => false);
+  const resolves = all.map(async ({ group, resolutions }, at) => {
+    await calls.resolve(group, resolutions);
+    applied[at] = true;
+  });
+  await within(
+    clock,
+    CONFIRM_MS_MAX,
+    Promise.all(resolves).catch(() => {}),
+  );
+  return applied;
+};
+
+/**
+ * The calls of another member. Resolves that arise together share one call, whatever their groups. None waits for a
+ * timer, because only the callee knows whether a request needs its keys. A group that the shared call does not confirm
+ * gets a call of its own, which returns that group's error.
+ */
+export class SharedResolveCalls implements TxnCalls {
+  readonly prepare: TxnCalls['prepare'];
+  readonly inquire: TxnCalls['inquire'];
+  readonly #member: MemberTxnCalls;
+  readonly #clock: Clock;
+  readonly #pending: Pending[] = [];
+  #olderUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(member: MemberTxnCalls, clock: Clock) {
+    this.#member = member;
+    this.#clock = clock;
+    this.prepare = (request) => member.prepare(request);
+    this.inquire = (home, inquiries) => member.inquire(home, inquiries);
+  }
+
+  resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#pending.push({ group, resolutions, resolve, reject }) > 1) return;
+      void Promise.resolve().then(() => this.#send(this.#pending.splice(0)));
+    });
+  }
+
+  async #send(all: readonly Pending[]): Promise<void> {
+    let applied: readonly boolean[] = [];
+    try {
+      const isShared = all.length > 1 && this.#clock.monotonic() >= this.#olderUntilMs;
+      if (isShared) applied = await this.#member.resolveGroups(all);
+    } catch (error) {
+      if (asNodeError(error).code !== 'UNIMPLEMENTED') {
+        for (const { reject } of all) reject(error);
+        return;
+      }
+      this.#olderUntilMs = this.#clock.monotonic() + OLDER_MS;
+    }
+    for (const [at, { group, resolutions, resolve, reject }] of all.entries()) {
+      if (applied[at]) resolve();
+      else this.#member.resolve(group, resolutions).then(resolve, reject);
+    }
+  }
+}

@@ -300,7 +300,7 @@ class NodeLifecycle {
       time.onMembersChanged();
       this.#service.clusterChanged();
     };
-    const load = loadSource(this.#host, this.#registry, this.#monitor, opened);
+    const load = loadSource(this.#host, this.#registry, opened);
     await this.#health.join.during(cluster.start(opened.log, load, onViewChange, signal));
     reportFullDisks(opened, cluster, clock);
     await time.synchronize();

@@ -2,7 +2,6 @@
 import type { MetricRegistry } from 'nori-observe';
 import { protobufCaller, protobufHandler } from '../adapters/peer/protobuf-call.js';
 import { readLoadCounters, readSyncCounters } from '../adapters/telemetry/monitoring-input.js';
-import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
 import { LeaderFitness, type LeaderFitnessDependencies } from '../core/placement/leader-fitness.js';
 import { LeaderPolicy } from '../core/placement/leader-policy.js';
 import { LoadReporter, REPORT_INTERVAL_MS } from '../core/placement/load-reporter.js';
@@ -16,12 +15,7 @@ import type { ClusterOptions } from './cluster-options.js';
 import type { NodeHost } from './node-host.js';
 import type { OpenedStore } from './store.js';
 
-export const loadSource = (
-  host: NodeHost,
-  registry: MetricRegistry,
-  monitor: NodeMonitor,
-  { store, log }: OpenedStore,
-): LoadSource => ({
+export const loadSource = (host: NodeHost, registry: MetricRegistry, { store, log }: OpenedStore): LoadSource => ({
   counters: () => ({
     busyMs: host.eventLoopBusyMs?.() ?? 0,
     machineIdleMs: host.machineIdleMs?.(),
@@ -30,8 +24,8 @@ export const loadSource = (
   }),
   syncs: () => readSyncCounters(registry),
   condition: () => ({
-    isImpaired:
-      log.avoidsLeading || store.refusal !== undefined || monitor.problems.some(({ code }) => code === 'DISK_SLOW'),
+    // `DISK_SLOW` does not count: a busy event loop raises it too, so it would follow the leaders from node to node.
+    isImpaired: log.avoidsLeading || store.refusal !== undefined,
     exceedsCache: store.storage.exceedsMemory,
   }),
 });

@@ -16,6 +16,7 @@ const start = async (configOf = (_id) => ({})) => {
   const nodes = IDS.map((id) => cluster.start(id, { config: configOf(id) }));
   await cluster.until(() => nodes.some(isReady), 1);
   await cluster.put(IDS[nodes.findIndex(isReady)], KEYS);
+  await cluster.until(() => nodes.every(isReady));
 };
 
 const termsAt = (id) => GROUPS.flatMap((group) => cluster.nodes[id].parts.opened.log.leaderTerm(group) ?? []);
@@ -48,6 +49,21 @@ test('the leaders are gathered again seconds after each step of a rolling restar
     await cluster.clock.advanceAsync(8_000);
     expect([counts(), decisions()]).toEqual(['6,0,0', []]);
   }
+});
+
+test('the leaders stay beside slightly slower syncs, as a busy node has, and leave a slow disk together', async () => {
+  await start();
+  const write = async (syncMs, seconds) => {
+    cluster.nodes.n1.syncMs = syncMs;
+    for (let step = 0; step < 2 * seconds; step++) {
+      await cluster.put('n2', KEYS.slice(0, 1));
+      await cluster.clock.advanceAsync(500);
+    }
+  };
+  await write(25, 30);
+  expect([counts(), decisions()]).toEqual(['6,0,0', []]);
+  await write(200, 30);
+  expect([counts(), decisions()]).toEqual(['0,6,0', [expect.stringContaining('node n1 lags or has a fault')]]);
 });
 
 test('the leaders gather only while no node has spread', async () => {

@@ -88,7 +88,12 @@ export class LeaderPolicy {
     if (placement === 'gather') return { type: 'gather', avoided: unfit };
 
     if (this.#layout?.epoch !== state.epoch) {
+      const before = this.#layout?.hosts ?? [];
       this.#layout = { epoch: state.epoch, canGather: canGather(state), hosts: gatheredHosts(state) };
+      const left = unfit.map(hostOf).find((host) => before.includes(host) && !this.#layout!.hosts.includes(host));
+      if (left !== undefined && this.#tenure?.gatheredAtMs !== undefined) {
+        this.#deps.logger.info({}, `Moving the leaders of the Raft groups, because node ${left} lags or has a fault`);
+      }
     }
     this.#tenure ??= this.#beginTenure(state, nowMs);
     const tenure = this.#tenure;

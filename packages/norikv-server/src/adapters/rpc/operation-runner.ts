@@ -84,6 +84,8 @@ const FRAMES_WAITING_MAX = 2;
  * in parallel, and a large frame does not block other requests. The reads of transactions count as gets.
  */
 const GETS_PER_SLICE = 64;
+/** Scans that start together share their socket writes. Each may use a time slice, so they must be few. */
+const SCANS_PER_SLICE = 4;
 
 const CONSISTENCIES: readonly ReadConsistency[] = ['lease', 'lease', 'linearizable', 'stale_ok'];
 
@@ -324,8 +326,7 @@ export class OperationRunner implements ResultSink {
         gets++;
         this.#startGet(arrivedMs);
       } else if (reader.kind === OPERATION_KIND.scan) {
-        // A scan does much of its work synchronously, so yield after it.
-        gets = GETS_PER_SLICE;
+        gets += GETS_PER_SLICE / SCANS_PER_SLICE;
         void this.#startScan(arrivedMs);
       } else if (reader.kind >= OPERATION_KIND.txn) gets += this.#startTxn(columns, clientId, arrivedMs);
       else this.#startWrite(columns, clientId, arrivedMs);

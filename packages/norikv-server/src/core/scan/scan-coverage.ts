@@ -13,13 +13,12 @@ export class ScanCoverage {
   readonly open: GroupSet;
   readonly #peers: GroupPeers;
   /** By group: a bit for each initial replica that was never created. */
-  readonly #blank: Uint32Array;
+  readonly #blank: number[] = [];
   #openCount = 0;
 
   constructor(groups: Iterable<GroupId>, groupCount: number, peers: GroupPeers) {
     this.open = GroupSet.ofSize(groupCount);
     this.#peers = peers;
-    this.#blank = new Uint32Array(groupCount + 1);
     for (const group of groups) {
       this.open.add(group);
       this.#openCount++;
@@ -44,7 +43,7 @@ export class ScanCoverage {
     const initialHosts = this.#peers.initialMembersOf(group);
     const at = initialHosts.indexOf(nodeId);
     if (at < 0) return;
-    this.#blank[group]! |= 1 << at;
+    this.#blank[group] = (this.#blank[group] ?? 0) | (1 << at);
     let votes = 0;
     for (let bits = this.#blank[group]!; bits !== 0; bits &= bits - 1) votes++;
     if (votes > initialHosts.length / 2) this.serve(group);

@@ -88,18 +88,19 @@ const readBound = (from: ByteReader): { readonly key: Uint8Array | undefined; re
 };
 
 export const encodePartRequest = (request: PartRequest): Uint8Array => {
-  const to = new ByteWriter(request.groups.bits.length + 64);
+  const { groups, lower, upper, indexes = [] } = request;
+  const boundBytes = (lower?.length ?? 0) + (upper?.length ?? 0);
+  const to = new ByteWriter(64 + groups.bits.length + boundBytes + 20 * indexes.length);
   to.u8(CONSISTENCIES.indexOf(request.consistency));
   to.varint(request.maxStalenessMs);
   to.u8(request.reverse ? 1 : 0);
   to.varint(request.limit);
   to.varint(request.bytesMax);
   to.varint(request.timeoutMs);
-  writeBound(request.lower, request.lowerExclusive, to);
-  writeBound(request.upper, request.upperExclusive, to);
-  to.blob(request.groups.bits);
+  writeBound(lower, request.lowerExclusive, to);
+  writeBound(upper, request.upperExclusive, to);
+  to.blob(groups.bits);
   const flags = [request.withExpiry, request.keysOnly, request.isShare];
-  const { indexes = [] } = request;
   const flagCount = indexes.length > 0 ? flags.length : flags.lastIndexOf(true) + 1;
   for (const flag of flags.slice(0, flagCount)) to.u8(flag ? 1 : 0);
   if (indexes.length > 0) to.blob(encodeReadIndexes(indexes));

@@ -86,6 +86,25 @@ test('fail individually if their request is malformed', async () => {
   expect(client.rows.get(2)).toMatchObject({ status: 0 });
 });
 
+test('start four at a time, in separate event loop iterations', async () => {
+  const batches: number[] = [];
+  let started = 0;
+  server.node.scan = () => {
+    if (started++ === 0) {
+      setImmediate(() => {
+        batches.push(started);
+        started = 0;
+      });
+    }
+    return Promise.resolve({ entries: [], nextToken: NO_KEY });
+  };
+  const rows = <T>(value: T): T[] => new Array(10).fill(value);
+  client.send({ kinds: new Uint8Array(rows(SCAN)), keys: rows(NO_KEY), scans: rows(request({})) });
+  await client.answered(10);
+  await until(() => started === 0);
+  expect(batches).toEqual([4, 4, 2]);
+});
+
 test('end when they are cancelled by id', async () => {
   const queries = holdScans();
   client.send({ kinds: new Uint8Array([SCAN, SCAN]), keys: [NO_KEY, NO_KEY], scans: [request({}), request({})] });

@@ -184,7 +184,8 @@ export class WriteController {
       background.flushesUrgentUntilMs = background.clock.monotonic() + URGENT_MS;
     }
     const isAwaited = this.#flushes.isAwaited || flushPressure > 0;
-    pace?.set({ filled, sealed, l0Runs, l0Trigger, l0Slowdown, isAwaited });
+    // The backlog of a finished load delays no write, so its compactions leave the CPU and the disk to reads.
+    pace?.set({ filled, sealed, l0Runs: background.isBehind ? l0Runs : 0, l0Trigger, l0Slowdown, isAwaited });
   }
 
   #resumed(pausedMs: number): void {

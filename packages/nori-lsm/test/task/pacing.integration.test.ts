@@ -6,6 +6,7 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { inlineExecutor, Lsm, type Task, type TaskExecutor, workerExecutor } from '../../src/index.js';
 import { DutyCycle, PACED, PaceController, type Pressure } from '../../src/task/pacing.js';
+import { TestClock } from '../support.js';
 
 const calm: Pressure = { filled: 0, sealed: 1, l0Runs: 0, l0Trigger: 8, l0Slowdown: 12, isAwaited: false };
 
@@ -127,6 +128,33 @@ test('an awaited flush is not paced', async () => {
   expect(duringFlush).toBe(100);
   expect(shares![PACED.flush]).toBe(20);
   await db.close();
+});
+
+test('a backlog in L0 speeds up compactions only while writes continue or are stalled', async () => {
+  const fs = new MemoryFileSystem();
+  const clock = new TestClock();
+  clock.monotonic = () => clock.nowMs;
+  const inline = inlineExecutor(fs);
+  const percents: number[] = [];
+  let flushMs = 0;
+  let shares: Int32Array | undefined;
+  const executor: TaskExecutor = {
+    ...inline,
+    run: (task) => {
+      if (task.kind === 'flush') shares = task.shares;
+      clock.nowMs += flushMs;
+      return inline.run(task);
+    },
+  };
+  const shape = { autoCompact: false, memtableBytes: 16 * 1024, l0Trigger: 1, l0Stop: 4 };
+  const db = await Lsm.open({ dir: '/db', fs, clock, executor, paceBackground: true, ...shape });
+  for (flushMs of [0, 0, 5000, 5000]) {
+    await db.put('a', 'v'.repeat(2000));
+    await db.flush();
+    percents.push(shares![PACED.compact]!);
+  }
+  await db.close();
+  expect(percents).toEqual([25, 100, 25, 100]);
 });
 
 test('a paced worker thread finishes its tasks', { timeout: 60_000 }, async () => {

@@ -102,7 +102,8 @@ export class DiskReads implements BlockSource {
       }
     }
     const source = servedBy(endMs - startMs, length);
-    if (source !== 'cache') this.#warmer.missed(file, offset, length, source, endMs);
+    if (source === 'cache') this.#warmer.hit(file, offset);
+    else this.#warmer.missed(file, offset, length, source, endMs);
     return bytes;
   }
 

@@ -5,7 +5,7 @@ import type { ReadQueue } from '../fs/read-queue.js';
 const REGION_BYTES = 256 * 1024;
 /** Reads of this size come from cursors that read ahead, as the kernel then does too, or from large values. */
 const SEQUENTIAL_BYTES = 32 * 1024;
-/** A region is not read again for this long. A page cache hit can look like a device read on a busy machine. */
+/** A region is not read again for this long. */
 const REPEAT_AFTER_MS = 30_000;
 
 /** One region per `intervalMs` on average, and at most `burst` at once or in flight. */
@@ -24,6 +24,9 @@ let scratch: Uint8Array | undefined;
  * region in the background, which costs about as much as six single blocks and saves up to 64. Node.js has no
  * posix_fadvise(2) with which to ask the kernel instead.
  *
+ * On a busy machine, a few page cache hits in a hundred take as long as a device read. That would be enough to read
+ * every cached table again and again, so a slow read that follows a hit in the same region is ignored.
+ *
  * The bytes are discarded: filling the block cache this fast would cause full garbage collections. They are not
  * verified, and failures are ignored, so warming never fails a read or reports damage. A region that the limits refuse
  * is not queued, because its next miss asks again.
@@ -34,6 +37,8 @@ export class PageCacheWarmer {
   readonly #warmedBytes: Counter;
   /** By file and region: the monotonic time from which it may be read again. */
   readonly #repeatAtMs = new WeakMap<BlockFile, number[]>();
+  /** By file and region: whether the page cache served its latest read. */
+  readonly #wasHit = new WeakMap<BlockFile, boolean[]>();
   /** The monotonic time until which earlier reads have used up each rate. */
   readonly #spentUntilMs = { fast: Number.NEGATIVE_INFINITY, slow: Number.NEGATIVE_INFINITY };
   #inFlight = 0;
@@ -49,13 +54,25 @@ export class PageCacheWarmer {
     );
   }
 
+  /** Reports a read that the page cache has served. */
+  hit(file: BlockFile, offset: number): void {
+    let wasHit = this.#wasHit.get(file);
+    if (wasHit === undefined) this.#wasHit.set(file, (wasHit = []));
+    wasHit[Math.floor(offset / REGION_BYTES)] = true;
+  }
+
   /** Reports a successful read that a `fast` or `slow` device has probably served. */
   missed(file: BlockFile, offset: number, length: number, device: keyof typeof LIMITS, nowMs: number): void {
     if (file.warm === undefined || length >= SEQUENTIAL_BYTES) return;
+    const region = Math.floor(offset / REGION_BYTES);
+    const wasHit = this.#wasHit.get(file);
+    if (wasHit?.[region]) {
+      wasHit[region] = false;
+      return;
+    }
     const { intervalMs, burst } = LIMITS[device];
     const spentUntilMs = Math.max(this.#spentUntilMs[device], nowMs - (burst - 1) * intervalMs);
     if (spentUntilMs > nowMs || this.#inFlight >= burst || !this.#queue.hasSpareSlot || !this.#tablesFit()) return;
-    const region = Math.floor(offset / REGION_BYTES);
     const repeatAtMs = this.#repeatAtMs.get(file) ?? [];
     if (nowMs < (repeatAtMs[region] ?? nowMs)) return;
     repeatAtMs[region] = nowMs + REPEAT_AFTER_MS;

@@ -89,6 +89,17 @@ test('one miss per region makes a table resident, and does not count as a block 
   expect(disk.regions).toBe(REGIONS);
 });
 
+test('a region that was resident is read again only after two slow reads in a row', async () => {
+  const { disk, pages, get } = await open();
+  await get(2 * REGIONS);
+  disk.nowMs += 60_000;
+  for (const regions of [REGIONS, 2 * REGIONS]) {
+    pages.clear();
+    await get(REGIONS);
+    expect(disk.regions).toBe(regions);
+  }
+});
+
 test.each([{ pageCacheBytes: 0 }, { diskReads: 'sync' }, { diskReads: 'async' }] as const)(
   'nothing is warmed with %o',
   async (options) => {

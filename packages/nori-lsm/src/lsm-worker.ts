@@ -6,6 +6,7 @@ import { getPriority, setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
 import { nodeFileSystem, systemClock } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
+import { runKeyDirectoryTask } from './task/key-directory-task.js';
 import { runKeyFileTask } from './task/key-file-task.js';
 import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
@@ -19,6 +20,7 @@ const OPERATIONS = {
   compact: 'Cannot compact tables',
   export: 'Cannot export tables',
   keys: 'Cannot build a key file',
+  directory: 'Cannot build a key directory',
 };
 
 const NICENESS_MAX = 19;
@@ -42,6 +44,7 @@ const host = { clock: taskClock(systemClock) };
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
     if (task.kind === 'keys') return { id, result: await runKeyFileTask(nodeFileSystem, task, host) };
+    if (task.kind === 'directory') return { id, result: await runKeyDirectoryTask(nodeFileSystem, task, host) };
     return { id, result: await runTask(nodeFileSystem, task, host) };
   } catch (thrown) {
     const operation = OPERATIONS[task.kind];

@@ -174,12 +174,15 @@ export class Lsm extends KeyedStore {
   /**
    * Builds the missing key files of the current tables now, instead of when scans want them. Tables with known damage
    * get none. A read-only view only opens the existing files. Does nothing with `keyFiles: 'never'`.
+   * Also waits for the key directories that cursors have asked for.
    * @throws LsmError `LSM_NO_SPACE`, `LSM_IO_FAILED`, `LSM_CORRUPT_TABLE`; `LSM_CLOSED`, also if the database closes
    *   meanwhile
    */
   async buildKeyFiles(): Promise<void> {
     this.#database.assertOpen();
-    return this.#database.engine.keyFiles.buildAll();
+    const { keyFiles, keyDirectories } = this.#database.engine;
+    await keyFiles.buildAll();
+    await keyDirectories.settled();
   }
 
   /**
@@ -198,7 +201,9 @@ export class Lsm extends KeyedStore {
    * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile
    */
   async verify(): Promise<VerifyReport> {
-    return this.#database.verify();
+    const report = await this.#database.verify();
+    await this.#database.engine.keyDirectories.verify();
+    return report;
   }
 
   /**
@@ -210,7 +215,8 @@ export class Lsm extends KeyedStore {
   async scrub(options: ScrubOptions = {}): Promise<void> {
     this.#database.assertOpen();
     assertObject(options, 'options');
-    return scrubTree(this.#database.engine.background, options);
+    await scrubTree(this.#database.engine.background, options);
+    await this.#database.engine.keyDirectories.verify();
   }
 
   /** Returns current sizes and counters. */

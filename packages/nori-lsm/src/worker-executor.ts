@@ -10,12 +10,12 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
-import type { KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
+import type { KeyDirectoryTask, KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
 /** The message to a worker thread. */
 export interface TaskRequest {
   readonly id: number;
-  readonly task: Task | KeyFileTask;
+  readonly task: Task | KeyFileTask | KeyDirectoryTask;
 }
 /** The `workerData` of a worker thread. */
 export interface ThreadData {
@@ -75,7 +75,7 @@ class Thread {
     worker.unref();
   }
 
-  run(task: Task | KeyFileTask): Promise<TaskResult> {
+  run(task: TaskRequest['task']): Promise<TaskResult> {
     this.#worker.ref();
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
@@ -113,7 +113,7 @@ class Lane {
     this.#data = data;
   }
 
-  run(task: Task | KeyFileTask): Promise<TaskResult> {
+  run(task: TaskRequest['task']): Promise<TaskResult> {
     return this.#started().run(task);
   }
 
@@ -155,6 +155,10 @@ class WorkerExecutor implements TaskExecutor {
 
   /** Builds are short and rare, so they share the thread of exports. */
   async buildKeyFile(task: KeyFileTask): Promise<TaskResult> {
+    return this.#lane('export', false).run(task);
+  }
+
+  async buildKeyDirectory(task: KeyDirectoryTask): Promise<TaskResult> {
     return this.#lane('export', false).run(task);
   }
 

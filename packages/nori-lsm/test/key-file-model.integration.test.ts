@@ -11,13 +11,13 @@ import { Run } from './key-file-model/run.js';
 import { checkKeys, checkMergedCursor } from './key-file-model/scans.js';
 import { withSeed } from './support.js';
 
-const SHORT_RUNS = 16;
+const SHORT_RUNS = 24;
 const RUNS = process.env.NORI_SEED === undefined ? roundsFromEnv(SHORT_RUNS, 160) : roundsFromEnv(1, 1);
 const STEPS = Number(process.env.NORI_STEPS ?? 40);
 
 const REQUIRED_EVENTS: readonly string[] = [
   ...KEY_FILE_FAULTS.flatMap((fault) => [`${fault} while open`, `${fault} while closed`]),
-  ...['torn by a power loss', 'discarded', 'built'],
+  ...['torn by a power loss', 'discarded', 'built', 'scan with key directories', 'directory discarded'],
   ...['scan with all key files', 'scan with some key files', 'scan with no key files'],
   ...['suspended by stepsMax', 'suspended by a read', 'change under a cursor', 'value read', 'key iterated'],
 ];
@@ -51,7 +51,7 @@ test(`${RUNS} runs of scans agree with a map, with key files present, absent, st
   };
   const first = seedFromEnv();
   for (let seed = first; seed < first + RUNS; seed++) {
-    await withSeed(seed, () => perform(new Run(new Rng(seed), count)));
+    await withSeed(seed, () => perform(new Run(new Rng(seed), count, seed % 3 === 0)));
   }
   if (process.env.NORI_VERBOSE !== undefined) process.stdout.write(`${JSON.stringify(counts)}\n`);
   if (RUNS >= SHORT_RUNS) expect(REQUIRED_EVENTS.filter((event) => !counts[event])).toEqual([]);

@@ -10,6 +10,7 @@ import { afterEach, expect, test } from 'vitest';
 import { Lsm, type LsmOptions } from '../src/index.js';
 import { repair } from '../src/repair.js';
 import { flipBit } from './damage-support.js';
+import { provideDirectories } from './read/merged-support.js';
 import { text } from './support.js';
 
 const dirs: string[] = [];
@@ -51,6 +52,18 @@ test('writes and builds key files in worker threads', async () => {
   await db.buildKeyFiles();
   await db.verify();
   expect(db.stats().keyFiles).toMatchObject({ tables: 2, built: 1, discarded: 0 });
+  await db.close();
+});
+
+test('builds a key directory in a worker thread', async () => {
+  const db = await open({ keyFiles: 'always' });
+  await db.batch(['a3', 'b2', 'c1'].map((key) => ({ type: 'put', key, value: key })));
+  await db.flush();
+  await provideDirectories(
+    db,
+    ['a', 'b', 'c'].map((prefix) => Buffer.from(prefix)),
+  );
+  expect(db.stats().keyDirectories).toMatchObject({ runs: 1, built: 1 });
   await db.close();
 });
 

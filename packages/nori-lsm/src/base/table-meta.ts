@@ -48,6 +48,13 @@ export const keyFileName = (number: number): string => `${String(number).padStar
 export const keyFileNumber = (name: string): number | undefined =>
   /^\d{6,15}\.keys$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
+/** File name of the key directory of the L0 run whose tables have this `largestSeq`. */
+export const keyDirectoryName = (runSeq: number): string => `${String(runSeq).padStart(6, '0')}.kdir`;
+
+/** The sequence number in a key directory's name; undefined for other files. */
+export const keyDirectorySeq = (name: string): number | undefined =>
+  /^\d{6,16}\.kdir$/.test(name) ? Number.parseInt(name, 10) : undefined;
+
 /** The metadata of a newly written table. */
 export const metaOf = (number: number, properties: TableProperties): TableMeta => ({
   number,

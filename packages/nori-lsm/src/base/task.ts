@@ -157,6 +157,17 @@ export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
   readonly dutyPercent: number;
 }
 
+/** Writes the key directory of an L0 run. See {@link TaskExecutor.buildKeyDirectory}. */
+export interface KeyDirectoryTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
+  readonly kind: 'directory';
+  /** The `largestSeq` of the run's tables. */
+  readonly runSeq: number;
+  /** The numbers of those that have a key file, in key order. */
+  readonly tables: readonly number[];
+  /** The leading bytes of a stored key that the directory's order ignores. */
+  readonly prefixLength: number;
+}
+
 /** The output of a task: zero or more tables in key order. Their data is synced, but the directory is not. */
 export interface TaskResult {
   readonly tables: readonly TableMeta[];
@@ -182,6 +193,8 @@ export interface TaskExecutor {
   run(task: Task): Promise<TaskResult>;
   /** Without this method, the database builds key files in slices on its own thread. */
   buildKeyFile?(task: KeyFileTask): Promise<TaskResult>;
+  /** Without this method, the database builds key directories in slices on its own thread. */
+  buildKeyDirectory?(task: KeyDirectoryTask): Promise<TaskResult>;
   /** A hint that a flush is likely soon, so that a thread can be started. `run` must work without it. */
   prepare?(): void;
   /** Frees the memory of idle threads. The next task starts a new thread. */

@@ -378,6 +378,18 @@ export interface LevelStats {
   readonly score: number;
 }
 
+/** The key directories in {@link LsmStats}. */
+export interface KeyDirectoryStats {
+  /** L0 runs with a directory in use. */
+  readonly runs: number;
+  /** Their memory, which is part of {@link LsmStats.pinnedBytes}. They take as much on disk. */
+  readonly bytes: number;
+  readonly built: number;
+  readonly failedBuilds: number;
+  /** Files that were corrupt, stale or unreadable. */
+  readonly discarded: number;
+}
+
 /** The key files in {@link LsmStats}. Those on disk are opened and counted shortly after the database has opened. */
 export interface KeyFileStats {
   /** Tables with a key file in use. */
@@ -411,11 +423,12 @@ export interface LsmStats {
   /** Bytes of all tables. */
   readonly tableBytes: number;
   readonly keyFiles: KeyFileStats;
+  readonly keyDirectories: KeyDirectoryStats;
   /** Compaction debt: the estimated bytes to write until all levels meet their targets. */
   readonly pendingCompactionBytes: number;
   /** Size of all tables divided by the size of the deepest level in use. */
   readonly spaceAmplification: number;
-  /** Memory used by the indexes and filters of open tables and key files, in addition to the block cache. */
+  /** Memory beside the block cache: indexes and filters of open tables and key files, and key directories. */
   readonly pinnedBytes: number;
   readonly cache: { readonly hits: number; readonly misses: number; readonly bytes: number };
   /** Bytes of keys and values that callers wrote. */

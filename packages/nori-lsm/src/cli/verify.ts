@@ -65,7 +65,8 @@ const asText = (found: Findings): string => {
   if (counts.unlistedTables > 0)
     lines.push(`${counts.unlistedTables} orphan tables are not in the manifest; the next open deletes them`);
   for (const name of found.invalidKeyFiles) {
-    lines.push(`key file ${name} is invalid; no data is lost, and the database rebuilds it when scans need it`);
+    const kind = name.endsWith('.keys') ? 'key file' : 'key directory';
+    lines.push(`${kind} ${name} is invalid; no data is lost, and the database rebuilds it when scans need it`);
   }
   lines.push(found.problems.length === 0 ? 'sound' : `${found.problems.length} problems`);
   return `${lines.join('\n')}\n`;

@@ -2,8 +2,9 @@ import type { Counter, Gauge, Meter } from 'nori-observe';
 import type { KeyFileStats } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 
-/** The metrics of key files, and `stats().keyFiles`. */
+/** The metrics of key files and key directories, and `stats().keyFiles`. */
 export class KeyFileMetrics {
+  readonly directoryBytes: Gauge;
   readonly #files: Gauge;
   readonly #bytes: Gauge;
   readonly #built: Counter;
@@ -14,6 +15,11 @@ export class KeyFileMetrics {
   constructor(meter: Meter) {
     this.#files = meter.gauge('lsm_key_files', {}, { help: 'SSTables with a key file in use.' });
     this.#bytes = meter.gauge('lsm_key_file_size_bytes', {}, { help: 'Disk space of the key files in use.' });
+    this.directoryBytes = meter.gauge(
+      'lsm_key_directory_size_bytes',
+      {},
+      { help: 'Memory of the key directories that speed up scans in L0.' },
+    );
     const help = 'Key file builds for existing SSTables: ok or failed.';
     this.#built = meter.counter('lsm_key_file_builds_total', { result: 'ok' }, { help });
     this.#failed = meter.counter('lsm_key_file_builds_total', { result: 'failed' }, { help });

@@ -6,6 +6,7 @@ import { checkBatchSize, KIND_RANGE_TOMBSTONE, KIND_TOMBSTONE } from '../base/li
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
+import { KeyDirectoryScheduler } from '../compaction/key-directory-scheduler.js';
 import { KeyFileScheduler } from '../compaction/key-file-scheduler.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
 import { BackgroundContext } from '../context/background.js';
@@ -60,6 +61,7 @@ export class Engine {
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly keyFiles: KeyFileScheduler;
+  readonly keyDirectories: KeyDirectoryScheduler;
   readonly writeController: WriteController;
   readonly deletions: DeleteFlushTrigger;
   readonly #options: ResolvedOptions;
@@ -94,6 +96,7 @@ export class Engine {
     this.flusher = new Flusher(this.background, () => this.#dropFlushed());
     this.compactor = new Compactor(this.background);
     this.keyFiles = new KeyFileScheduler(this.background);
+    this.keyDirectories = new KeyDirectoryScheduler(this.background, cache);
     this.reader = new Reader({
       state: this.#state,
       versions,
@@ -102,6 +105,7 @@ export class Engine {
       snapshots: this.#snapshots,
       expiry: options.expiry,
       disk: new DiskReads(options, () => versions.current.bytes),
+      directories: this.keyDirectories,
       onL0Seeks: (count) => this.compactor.recordL0Seeks(count),
       onFailure: (error, version) => this.background.damage.readFailed(error, version),
     });
@@ -274,9 +278,13 @@ export class Engine {
     const version = this.#versions.current;
     const { counts } = this.#metrics;
     const { hits, misses, bytes, keyBytes } = this.#cache.stats();
+    const tree = treeStats(version, this.#options, counts);
+    const keyDirectories = this.keyDirectories.stats();
     return {
       ...counts,
-      ...treeStats(version, this.#options, counts),
+      ...tree,
+      pinnedBytes: tree.pinnedBytes + keyDirectories.bytes,
+      keyDirectories,
       memtableBytes: this.#state.active.isEmpty ? 0 : this.#state.active.entries.usedBytes,
       memtableEntries: this.#state.active.entries.count,
       sealedMemtables: this.#state.sealed.length,
@@ -301,6 +309,7 @@ export class Engine {
       this.flusher.stopped(),
       this.compactor.stopped(),
       this.keyFiles.stopped(),
+      this.keyDirectories.settled(),
       this.reader.settled(),
     ]);
     this.#pins.stop();
@@ -381,6 +390,7 @@ export class Engine {
     const { damage } = this.background;
     damage.update();
     if (damage.tables.length > 0) this.deletions.changed();
+    this.keyDirectories.prune();
     this.#metrics.recordVersion(this.#versions.current);
     this.#metrics.sealedMemtables.set(this.flusher.sealed.length);
     this.writeController.update();

@@ -4,6 +4,7 @@
 //   MANIFEST-000001  see manifest-records.ts
 //   000002.sst …     tables
 //   000002.keys …    key files, which are derived from tables
+//   004711.kdir …    key directories, which are derived from the key files of L0 runs
 //   wal/             the write-ahead log
 //   LOCK             exists while the database is open
 //   lost/            files that a repair replaced or could not salvage
@@ -11,7 +12,7 @@
 // CURRENT is replaced by writing CURRENT.tmp, syncing it, renaming it and syncing the directory.
 import { crc32c, type FileSystem } from 'nori-io';
 import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
-import { keyFileNumber, tableNumber } from '../base/table-meta.js';
+import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
 import { describeForeignStore, isIgnorable } from '../fs/foreign-files.js';
 import { FORMAT_VERSION } from './manifest-records.js';
 
@@ -65,7 +66,8 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   );
   if (others.length === 0) return { kind: 'empty', names };
   const isOurs = (name: string): boolean =>
-    (tableNumber(name) ?? keyFileNumber(name) ?? manifestNumber(name)) !== undefined || name === LOST_DIR;
+    (tableNumber(name) ?? keyFileNumber(name) ?? keyDirectorySeq(name) ?? manifestNumber(name)) !== undefined ||
+    name === LOST_DIR;
   if (others.every(isOurs)) {
     const file = `${dir}/${CURRENT}`;
     throw new LsmError(

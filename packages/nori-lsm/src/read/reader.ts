@@ -32,6 +32,7 @@ import { BlockLoader, CACHE_ONLY } from './block-loader.js';
 import { CursorPin, DbCursor } from './db-cursor.js';
 import type { DiskReads } from './disk-reads.js';
 import type { LiveRangeTombstones } from './live-range-tombstones.js';
+import type { KeyDirectories } from './merged/directory-chooser.js';
 import { KeptValues } from './merged/kept-values.js';
 import { DbMergedCursor } from './merged/merged-cursor.js';
 import type { PrefixRange } from './merged/prefix-range.js';
@@ -71,6 +72,7 @@ export interface ReaderDependencies {
   readonly snapshots: SnapshotList;
   readonly expiry: ExpirySource;
   readonly disk: DiskReads;
+  readonly directories: KeyDirectories;
   /** Called when a cursor closes, with the L0 table seeks that it would have saved if L0 were one run. */
   readonly onL0Seeks: (count: number) => void;
   /** Called before a read of `version` fails. */
@@ -109,10 +111,22 @@ export class Reader {
   readonly #onL0Seeks: (count: number) => void;
   readonly #onFailure: ReaderDependencies['onFailure'];
   readonly #disk: DiskReads;
+  readonly #directories: KeyDirectories;
   /** Point reads that wait for the disk. */
   readonly #waiting = new Set<Promise<unknown>>();
 
-  constructor({ state, versions, ranges, pins, snapshots, expiry, disk, onL0Seeks, onFailure }: ReaderDependencies) {
+  constructor({
+    state,
+    versions,
+    ranges,
+    pins,
+    snapshots,
+    expiry,
+    disk,
+    directories,
+    onL0Seeks,
+    onFailure,
+  }: ReaderDependencies) {
     this.#state = state;
     this.#versions = versions;
     this.#ranges = ranges;
@@ -122,6 +136,7 @@ export class Reader {
     this.#onL0Seeks = onL0Seeks;
     this.#onFailure = onFailure;
     this.#disk = disk;
+    this.#directories = directories;
   }
 
   /** See `Lsm.readsAreAsync`. */
@@ -242,6 +257,7 @@ export class Reader {
       ranges,
       memtables,
       version,
+      directories: this.#directories,
       l0Seeks,
       keys,
       values: new KeptValues(this.#disk, loader !== undefined, how.fillCache),

@@ -14,7 +14,7 @@
 //   only after the directory sync has made that CURRENT durable.
 import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
-import { keyFileNumber, tableNumber } from '../base/table-meta.js';
+import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
 import type { ResolvedOptions } from '../context/options.js';
 import { type DirectoryState, inspectDirectory, LOCK_FILE, manifestNumber } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
@@ -82,30 +82,36 @@ const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: Resolv
   return seen;
 };
 
+/** The derived files on disk: key files by table number, and key directories by their run's sequence number. */
+interface DerivedFiles {
+  readonly keyFiles: number[];
+  readonly keyDirectories: number[];
+}
+
 /**
  * Deletes tables that the manifest does not list: outputs of interrupted tasks, and obsolete inputs. If the manifest
  * could not be rewritten for lack of space, tries that again afterwards. Also deletes key files without a listed table,
- * which versions that do not know them leave behind.
- * @returns the numbers of the tables that have a key file
+ * and key directories without a run, which versions that do not know them leave behind.
  */
-export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<number[]> => {
-  const keyFiles = await removeUnlisted(options, manifest);
-  if (manifest.isSettled) return keyFiles;
+export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<DerivedFiles> => {
+  const kept = await removeUnlisted(options, manifest);
+  if (manifest.isSettled) return kept;
   await manifest.settle();
   if (manifest.isSettled) await removeUnlisted(options, manifest);
-  return keyFiles;
+  return kept;
 };
 
-const removeUnlisted = async ({ fs, dir, keyFiles }: ResolvedOptions, manifest: Manifest): Promise<number[]> => {
+const removeUnlisted = async ({ fs, dir, keyFiles }: ResolvedOptions, manifest: Manifest): Promise<DerivedFiles> => {
   const { levels } = manifest.state;
   const isListed = (number: number): boolean => levels.some((tables) => tables.has(number));
-  const kept: number[] = [];
+  const runSeqs = new Set(Array.from(levels[0]!.values(), ({ largestSeq }) => largestSeq));
+  const kept: DerivedFiles = { keyFiles: [], keyDirectories: [] };
   for (const name of await fs.readdir(dir)) {
     const owner = keyFileNumber(name);
-    if (owner !== undefined) {
-      if (keyFiles !== 'never' && isListed(owner)) kept.push(owner);
-      else await fs.unlink(`${dir}/${name}`).catch(() => {});
-    }
+    const runSeq = keyDirectorySeq(name);
+    if (keyFiles !== 'never' && owner !== undefined && isListed(owner)) kept.keyFiles.push(owner);
+    else if (keyFiles !== 'never' && runSeq !== undefined && runSeqs.has(runSeq)) kept.keyDirectories.push(runSeq);
+    else if ((owner ?? runSeq) !== undefined) await fs.unlink(`${dir}/${name}`).catch(() => {});
     const number = tableNumber(name);
     if (number === undefined || isListed(number)) continue;
     if (!manifest.mayStillList(number)) await fs.unlink(`${dir}/${name}`);

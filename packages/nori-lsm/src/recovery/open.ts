@@ -23,7 +23,7 @@ import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.j
  * 2. Open every table that the manifest lists (`VersionSet.open`).
  * 3. Replay the WAL records above `flushedSeq` into memtables (replay.ts).
  * 4. Check that the WAL continues where the tables end, and that the manifest is not stale.
- * 5. Delete orphan tables and key files. The other key files are opened in the background.
+ * 5. Delete orphan tables, key files and key directories. The other key files are opened in the background.
  * 6. Enable flushes and compactions.
  *
  * Invariants:
@@ -114,7 +114,9 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
       checkManifestNotStale(replay, manifest.state, `${dir}/${manifestName(manifest.number)}`);
     }
     engine.replayed();
-    versions.keyFiles.add(await removeOrphans(options, manifest));
+    const derived = await removeOrphans(options, manifest);
+    versions.keyFiles.add(derived.keyFiles);
+    engine.keyDirectories.add(derived.keyDirectories);
     engine.keyFiles.begin();
     // Flushes start only now, so that a rejected WAL leaves the tables as they were.
     engine.flusher.begin(wal);

@@ -1,13 +1,14 @@
 // Compares key files with their tables, offline. An invalid key file is not damage, and repair ignores it.
 import type { FileSystem } from 'nori-io';
 import { KeyFile, SSTableReader } from 'nori-sstable';
-import { keyFileName } from '../base/table-meta.js';
+import { keyDirectorySeq, keyFileName } from '../base/table-meta.js';
+import { KeyDirectory } from '../table/key-directory.js';
 import type { Examination } from './examine.js';
 
 export interface KeyFileFindings {
   /** Number of key files that belong to intact tables. */
   readonly keyFiles: number;
-  /** The names of those that are corrupt, stale or unreadable. */
+  /** The names of those that are corrupt, stale or unreadable, and of corrupt key directories. */
   readonly invalidKeyFiles: readonly string[];
 }
 
@@ -27,6 +28,9 @@ export const examineKeyFiles = async (fs: FileSystem, dir: string, found: Examin
       await keyFile?.close();
       await table.close();
     }
+  }
+  for (const name of found.names.filter((each) => keyDirectorySeq(each) !== undefined)) {
+    if ((await KeyDirectory.read(fs, `${dir}/${name}`)) === undefined) invalidKeyFiles.push(name);
   }
   return { keyFiles: tables.length, invalidKeyFiles };
 };

@@ -20,10 +20,10 @@ const readWhole = (fs: FileSystem, path: string): Uint8Array | undefined => {
 };
 
 /** The contents of the key files in a directory, by path. */
-export const readKeyFiles = async (fs: FileSystem, dir: string): Promise<Map<string, Uint8Array>> => {
+export const readKeyFiles = async (fs: FileSystem, dir: string, suffix = '.keys'): Promise<Map<string, Uint8Array>> => {
   const files = new Map<string, Uint8Array>();
   for (const name of (await fs.readdir(dir)).sort()) {
-    const bytes = name.endsWith('.keys') ? readWhole(fs, `${dir}/${name}`) : undefined;
+    const bytes = name.endsWith(suffix) ? readWhole(fs, `${dir}/${name}`) : undefined;
     if (bytes !== undefined) files.set(`${dir}/${name}`, bytes);
   }
   return files;

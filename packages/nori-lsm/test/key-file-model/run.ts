@@ -27,10 +27,12 @@ const drawSuffixes = (rng: Rng): string[] => {
   return [...new Set([...hardKeys(rng, count).map(hex), ...ties, ...long])];
 };
 
-const drawPrefixes = (rng: Rng): string[] => {
-  const length = rng.pick([0, 1, 2, 2, 2, 5]);
-  const draw = (): string => hex(Uint8Array.from({ length }, () => rng.pick([0, 1, 2, 254, 255, 255])));
-  return [...new Set(Array.from({ length: rng.pick([2, 5, 24]) }, draw))];
+const drawPrefixes = (rng: Rng, areMany: boolean): string[] => {
+  const length = rng.pick(areMany ? [1, 2, 2, 7] : [0, 1, 2, 2, 2, 5]);
+  // A cursor uses no directory if only some of its prefixes start with the escaped byte 255.
+  const bytes = areMany && rng.chance(0.8) ? [0, 1, 2, 3, 254] : [0, 1, 2, 254, 255, 255];
+  const draw = (): string => hex(Uint8Array.from({ length }, () => rng.pick(bytes)));
+  return [...new Set(Array.from({ length: rng.pick(areMany ? [8, 24] : [2, 5, 24]) }, draw))];
 };
 
 /** One run. Keys are hex strings, whose order is that of their bytes, so the model needs no code of the database. */
@@ -43,6 +45,8 @@ export class Run {
   readonly clock = new TestClock();
   /** Counts an event that the runs exist to reach. */
   readonly count: (event: string, times?: number) => void;
+  /** Key directories need several prefixes, room in the cache, and runs that stay in L0. */
+  readonly wantsDirectories: boolean;
   db!: Lsm;
   /** The database, or a keyspace of it. */
   store!: KeyedStore;
@@ -52,12 +56,14 @@ export class Run {
   readonly #valueBytes: readonly number[];
   readonly #ttlShare: number;
   readonly #formerKeyFiles: Uint8Array[] = [];
+  readonly #formerDirectories: Uint8Array[] = [];
   #fs = new MemoryFileSystem();
 
-  constructor(rng: Rng, count: Run['count']) {
+  constructor(rng: Rng, count: Run['count'], wantsDirectories: boolean) {
+    this.wantsDirectories = wantsDirectories;
     this.rng = rng;
     this.count = count;
-    this.prefixes = drawPrefixes(rng);
+    this.prefixes = drawPrefixes(rng, wantsDirectories);
     this.suffixes = drawSuffixes(rng);
     this.#hasFaults = rng.chance(0.75);
     this.#keyspace = rng.pick([undefined, undefined, 'default', 'own']);
@@ -89,6 +95,7 @@ export class Run {
       keyFiles: rng.pick(['always', 'always', 'always', 'always', 'auto', 'never'] as const),
       maxOpenFiles: rng.pick([4, 1000]),
       expiry: { readNowMs: () => clock.nowMs, durableNowMs: () => this.horizonMs },
+      ...(this.wantsDirectories && { keyFiles: 'always', blockCacheBytes: 1 << 20, l0Trigger: 6, l0Stop: 12 }),
     });
     this.store = this.#keyspace === 'own' ? await this.db.openKeyspace('own') : this.db;
     if (this.#keyspace !== undefined) await (await this.db.openKeyspace('other')).put(unhex(this.key()), 'foreign');
@@ -96,9 +103,10 @@ export class Run {
 
   /** @throws Error if a bad key file has counted as damage, or a good one as bad */
   async close(): Promise<void> {
-    const { keyFiles, backgroundError } = this.db.stats();
+    const { keyFiles, keyDirectories, backgroundError } = this.db.stats();
     this.count('built', keyFiles.built);
     this.count('discarded', keyFiles.discarded);
+    this.count('directory discarded', keyDirectories.discarded);
     expect(this.store.damage()).toEqual([]);
     expect(keyFiles.failedBuilds).toBe(0);
     expect(backgroundError).toBeUndefined();
@@ -224,6 +232,11 @@ export class Run {
     const { rng } = this;
     const files = await readKeyFiles(this.#fs, DIR);
     this.#formerKeyFiles.push(...files.values());
+    const directories = await readKeyFiles(this.#fs, DIR, '.kdir');
+    this.#formerDirectories.push(...directories.values());
+    for (const path of directories.keys()) {
+      await damageKeyFile(this.#fs, path, rng.pick(KEY_FILE_FAULTS), this.#formerDirectories, rng);
+    }
     let turn = rng.int(KEY_FILE_FAULTS.length);
     for (const path of rng.shuffle([...files.keys()]).slice(0, rng.pick([1, 5, 20, 20]))) {
       const fault = KEY_FILE_FAULTS[turn++ % KEY_FILE_FAULTS.length]!;

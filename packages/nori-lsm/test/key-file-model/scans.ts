@@ -1,6 +1,7 @@
 // Random scans of a run, compared with its model. The database and its key files change while they are open.
 import { expect } from 'vitest';
 import type { MergedCursor, RangeOptions } from '../../src/index.js';
+import { provideDirectories } from '../read/merged-support.js';
 import { hex, type Model } from '../support.js';
 import { type Run, unhex } from './run.js';
 
@@ -146,6 +147,8 @@ class MergedWalk {
 export const checkMergedCursor = async (run: Run): Promise<void> => {
   const { rng } = run;
   const prefixes = rng.shuffle(run.prefixes).slice(0, rng.pick([1, 3, 24, 24]));
+  if (run.wantsDirectories && rng.chance(0.8)) prefixes.sort();
+  if (run.wantsDirectories && rng.chance(0.7)) await provideDirectories(run.db, prefixes.map(unhex), run.store);
   const bounds = drawBounds(run, () => rng.pick(run.suffixes));
   const { snapshot, model } = drawView(run);
   const options = {
@@ -156,10 +159,11 @@ export const checkMergedCursor = async (run: Run): Promise<void> => {
     fillCache: rng.chance(0.7),
   };
   const rows = rowsOf(model, prefixes, bounds, options.reverse, options.showExpired ? run.horizonMs : run.clock.nowMs);
-  const { keyFiles, levels } = run.db.stats();
+  const { keyFiles, keyDirectories, levels } = run.db.stats();
   const tables = levels.reduce((sum, level) => sum + level.tables, 0);
   const share = keyFiles.tables === 0 ? 'no' : keyFiles.tables < tables ? 'some' : 'all';
   if (tables > 0) run.count(`scan with ${share} key files`);
+  if (keyDirectories.runs > 0) run.count('scan with key directories');
   const cursor = run.store.mergedCursor(prefixes.map(unhex), { ...bytesOf(bounds), ...options, snapshot });
   await new MergedWalk(run, cursor, rows, options).check().catch((error: Error) => {
     const scan = JSON.stringify({ prefixes, ...bounds, ...options, snapshot: snapshot?.seq });

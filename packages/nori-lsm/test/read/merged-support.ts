@@ -1,5 +1,5 @@
 // Reads merged cursors, and computes what they should return.
-import type { KeyedStore, MergedCursor, MergedCursorOptions } from '../../src/index.js';
+import type { KeyedStore, Lsm, MergedCursor, MergedCursorOptions } from '../../src/index.js';
 import { hex } from '../support.js';
 
 interface Row {
@@ -35,6 +35,18 @@ export const expectedRows = (
   }
   rows.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));
   return reverse ? rows.reverse() : rows;
+};
+
+/** Asks for the key directories of all runs, and waits for them. With `keyFiles: 'always'`, one call is enough. */
+export const provideDirectories = async (
+  db: Lsm,
+  prefixes: readonly Uint8Array[],
+  store: KeyedStore = db,
+): Promise<void> => {
+  const cursor = store.mergedCursor(prefixes);
+  cursor.first();
+  cursor.close();
+  await db.buildKeyFiles();
 };
 
 /** Reads all rows and closes the cursor. `between` gets the number of rows so far, before each move. */

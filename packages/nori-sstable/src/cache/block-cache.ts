@@ -137,7 +137,7 @@ export class BlockCache {
     this.#slabBytes = part < SLAB_BYTES_MIN ? 0 : Math.min(part, SLAB_BYTES_MAX);
   }
 
-  /** Accounts for a table that was opened, or with negative arguments, closed. @internal */
+  /** Counts memory outside the cache as pinned, with its table's data `blocks` if any. Negative arguments undo that. */
   pin(bytes: number, blocks: number): void {
     this.#pinnedBytes += bytes;
     this.#slots += blocks;

@@ -41,13 +41,14 @@ export class KeyFile {
   readonly fileBytes: number;
   /** Memory for its index, which is part of the cache's `pinnedBytes`. */
   readonly pinnedBytes: number;
+  /** The CRC in its footer, which covers its index and the identity of its table. */
+  readonly checksum: number;
   /** @internal */
   readonly table: TableFile;
   /** @internal */
   readonly partStarts: Uint32Array;
   readonly #fs: FileSystem;
   readonly #file: KeyFileHandle;
-  readonly #salt: number;
 
   private constructor({ fs, path, table }: KeyFileOptions, file: KeyFileHandle, metadata: KeyFileMetadata) {
     const { index } = metadata;
@@ -61,7 +62,7 @@ export class KeyFile {
     this.partStarts = metadata.partStarts;
     this.#fs = fs;
     this.#file = file;
-    this.#salt = metadata.salt;
+    this.checksum = metadata.salt;
     this.table.cache?.pin(this.pinnedBytes, 0);
   }
 
@@ -106,7 +107,7 @@ export class KeyFile {
     const bytes = source.read(this.#file, offset, size + BLOCK_TRAILER_BYTES, newMemory);
     const isIntact =
       bytes.length === size + BLOCK_TRAILER_BYTES &&
-      readU32LE(bytes, size + 1) === keyBlockChecksum(bytes, 0, size, this.#salt + offset);
+      readU32LE(bytes, size + 1) === keyBlockChecksum(bytes, 0, size, this.checksum + offset);
     const block = isIntact ? KeyBlock.decode(bytes, size) : undefined;
     if (block === undefined) throw invalidKeyFile(this.path, offset, 'a block is damaged');
     this.table.cache?.insertKeyBlock(this.#blocks, n, block);

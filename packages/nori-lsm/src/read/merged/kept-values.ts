@@ -5,7 +5,7 @@ import { MemtableIterator } from '../../memtable/memtable-iterator.js';
 import type { Table } from '../../table/table.js';
 import { BlockLoader } from '../block-loader.js';
 import type { DiskReads } from '../disk-reads.js';
-import type { MergeSource } from './merge-source.js';
+import type { EntrySource } from './merge-source.js';
 
 /** Limits of one call of `read`. On a slow disk, that many reads run concurrently. */
 const BYTES_MAX = 512 * 1024;
@@ -14,8 +14,8 @@ const READS_MAX = 64;
 const COPY_OVERHEAD_BYTES = 128;
 
 /**
- * Remembers where the values of a merged cursor's entries are, and fetches them later. A source passes its blocks in
- * order, so a value can only join the previous read of its own source, and nothing needs sorting.
+ * Remembers where the values of a merged cursor's entries are, and fetches them later. A source passes the blocks of
+ * a prefix in order, so a value can only join the previous read of its source and prefix, and nothing needs sorting.
  */
 export class KeptValues {
   readonly #disk: DiskReads;
@@ -28,7 +28,7 @@ export class KeptValues {
   #batch: TableRead[] = [];
 
   // The value of the cursor's current entry: `#entry` of `#block` or of `#memtable`, or else `#value`.
-  #source: MergeSource | undefined;
+  #lane: EntrySource['lane'] | undefined;
   #table: Table | undefined;
   #keyFile: KeyFile | undefined;
   #block: KeyBlock | undefined;
@@ -43,11 +43,11 @@ export class KeptValues {
   }
 
   /** Makes the source's entry the current one. The source may then move on. */
-  setCurrent(source: MergeSource): void {
+  setCurrent(source: EntrySource): void {
     const { block, iterator } = source;
     this.#block = block;
     if (block !== undefined) {
-      this.#source = source;
+      this.#lane = source.lane;
       this.#table = source.table;
       this.#keyFile = source.keyFile;
       this.#entry = source.entry;
@@ -70,11 +70,11 @@ export class KeptValues {
     const block = this.#block;
     const entry = this.#entry;
     if (block !== undefined) {
-      const source = this.#source!;
+      const lane = this.#lane!;
       const keyFile = this.#keyFile!;
-      if (source.lastRead?.keyFile === keyFile && source.lastRead.add(block, entry, slot)) return slot;
-      source.lastRead = new ValueRead(keyFile, block, entry, slot);
-      this.#reads.push({ read: source.lastRead, table: this.#table! });
+      if (lane.lastRead?.keyFile === keyFile && lane.lastRead.add(block, entry, slot)) return slot;
+      lane.lastRead = new ValueRead(keyFile, block, entry, slot);
+      this.#reads.push({ read: lane.lastRead, table: this.#table! });
     } else if (this.#memtable !== undefined) this.#copies.push({ entries: this.#memtable, entry, slot });
     else this.#values[slot] = this.#value;
     return slot;

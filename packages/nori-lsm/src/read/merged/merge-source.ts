@@ -11,10 +11,10 @@ import { dispensableFor } from '../../base/coverage.js';
 import type { InternalIterator } from '../../base/internal-iterator.js';
 import type { FragmentedRangeTombstones } from '../../base/range-tombstones.js';
 import type { MemtableIterator } from '../../memtable/memtable-iterator.js';
+import { MergeKey } from '../../table/merge-key.js';
 import type { SortedRun } from '../../table/sorted-run.js';
 import type { Table } from '../../table/table.js';
 import { TableIterator } from '../../table/table-iterator.js';
-import { MergeKey } from './merge-key.js';
 import type { PrefixRange } from './prefix-range.js';
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -29,6 +29,9 @@ export interface MergeSettings {
   readonly tombstones: FragmentedRangeTombstones;
   readonly how: TableCursorOptions & { readonly source: BlockSource };
 }
+
+/** What a merged cursor needs of a {@link MergeSource} or a `DirectorySource`. */
+export type EntrySource = Omit<MergeSource, 'lastRead'>;
 
 /**
  * The entries of one memtable or sorted run within one {@link PrefixRange}, in one direction. A scan creates hundreds,
@@ -85,6 +88,11 @@ export class MergeSource {
       settings.direction < 0 &&
       (index === run.tables.length || compareKeys(run.tables[index]!.smallestKey, start!) >= 0);
     this.#tableIndex = isBehind ? index - 1 : index;
+  }
+
+  /** Holds `lastRead` for the current entry's prefix. */
+  get lane(): { lastRead: ValueRead | undefined } {
+    return this;
   }
 
   get seq(): number {

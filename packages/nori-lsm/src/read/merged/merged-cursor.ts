@@ -4,11 +4,12 @@ import type { KeyCodec } from '../../base/key-codec.js';
 import { KIND_PUT } from '../../base/limits.js';
 import { RangeTombstoneCursor } from '../../base/range-tombstones.js';
 import type { MergedCursor } from '../../base/types.js';
+import { MergeKey } from '../../table/merge-key.js';
 import { type CursorContext, SKIP_AFTER } from '../db-cursor.js';
+import { DirectorySource } from './directory-source.js';
 import type { KeptValues } from './kept-values.js';
 import { LoserTree } from './loser-tree.js';
-import { MergeKey } from './merge-key.js';
-import type { MergeSource } from './merge-source.js';
+import type { EntrySource } from './merge-source.js';
 import type { PrefixRange } from './prefix-range.js';
 import { type MergeInputs, SourceOpener, tryMove } from './source-opener.js';
 
@@ -23,7 +24,8 @@ interface MergedCursorContext
 /**
  * The public {@link MergedCursor}. It applies the rules of `DbCursor` to the keys of several prefixes at once.
  *
- * 1. `SourceOpener` positions a `MergeSource` for each prefix in each memtable and run.
+ * 1. `SourceOpener` positions a `MergeSource` for each prefix in each memtable and run, or one `DirectorySource` for
+ *    all prefixes in an L0 run that has a key directory.
  * 2. `LoserTree` merges them. The versions of a key under one prefix arrive together.
  * 3. The newest version that the cursor's sequence number allows decides whether the key is returned. Forward, that is
  *    the first such version. Backward it is the last, so the merge is already past the entry that is returned.
@@ -37,7 +39,7 @@ export class DbMergedCursor implements MergedCursor {
   #opener: SourceOpener | undefined;
   #tree: LoserTree | undefined;
   /** The top source, if its entry has been examined and it has yet to move. */
-  #examined: MergeSource | undefined;
+  #examined: EntrySource | undefined;
   #valid = false;
   #isSuspended = false;
   #isDeferred = false;
@@ -198,11 +200,10 @@ export class DbMergedCursor implements MergedCursor {
 
   /** Moves to the next visible entry or the end. False if the move is suspended. */
   #findVisible(): boolean {
-    const tree = this.#tree!;
     const isForward = this.#context.direction > 0;
     do {
       if (this.#examined !== undefined && !this.#advance(this.#examined)) return false;
-      const { top } = tree;
+      const { top } = this.#tree!;
       if (top === undefined) break;
       if (this.#range !== undefined) {
         const isSameKey = top.key.compare(this.#key) === 0;
@@ -219,12 +220,16 @@ export class DbMergedCursor implements MergedCursor {
     return true;
   }
 
-  #advance(top: MergeSource): boolean {
+  #advance(top: EntrySource): boolean {
     const wasDeferred = this.#isDeferred;
     this.#isDeferred = !tryMove(top);
     if (this.#isDeferred) return false;
     if (wasDeferred) this.#context.loader!.clear();
     this.#examined = undefined;
+    if (!top.valid && top instanceof DirectorySource && top.hasGivenUp) {
+      this.#opener = SourceOpener.replacing(this.#context, top, this.#tree!.sources);
+      return this.#openSources(this.#opener);
+    }
     this.#tree!.replay();
     return true;
   }
@@ -236,7 +241,7 @@ export class DbMergedCursor implements MergedCursor {
     this.#key = free;
   }
 
-  #examine(top: MergeSource): void {
+  #examine(top: EntrySource): void {
     const context = this.#context;
     const { seq } = top;
     this.#examined = top;
@@ -256,7 +261,7 @@ export class DbMergedCursor implements MergedCursor {
   }
 
   /** True if a range tombstone hides the entry. After many of them, a table that has nothing newer skips the range. */
-  #isCovered(top: MergeSource): boolean {
+  #isCovered(top: EntrySource): boolean {
     const { tombstones, seq, direction } = this.#context;
     const cursor = (top.range.tombstones ??= new RangeTombstoneCursor(tombstones));
     const interval = cursor.moveTo(this.#key.flatten(), 0, this.#key.length);

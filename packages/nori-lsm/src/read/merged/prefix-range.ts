@@ -12,6 +12,8 @@ export interface PrefixRange extends KeyRange {
   readonly prefixLength: number;
   /** Leading bytes that comparisons ignore: the prefix, and what the cursor's bounds have in common. */
   readonly skip: number;
+  /** True if `upper` is merely the end of the prefix. */
+  readonly isOpenEnded: boolean;
   tombstones: RangeTombstoneCursor | undefined;
 }
 
@@ -25,12 +27,13 @@ export const prefixRanges = (prefixes: readonly Uint8Array[], range: KeyRange, k
   if (upper !== undefined && compareKeys(lower, upper) >= 0) return [];
   let common = 0;
   while (common < lower.length && lower[common] === upper?.[common]) common++;
+  const isOpenEnded = upper === undefined;
   return prefixes.map((prefix, index) => {
     const end = upper === undefined ? prefixEnd(prefix) : joined(prefix, upper);
     const stored = keys.toStoredRange({ lower: joined(prefix, lower), upper: end });
     const prefixLength = keys.toBound(prefix).length;
     const skip = prefixLength + common;
-    return { lower: stored.lower, upper: stored.upper, index, prefixLength, skip, tombstones: undefined };
+    return { lower: stored.lower, upper: stored.upper, index, prefixLength, skip, isOpenEnded, tombstones: undefined };
   });
 };
 

@@ -2,7 +2,10 @@ import { READ_DEFERRED } from 'nori-sstable';
 import type { Version } from '../../manifest/version.js';
 import type { Memtable } from '../../memtable/memtable.js';
 import { MemtableIterator } from '../../memtable/memtable-iterator.js';
-import { type MergeSettings, MergeSource } from './merge-source.js';
+import type { SortedRun } from '../../table/sorted-run.js';
+import { DirectoryChooser, type KeyDirectories, SEEKS_PER_DIRECTORY } from './directory-chooser.js';
+import type { DirectorySource } from './directory-source.js';
+import { type EntrySource, type MergeSettings, MergeSource } from './merge-source.js';
 import type { PrefixRange } from './prefix-range.js';
 
 /** The most seeks that wait for the disk at once, so that one cursor does not fill the read queue. */
@@ -15,12 +18,13 @@ export interface MergeInputs extends MergeSettings {
   readonly ranges: readonly PrefixRange[];
   readonly memtables: readonly Memtable[];
   readonly version: Version;
+  readonly directories: KeyDirectories;
   /** The table seeks that the cursor would have saved if L0 were one run. */
   readonly l0Seeks: { count: number };
 }
 
 /** Returns false if the move was deferred by a disk read. */
-export const tryMove = (source: MergeSource): boolean => {
+export const tryMove = (source: EntrySource): boolean => {
   try {
     source.move();
     return true;
@@ -32,11 +36,11 @@ export const tryMove = (source: MergeSource): boolean => {
 
 /**
  * Creates and positions a source for each prefix in each memtable and run, one per step. A deferred seek does not stop
- * the others, so their reads overlap.
+ * the others, so their reads overlap. An L0 run with a key directory needs only one source.
  */
 export class SourceOpener {
   /** The positioned sources that have an entry. */
-  readonly sources: MergeSource[] = [];
+  readonly sources: EntrySource[] = [];
   readonly #inputs: MergeInputs;
   readonly #start: Uint8Array | undefined;
   readonly #total: number;
@@ -45,6 +49,7 @@ export class SourceOpener {
   #toRepeat: MergeSource[] = [];
   /** Whether each range has sought in L0. */
   readonly #hasL0Seek: boolean[];
+  #chooser: DirectoryChooser | undefined;
 
   /** @param start replaces the bound at which the sources start */
   constructor(inputs: MergeInputs, start: Uint8Array | undefined) {
@@ -55,8 +60,19 @@ export class SourceOpener {
     this.#hasL0Seek = new Array<boolean>(ranges.length).fill(false);
   }
 
+  /** Keeps a cursor's `sources`, but replaces one that has given up with a source for each prefix. */
+  static replacing(inputs: MergeInputs, old: DirectorySource, sources: readonly EntrySource[]): SourceOpener {
+    const opener = new SourceOpener(inputs, undefined);
+    opener.#created = opener.#total;
+    for (const source of sources) if (source.valid) opener.sources.push(source);
+    for (const range of inputs.ranges) {
+      opener.#toRepeat.push(new MergeSource(inputs, range, old.continuationIn(range), old.view.run, undefined));
+    }
+    return opener;
+  }
+
   get canStep(): boolean {
-    return this.#toRepeat.length > 0 || (this.#created < this.#total && this.#deferred.length < DEFERRED_MAX);
+    return (this.#toRepeat.length > 0 || this.#created < this.#total) && this.#deferred.length < DEFERRED_MAX;
   }
 
   step(): void {
@@ -67,7 +83,7 @@ export class SourceOpener {
 
   /** Schedules the deferred seeks for the next steps, which must wait for their reads. False if there are none. */
   repeatDeferred(): boolean {
-    this.#toRepeat = this.#deferred;
+    this.#toRepeat.push(...this.#deferred);
     this.#deferred = [];
     return this.#toRepeat.length > 0;
   }
@@ -86,11 +102,28 @@ export class SourceOpener {
     }
     const run = n - memtables.length;
     const isL0 = run < l0Runs.length;
+    // This seek does not count towards a compaction, whose output would again need a seek for each prefix.
+    if (isL0 && range.index === 0 && this.#openDirectory(l0Runs[run]!)) {
+      this.#created += ranges.length - 1;
+      return;
+    }
     const source = new MergeSource(inputs, range, start, isL0 ? l0Runs[run] : runs[run - l0Runs.length], undefined);
     this.#position(source);
     if (!isL0 || source.table === undefined) return;
     if (this.#hasL0Seek[range.index]) inputs.l0Seeks.count += source.keyFile === undefined ? 1 : KEY_FILE_SEEK_COST;
     this.#hasL0Seek[range.index] = true;
+  }
+
+  /** False if the run needs a source for each prefix. */
+  #openDirectory(run: SortedRun): boolean {
+    const { ranges, directories } = this.#inputs;
+    if (ranges.length < SEEKS_PER_DIRECTORY) return false;
+    this.#chooser ??= new DirectoryChooser(this.#inputs, ranges, directories);
+    const source = this.#chooser.sourceFor(run);
+    if (source === undefined) return false;
+    source.move();
+    if (source.valid) this.sources.push(source);
+    return !source.hasGivenUp;
   }
 
   #position(source: MergeSource): void {

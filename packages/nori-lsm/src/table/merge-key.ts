@@ -1,5 +1,5 @@
 import type { KeyBlock } from 'nori-sstable';
-import { compareRange, copyBytes } from '../../base/bytes.js';
+import { compareRange, copyBytes } from '../base/bytes.js';
 
 const NO_BYTES = new Uint8Array(0);
 const SIGN = -0x8000_0000;

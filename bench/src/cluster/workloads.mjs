@@ -44,6 +44,8 @@ const connectionsOf = async (store, cluster, job, plan) => {
   const known = fastestConnections.get(cluster) ?? {};
   const connect = ({ toLeader, clients }) => ({ endpoints: toLeader ? leader : endpoints, clients });
   if (known[kind] !== undefined) return connect(known[kind]);
+  // Otherwise the last trial would win, because its code is the first to be optimized.
+  await generate(store, { ...job, endpoints: leader, clients: 1, task: 'closed' }, cluster.servers);
   const trials = [];
   for (const setup of connectionSetups(endpoints.length)) {
     const trial = { ...job, ...(plan.quick ? QUICK_TRIAL : TRIAL), ...connect(setup), task: 'closed' };

@@ -49,6 +49,7 @@ const cost = (id, what, callers, operation = 'put') => ({
 /** @type {import('../runner/rows.mjs').Suite} */
 export const writes = {
   about: 'Frames, syncs and CPU per put, with gathered and spread leaders',
+  // `--slow-sync` adds 1 ms to each sync.
   full: { rounds: 3, nodes: 3, keys: 20_000, valueBytes: 1024, windowMs: 1500, warmupMs: 12_000, slowSync: false },
   quick: { rounds: 1, keys: 2000, windowMs: 500, warmupMs: 500 },
   workloads: [

@@ -198,6 +198,7 @@ export const ycsb = {
     warmupS: 15,
     settleS: 60,
     scanRate: 0,
+    // `--node-client` drives NoriKV from Node.js instead of Go.
     nodeClient: false,
   },
   quick: {

@@ -110,7 +110,32 @@ test('a cursor seeks past a deleted range, and loses no equal key on the way', a
   expect(stepsToFirst(db)).toBeLessThan(200);
   // In both directions, the source gives up at the last hidden entry, between two prefixes of one key.
   for (let i = 1540; i < 1556; i++) await db.deleteRange({ gte: tied(i), lte: tied(i) });
+  await checkScans(db, { gte: keyAt(190) });
   await checkScans(db);
+});
+
+test('a reverse cursor that waits for the disk between two versions of a key returns the newer one', async () => {
+  const db = await open(new MemoryFileSystem(), { diskReads: 'async' });
+  const keyOf = (i: number): Uint8Array => joined(PREFIXES[7]!, keyAt(i));
+  await db.batch(Array.from({ length: 200 }, (_, i) => ({ type: 'put', key: keyOf(i), value: 'old' })));
+  const snapshot = db.snapshot();
+  // The new version is the last entry of the first key block.
+  await db.put(keyOf(191), 'new');
+  await db.flush();
+  snapshot.close();
+  // This starts the build, and caches only the second block.
+  await drain(db.mergedCursor([PREFIXES[7]!, Uint8Array.of(1, 0), Uint8Array.of(1, 1)], { gte: keyAt(195) }));
+  await db.buildKeyFiles();
+  const options = { reverse: true, asyncReads: true };
+  expect(await drain(db.mergedCursor(PREFIXES, options))).toEqual(expectedRows(db, PREFIXES, options));
+});
+
+test('a cursor with an escaped prefix reads all prefixes', async () => {
+  const db = await open(new MemoryFileSystem());
+  const prefixes = [...PREFIXES, Uint8Array.of(0xff, 1)];
+  await writeRun(db, 30, (i) => joined(prefixes[i % 9]!, keyAt(i)));
+  await provideDirectories(db, PREFIXES);
+  await checkScans(db, {}, prefixes);
 });
 
 test('a cursor passes many rows of another prefix', async () => {

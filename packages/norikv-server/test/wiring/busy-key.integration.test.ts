@@ -191,7 +191,8 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
       refuse.mockRejectedValue(new NodeError('RESOURCE_EXHAUSTED', 'Refused.', { retryAfterMs }));
       for (const { forwarder } of nodes()) {
         const result = transact(forwarder, { writes: [1, 3].map((group) => putOf(keyIn(group, 'row:'), '')) });
-        await expect(cluster.settle(result)).rejects.toMatchObject({ message: 'Refused.', retryAfterMs });
+        const error = await cluster.settle(result).catch((cause) => cause);
+        expect(error).toMatchObject({ message: 'Refused.', retryAfterMs });
       }
     }
   });

@@ -74,7 +74,8 @@ test.each(['read', 'write', 'range'])('a prepare does not yield to a %s that arr
   add('early', kind, 'ab');
   addPrepares('a', 2);
   add('late', kind, 'ac');
-  expect([release('b'), release('a'), release('c')]).toEqual([['early', 'a0'], [], ['late', 'a1']]);
+  expect(release('b')).toEqual(['early', 'a0']);
+  expect([release('a'), release('c')]).toEqual([[], ['late', 'a1']]);
 });
 
 test('prepares that hold locks pass the backlog, and do not starve it', () => {

@@ -29,6 +29,7 @@ export const cellsOf = (row, runs, plan) => {
   return [
     (plan.quick && row.quickWhat) || row.what,
     Object.entries(figures)
+      .filter(([, figure]) => !Number.isNaN(figure))
       .map(([variant, figure]) => `${variant} ${row.format(figure)}`)
       .join(', '),
     Object.entries(ratios).map(ratioText).join(', ') || '–',

@@ -182,8 +182,10 @@ export class Ballast {
     if ((await fs.stat(path)) !== undefined) await fs.unlink(path);
     const file = await fs.open(path, 'create');
     try {
+      // With a buffer per chunk, tens of MiB of garbage would pile up, which malloc may never return to the system.
+      const words = new Uint32Array(Math.ceil(Math.min(CHUNK_BYTES, bytes) / 4));
       for (let at = 0; at < bytes && !this.#closed; at += CHUNK_BYTES) {
-        await file.write([noise(Math.min(CHUNK_BYTES, bytes - at), at)], at);
+        await file.write([noise(words, Math.min(CHUNK_BYTES, bytes - at), at)], at);
       }
       await file.datasync();
     } finally {
@@ -227,9 +229,8 @@ const fitting = (wantedBytes: number, freeBytes: number): number =>
 
 const dirOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
 
-/** Incompressible bytes, so that a compressing file system reserves the full size. */
-const noise = (length: number, seed: number): Uint8Array => {
-  const words = new Uint32Array(Math.ceil(length / 4));
+/** Fills `words` with incompressible bytes, so that a compressing file system reserves the full size. */
+const noise = (words: Uint32Array, length: number, seed: number): Uint8Array => {
   let state = (seed ^ 0x9e3779b9) | 1;
   for (let i = 0; i < words.length; i++) {
     state ^= state << 13;

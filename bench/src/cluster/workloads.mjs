@@ -16,7 +16,7 @@ const BEFORE_KILL_MS = 5000;
 const AFTER_KILL_MS = 20_000;
 
 /** Longer than the time after which an idle node releases its garbage. */
-const IDLE_MS = 22_000;
+const IDLE_MS = 25_000;
 const OUTAGE_MS = 30_000;
 const QUICK_OUTAGE_MS = 4000;
 /** The healthy rate is measured for at most this long. */

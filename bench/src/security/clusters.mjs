@@ -28,17 +28,17 @@ const createCertificates = (certs, nodes) => {
  * @param mode `off`, `tls` (without authentication), or `auth` (TLS, and a user with eight grants)
  * @returns the cluster, and the options with which a client connects to it
  */
-export const openCluster = async (mode, nodes, dir) => {
+export const openCluster = async (mode, nodes, dir, flags = []) => {
   mkdirSync(dir, { recursive: true });
   if (mode === 'off') {
-    const cluster = await openNori({ nodes, dir, servers: [] });
+    const cluster = await openNori({ nodes, dir, servers: [], flags });
     return { cluster, options: { endpoints: cluster.endpoints } };
   }
   const certs = join(dir, 'certs');
   const { caFile, rootToken } = createCertificates(certs, nodes);
   const cluster = await openNori({
     ...{ nodes, dir, servers: [] },
-    flags: (name) => ['--certs-dir', join(certs, name), '--auth', mode === 'auth' ? 'require' : 'off'],
+    flags: (name) => ['--certs-dir', join(certs, name), '--auth', mode === 'auth' ? 'require' : 'off', ...flags],
     access: { ca: readFileSync(caFile), token: rootToken },
   });
   const options = { endpoints: cluster.endpoints, tls: { caFile } };

@@ -42,7 +42,8 @@ const startWriting = (client, { keys, writesPerS }) => {
 };
 
 const openSide = async (mode, plan, dir) => {
-  const { cluster, options } = await openCluster(mode, 3, join(dir, mode));
+  // A client connects to a node by reading a key that the node leads.
+  const { cluster, options } = await openCluster(mode, 3, join(dir, mode), ['--leader-placement', 'spread']);
   const writer = await NoriClient.connect(options);
   // This starts every Raft group, so that their first elections are not counted.
   await writeAll({ keys: plan.keys, callers: 256 }, (index) => writer.put(keyAt(index), 'value'));

@@ -21,13 +21,15 @@ interface Waiting {
  */
 export class ScanAdmission {
   readonly #clock: Clock;
+  readonly #runningMax: number;
   readonly #waiting = new Set<Waiting>();
   /** The scans that were blocked and need a slot again. They go first. */
   readonly #resuming: (() => void)[] = [];
   #running = 0;
   #blocked = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, runningMax = RUNNING_MAX) {
+    this.#runningMax = runningMax;
     this.#clock = clock;
   }
 
@@ -37,7 +39,7 @@ export class ScanAdmission {
    * `read`
    */
   async run<T>(query: Pick<ScanQuery, 'deadlineMs' | 'signal'>, read: () => Promise<T>): Promise<T> {
-    if (this.#running >= RUNNING_MAX) await this.#wait(query);
+    if (this.#running >= this.#runningMax) await this.#wait(query);
     else this.#running++;
     try {
       return await read();
@@ -65,7 +67,7 @@ export class ScanAdmission {
     } finally {
       timer?.cancel();
       if (!hasSlot) {
-        if (this.#running < RUNNING_MAX) this.#running++;
+        if (this.#running < this.#runningMax) this.#running++;
         else await new Promise<void>((resume) => this.#resuming.push(resume));
         this.#blocked--;
       }

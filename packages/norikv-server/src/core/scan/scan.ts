@@ -30,11 +30,16 @@ import { ScanSlicer } from './scan-slicer.js';
 
 /** How long scans read through the leaders after the part of a sibling has timed out. */
 const SIBLING_AVOIDED_MS = 5_000;
+/** Small pages mostly wait for the siblings, and those that run together share their socket writes. */
+const DELEGATING_MAX = 16;
+/** With more siblings, so many pages of each would exceed the parts that a worker reads at once. */
+const DELEGATING_SIBLINGS_MAX = 11;
 
 /** What the coordinator of a scan needs. */
 export interface ScanContext extends PlanContext {
   readonly allGroups: readonly GroupId[];
   readonly admission: ScanAdmission;
+  readonly delegatingAdmission: ScanAdmission;
 }
 
 /** Adds the state that the scans of one node share. */
@@ -42,6 +47,7 @@ export const scanContextOf = <Context extends PartContext>(context: Context): Co
   ...context,
   allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
   admission: new ScanAdmission(context.clock),
+  delegatingAdmission: new ScanAdmission(context.clock, DELEGATING_MAX),
   followerReads: new FollowerReads(context),
   avoidedUntilMs: new Map(),
 });
@@ -121,9 +127,11 @@ const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
       // A scan joins its round before admission and starts it afterwards, so that all queued scans share it.
       const needsRound = consistency !== 'stale_ok' && followed.length > 0;
       const round = needsRound ? followerReads.join(consistency, followed) : undefined;
-      return admission.run(query, async () => {
+      const hasFewSiblings = delegations.size > 0 && delegations.size <= DELEGATING_SIBLINGS_MAX;
+      const slots = hasFewSiblings && page.shape.keysMax <= SMALL_PAGE_MAX ? context.delegatingAdmission : admission;
+      return slots.run(query, async () => {
         const indexes = (round && (await indexesOf(round, page))) ?? [];
-        return readGroups(allGroups, { ...page, admission }, { indexes, delegations });
+        return readGroups(allGroups, { ...page, admission: slots }, { indexes, delegations });
       });
     }
   }
@@ -190,7 +198,7 @@ const readGroups = async (
       () => {
         const afterMs =
           page.admission && coverage.openCount > 0 ? blockedAfterMs(store, coverage.open, range) : undefined;
-        return afterMs === undefined ? gathering.finish() : context.admission.whileBlocked(gathering.finish(), afterMs);
+        return afterMs === undefined ? gathering.finish() : page.admission!.whileBlocked(gathering.finish(), afterMs);
       },
     );
   } catch (error) {

@@ -378,6 +378,18 @@ describe('a node with two workers', () => {
     expect(readers).toEqual(new Array(4).fill('n1~1'));
   });
 
+  test('runs 16 small pages at once, but only four large ones', async () => {
+    const { cluster, calls, hooks, complete, page } = await start(1, undefined, { workers: 2 });
+    hooks.onPart = () => sleep(cluster.clock, 10);
+    for (const limit of [5, 200]) {
+      calls.parts = 0;
+      const pages = Promise.all(Array.from({ length: 20 }, () => page({ limit })));
+      await cluster.pass(5);
+      expect(calls.parts).toBe(limit === 5 ? 16 : 4);
+      await complete(pages);
+    }
+  });
+
   test('lets the sibling catch up for concurrent scans', async () => {
     const { calls, complete, write, remoteKey, scanRemote } = await startWorkers();
     await write([remoteKey], 'new');

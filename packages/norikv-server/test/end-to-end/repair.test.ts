@@ -281,10 +281,16 @@ describe('three nodes', () => {
     const [stored] = (await cluster.store(1)) as [StoredKey];
     const [node] = (await cluster.byRole(asGroupId(3))) as [DamagedNode];
     const gate = gateReads(node);
-    await node.flip(stored);
     const failures = /^norikv_lsm_compaction_failures_total (\d+)/m;
     const failureCount = async () => Number(failures.exec(await (await node.fetch('/metrics')).text())![1]);
-    for (const before = await failureCount(); (await failureCount()) === before; ) await cluster.store(1, 1, 1);
+    const before = await failureCount();
+    await node.flip(stored);
+    while ((await failureCount()) === before) {
+      await Promise.all([1, 1, 1].map((group) => cluster.client.put(cluster.newKey(group).key, stored.value)));
+      // The compaction can fail at any moment. The repair then pauses the replica until the gate opens.
+      await node.store.reads.followerBarrier(stored.group).catch(() => {});
+      await node.store.storage.flush();
+    }
     await gate.reached;
     let isHealed = false;
     const write = async (): Promise<void> => {

@@ -546,7 +546,7 @@ export const profileOf = (seed: number): ProfileName => {
 };
 
 const PLACEMENTS = ['spread', 'auto', 'gather'] as const;
-/** These alternate between `auto` and `spread`. The others have the spread leaders that their mutants' seeds rely on. */
+/** These alternate between `auto` and `spread`. The others have the spread leaders that their mutants' seeds need. */
 const WITH_AUTO: readonly ProfileName[] = [
   ...(['largeValues', 'backupsAndMoves', 'corruptionAndWipes', 'txnShortHistory', 'txnUpgrade', 'txnClocks'] as const),
   ...(['txnMoves', 'txnWipes', 'txnRecovery', 'crossMixed', 'crossWorkers'] as const),

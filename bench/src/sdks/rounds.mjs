@@ -82,14 +82,17 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf }) => ({
     try {
       for (const variant of common.variants) {
         const plan = { ...common, callers, ...sizesOf?.(common, variant) };
-        const warmUp = (empty) => runOnce(empty, { ...plan, callers: 16 }, 'put', 2 * plan.warmupMs);
+        const warmUp = (empty) => runOnce(empty, { ...plan, callers: 16 }, 'put', plan.windowMs);
         const cluster = await sharedCluster(variant, plan, warmUp);
         await fill(cluster, plan);
         const isTuned = variant === 'etcd' && !operation.endsWith('-latency');
         const generator = await (isTuned ? fastestEtcdClient(cluster, plan, operation) : connect(cluster, plan));
         sides[variant] = [cluster, generator];
-        if (warmWith !== undefined) await generator.run(warmWith, plan.warmupMs);
-        await generator.run(operation, plan.warmupMs);
+      }
+      // V8 discards optimized code after some idle seconds, so the variants also warm up in turns.
+      const rounds = Math.ceil(common.warmupMs / common.windowMs);
+      for (const each of warmWith === undefined ? [operation] : [warmWith, operation]) {
+        await inRounds({ ...common, rounds }, (variant) => sides[variant][1].run(each, common.warmupMs / rounds));
       }
       return await inRounds(common, async (variant) => {
         await untilIdle();

@@ -33,7 +33,7 @@ const latency = (id, what, operation, warmWith, targets, sizesOf) => ({
 /** @type {import('../runner/rows.mjs').Suite} */
 export const everyday = {
   about: 'Puts, transactions, watches, scans and gets through the Go clients, beside etcd',
-  full: { rounds: 6, nodes: 3, keys: 20_000, readKeys: 100_000, valueBytes: 1024, windowMs: 1500, warmupMs: 5000 },
+  full: { rounds: 6, nodes: 3, keys: 20_000, readKeys: 100_000, valueBytes: 1024, windowMs: 1500, warmupMs: 10_000 },
   quick: { rounds: 2, keys: 1000, readKeys: 2000, windowMs: 300, warmupMs: 300 },
   workloads: [
     latency('put-1', "one caller's put", 'put-latency', 'put', [0.9, 0.5]),

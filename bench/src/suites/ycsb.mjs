@@ -39,10 +39,9 @@ const sessionsWith = async (plan, records) => {
 
 /** @type {(sessions: Record<string, any>, mix: any) => Promise<void>} */
 const warmUp = async (sessions, mix) => {
-  for (const session of Object.values(sessions)) {
-    await session.tune(mix.like);
-    await session.mix({ ...mix, durationMs: 1 });
-  }
+  for (const session of Object.values(sessions)) await session.tune(mix.like);
+  // V8 discards optimized code after some idle seconds, so the variant that is measured first warms up last.
+  for (const session of Object.values(sessions).toReversed()) await session.mix({ ...mix, durationMs: 1 });
 };
 
 /** @type {(session: any, mix: object) => Promise<any>} A Node.js generator needs its own warm-up in every round. */

@@ -125,17 +125,25 @@ const readTimes = (from: ByteReader, positions: readonly { timeMs?: number | und
   if (from.remaining > 0) for (const position of positions) position.timeMs = from.varint() || undefined;
 };
 
-const requestedPositions = ({ groups }: ReadRequest): TimedPosition[] => groups.flatMap(({ after }) => after ?? []);
+// Each event of a prefix watch takes a message about all groups, so these two avoid the slow `flatMap`.
+const requestedPositions = ({ groups }: ReadRequest): TimedPosition[] =>
+  groups.map(({ after }) => after).filter((after) => after !== undefined);
 
-const returnedPositions = (results: readonly GroupChanges[]): TimedPosition[] =>
-  results.flatMap(({ position, entries }) => [position, ...entries]);
+const returnedPositions = (results: readonly GroupChanges[]): TimedPosition[] => {
+  const positions: TimedPosition[] = [];
+  for (const { position, entries } of results) {
+    positions.push(position);
+    for (const entry of entries) positions.push(entry);
+  }
+  return positions;
+};
 
 export const writeRanges = ({ keys, prefixes }: KeyRanges, to: ByteWriter): void => {
   for (const texts of [keys, prefixes]) writeList(texts, to, (text) => to.blob(keyBytes(text)));
 };
 
 export const encodeChangesRequest = (request: ChangesRequest): Uint8Array => {
-  const to = new ByteWriter(64);
+  const to = new ByteWriter(64 + (request.step === 'read' ? 16 * request.groups.length : 0));
   to.u8(STEPS.indexOf(request.step));
   if (request.step === 'locate') {
     to.bytes(encodeGroups(request.groups));
@@ -207,7 +215,7 @@ export const decodeGroups = (bytes: Uint8Array): GroupId[] => {
 /** The response to `read`. */
 export const encodeGroupChanges = (results: readonly GroupChanges[]): Uint8Array => {
   let bytes = 16;
-  for (const { entries } of results) bytes += entries.reduce((sum, { changes }) => sum + sizeOfChanges(changes), 16);
+  for (const { entries } of results) bytes += entries.reduce((sum, { changes }) => sum + sizeOfChanges(changes), 24);
   const to = new ByteWriter(bytes);
   const writeChange = (change: Change): void => encodeChange(change, to);
   writeList(results, to, ({ group, status, position, appliedIndex, entries }) => {
@@ -249,9 +257,10 @@ export const decodeGroupChanges = (bytes: Uint8Array): GroupChanges[] => {
   }));
   readTimes(from, returnedPositions(results));
   if (from.remaining === 0) return results;
-  return results.map((result) => {
+  return results.map(({ group, status, position, appliedIndex, entries }) => {
     const flags = from.u8();
     const isCurrent = (flags & RESULT_FLAG.current) !== 0;
-    return { ...result, isCurrent, areExpiriesLate: (flags & RESULT_FLAG.late) !== 0 };
+    const areExpiriesLate = (flags & RESULT_FLAG.late) !== 0;
+    return { group, status, position, appliedIndex, entries, isCurrent, areExpiriesLate };
   });
 };

@@ -28,7 +28,7 @@ const NO_POSITION: TimedPosition = { term: 0, index: 0 };
 export interface ChangeReaderDependencies {
   readonly history: ChangeHistory;
   readonly log: Pick<LogHistory, 'lastPosition' | 'termAt'>;
-  readonly store: Pick<Store, 'reads' | 'timelines'>;
+  readonly store: Pick<Store, 'reads' | 'timelines' | 'tableOf'>;
   readonly features: WatchGate;
   readonly clock: Clock;
 }
@@ -123,8 +123,10 @@ export class ChangeReader {
     const barriers: Promise<unknown>[] = [];
     for (const { group, confirm } of groups) {
       if (!confirm) continue;
-      // A polled group has passed a barrier before, so it already records its effects. It may have keys to sweep.
-      if (!expiries && this.#polledMs.has(group) && hasLease(group)) passed.add(group);
+      // A polled group has passed a barrier before, so it already records its effects. It may have keys to sweep,
+      // or the part of an acknowledged transaction.
+      const isSettled = !expiries && !store.tableOf(group)?.hasLocks;
+      if (isSettled && this.#polledMs.has(group) && hasLease(group)) passed.add(group);
       else barriers.push(history.barrier(group, deadlineMs, expiries, ranges).then(() => passed.add(group)));
     }
     if (barriers.length > 0) await within(clock, BARRIER_TIMEOUT_MS, Promise.allSettled(barriers));

@@ -5,10 +5,12 @@ import { LIMITS, loadKeyHasher } from 'norikv-protocol';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KEY_WAITERS_MAX } from '../../../src/core/contention/locked-key-queue.js';
 import { Router } from '../../../src/core/requests/router.js';
+import { ChangeReader } from '../../../src/core/watch/change-reader.js';
 import { asGroupId, evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { TxnResult, TxnWrite } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import type { Vote } from '../../../src/domain/txn/step.js';
+import { NO_RANGES } from '../../../src/domain/watch/key-ranges.js';
 import {
   ALL_FEATURES,
   type FixtureOptions,
@@ -242,6 +244,21 @@ describe('a locked key', () => {
     await end(true);
     expect(text((await page).entries[0].key)).toBe(keys[2]);
     expect((await barrier).index).toBeGreaterThan(vote.index);
+  });
+
+  test('delays the confirmation of a watch, also while another watch polls its group', async () => {
+    const { store, clock, prepare, isPending } = await open();
+    const { vote, end } = await prepare(A, { writes: [putOf(A, '')] });
+    const log = { lastPosition: () => undefined, termAt: () => undefined };
+    const reader = new ChangeReader({ store, history: store.history, log, features: ALL_FEATURES, clock });
+    const request = { step: 'read', caller: 'n1', ranges: NO_RANGES, bytesMax: 1024 } as const;
+    const read = (waitMs: number, confirm: boolean) =>
+      reader.read({ ...request, waitMs, groups: [{ group: groupOf(A), after: undefined, confirm }] });
+    void read(1000, false);
+    const confirmation = read(0, true);
+    expect(await isPending(confirmation)).toBe(true);
+    await end(true);
+    expect((await confirmation)[0].appliedIndex).toBeGreaterThan(vote.index);
   });
 
   test('does not delay a scan that began before its prepare', async () => {

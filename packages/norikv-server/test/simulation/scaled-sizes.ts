@@ -6,7 +6,11 @@ import type { Patch } from '../../../nori-raft/test/mutants/build.js';
 /** Paths of patches are relative to this directory. */
 const RAFT_PACKAGE = new URL('../../../nori-raft/', import.meta.url);
 /** Searched recursively. scaled-sizes.test.ts checks that no limit is missed. */
-const DIRECTORIES = ['src/', '../norikv-server/src/adapters/raft/', '../norikv-server/src/core/store/'];
+const DIRECTORIES = [
+  'src/',
+  '../norikv-server/src/adapters/raft/',
+  ...['contention', 'proposals', 'state-machine', 'store'].map((folder) => `../norikv-server/src/core/${folder}/`),
+];
 /** The limits of the log's files are not part of the replication path. */
 const EXCLUDED = 'src/wal-storage/';
 /** A top-level constant given in MiB, or as 256 or 512 KiB. Smaller sizes belong to formats and buffers. */
@@ -30,6 +34,7 @@ export const sizePatches = (): Patch[] => [
     replace: 'snapshotChunkBytes ?? MIB / 4',
   },
   { file: 'src/wal-storage/options.ts', find: 'options.keptBytesMax ??', replace: 'globalThis.NORI_KEPT_BYTES ??' },
+  ...adjustable('../norikv-server/src/core/expiry/expiry-reclaimer.ts'),
   ...DIRECTORIES.flatMap((directory) =>
     readdirSync(new URL(directory, RAFT_PACKAGE), { recursive: true, encoding: 'utf8' })
       .map((name) => directory + name.replaceAll('\\', '/'))

@@ -106,7 +106,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     patch(
       'core/store/durability-tracker',
       'const index = this.#durableIndexes[group]!;',
-      'const index = this.#replicas.get(group)?.index ?? 0;',
+      'const index = this.#groups[group]?.index ?? 0;',
     ),
   ),
   mutant(

@@ -123,6 +123,8 @@ describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000
     await fill('n2');
     await orderUntilRefused('n3');
     await pass(TTL_MS);
+    // Meanwhile n2 may have freed enough of its own files to take writes again.
+    await orderUntilRefused('n3');
     await expectRefusal('n3', 'The disk is full on n');
     await expectReads('n3');
     await expectWritesAfterFreeing('n2');

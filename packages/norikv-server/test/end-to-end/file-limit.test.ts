@@ -60,7 +60,8 @@ describe.skipIf(lacking(runs('prlimit', '--version'), 'use Linux with util-linux
       expect(await metric('norikv_lsm_flush_failures_total')).toBe(0);
       const isTable = (name) => /\.(sst|keys?)$/.test(name);
       const fds = `/proc/${node.pid}/fd`;
-      expect(readdirSync(dir.path, { recursive: true }).filter(isTable).length).toBeGreaterThan(32);
+      // A compaction may just have merged many tables, and the limit is tested only with more than it allows.
+      while (readdirSync(dir.path, { recursive: true }).filter(isTable).length <= 32) await writeAndRead(client, 4);
       await expect
         .poll(() => readdirSync(fds).filter((fd) => isTable(targetOf(`${fds}/${fd}`))).length, WAIT)
         .toBeLessThanOrEqual(32);

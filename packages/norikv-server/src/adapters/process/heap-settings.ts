@@ -26,7 +26,7 @@ const retained: object[] = [];
 
 /**
  * Keeps one entry of the `process.nextTick` queue alive. A full collection that finds none frees their hidden classes,
- * after which V8 builds every entry on a slow path for good. That triples the cost of a tick, and node:http2 uses
+ * after which V8 builds all later entries on a slow path. That triples the cost of a tick, and node:http2 uses
  * several per request.
  */
 export const retainTickObject = (): void => process.nextTick(() => retained.push(executionAsyncResource()));

@@ -1,3 +1,4 @@
+import { ValidationGate } from './validation-gate.js';
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
@@ -93,6 +94,7 @@ export class Store {
   readonly snapshots: ReplicaSnapshots;
   readonly applier: Applier;
   readonly responder: Responder;
+  readonly validations: ValidationGate = new ValidationGate();
   readonly #deps: StoreDependencies;
   readonly #replicas: ReplicaTable;
   readonly #clocks: GroupClocks;
@@ -370,6 +372,7 @@ export type TxnStore = Pick<
   | 'settledMachine'
   | 'subscribe'
   | 'tableOf'
+  | 'validations'
   | 'waits'
   | 'writes'
 >;

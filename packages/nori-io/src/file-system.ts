@@ -1,3 +1,4 @@
+import type { Keyring } from './encryption/keyring.js';
 import type { IoError } from './io-error.js';
 
 /**
@@ -16,9 +17,25 @@ export interface FileStat {
   readonly sizeBytes: number;
 }
 
+/** Operations of `encryptedFileSystem` that replace writes which would reuse a key stream. */
+export interface FileEncryption {
+  /** The ID of the file's key, or `'plaintext'`. */
+  readonly keyId: string;
+  /** Like {@link File.read}, but does not decrypt. */
+  readStored(buffer: Uint8Array, position: number): Promise<number>;
+  /** Allocates a range by storing unencrypted zeros. It reads as noise, and can still be written. */
+  preallocate(position: number, bytes: number): Promise<void>;
+  /** Writes the stored bytes of a range again, so that the next sync covers them. */
+  rewrite(from: number, to: number): Promise<void>;
+  /** Gives the file a new salt and the current key. Its content turns into noise, and it can be written from 0. */
+  reset(): Promise<void>;
+}
+
 /** An open file. Positions and sizes are bytes from the start. Methods must not be called after `close`. */
 export interface File {
   readonly path: string;
+  /** Set by `encryptedFileSystem` if the file is encrypted, or if its writes are restricted. */
+  readonly encryption?: FileEncryption;
   /** Fills `buffer` from `position`. Returns the number of bytes read, which is short only at the end of the file. */
   read(buffer: Uint8Array, position: number): Promise<number>;
   /** Like {@link File.read}, but blocks the calling thread. */
@@ -64,6 +81,8 @@ export interface DirectoryLock {
  * Every failure is an `IoError`. Paths are absolute or relative to the working directory.
  */
 export interface FileSystem {
+  /** Set by `encryptedFileSystem`: its keys, and the file system below it. */
+  readonly encryption?: { readonly keys: Keyring; readonly base: FileSystem };
   /** @param permissions of a new file, before the umask; 0o644 by default */
   open(path: string, mode: OpenMode, permissions?: number): Promise<File>;
   openSync(path: string, mode: OpenMode): File;

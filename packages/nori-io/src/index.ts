@@ -10,6 +10,25 @@ export {
   decompressWithSize,
 } from './compression.js';
 export { crc32c } from './crc32c.js';
+export { baseFileSystem, encryptedFileSystem } from './encryption/encrypted-file-system.js';
+export { keyIdInHeader } from './encryption/header.js';
+export {
+  type BytesByKeyOptions,
+  bytesByKey,
+  type FileKey,
+  fileKey,
+  rekeyFile,
+  requireKeys,
+} from './encryption/key-usage.js';
+export {
+  type EncryptionKey,
+  type EncryptionKeys,
+  generateEncryptionKey,
+  Keyring,
+  keyMissing,
+  PLAINTEXT,
+  type SecretKeyObject,
+} from './encryption/keyring.js';
 export type * from './file-system.js';
 export { readU32LE, readU64LE, writeU32LE, writeU64LE } from './fixed.js';
 export { IoError, type IoErrorCode, type IoErrorDetails } from './io-error.js';

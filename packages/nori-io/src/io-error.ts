@@ -24,8 +24,10 @@ export type IoErrorCode =
   | 'IO_INVALID_ARGUMENT'
   /** Not supported by this runtime or this version. */
   | 'IO_UNSUPPORTED'
-  /** Compressed bytes are not valid. */
+  /** Compressed bytes, or the header of an encrypted file, are not valid. */
   | 'IO_CORRUPT'
+  /** The file is encrypted with a key that was not given. See {@link IoError.keyId}. */
+  | 'IO_KEY_MISSING'
   /** A device error, or any other failure. See `cause`. */
   | 'IO_FAILED';
 
@@ -34,6 +36,7 @@ export interface IoErrorDetails {
   readonly path: string;
   readonly cause?: unknown;
   readonly holder?: LockHolder;
+  readonly keyId?: string;
 }
 
 /** A failed file system operation. Maps errno values to a few stable codes, with Node's error as `cause`. */
@@ -44,6 +47,8 @@ export class IoError extends Error {
   readonly path: string;
   /** For `IO_LOCKED`, the lock's holder if it is known. */
   readonly holder?: LockHolder;
+  /** For `IO_KEY_MISSING`, the ID of the key. */
+  declare readonly keyId?: string;
 
   /** Also matches errors from another copy of this package, such as the one that provides an injected file system. */
   static override [Symbol.hasInstance](value: unknown): boolean {
@@ -55,6 +60,7 @@ export class IoError extends Error {
     this.code = code;
     this.path = details.path;
     if (details.holder !== undefined) this.holder = details.holder;
+    if (details.keyId !== undefined) this.keyId = details.keyId;
   }
 }
 
@@ -83,6 +89,7 @@ const REASONS: Readonly<Record<IoErrorCode, string>> = {
   IO_INVALID_ARGUMENT: 'an argument is not valid',
   IO_UNSUPPORTED: 'this system does not support it',
   IO_CORRUPT: 'the bytes are not valid',
+  IO_KEY_MISSING: 'its encryption key was not given',
   IO_FAILED: 'the system reported an error; check the device and its mount',
 };
 

@@ -50,6 +50,7 @@ export const ERROR_TABLE: Readonly<Record<ErrorCodeName, ErrorCodeRow>> = Object
   NOT_A_NUMBER: row(ErrorCode.NOT_A_NUMBER, 'failed_precondition', 9, 409, false),
   OUT_OF_RANGE: row(ErrorCode.OUT_OF_RANGE, 'out_of_range', 11, 409, false),
   COMPACTED: row(ErrorCode.COMPACTED, 'out_of_range', 11, 410, false),
+  CONFLICT: row(ErrorCode.CONFLICT, 'aborted', 10, 409, false),
 });
 
 const NAMES: readonly ErrorCodeName[] = Object.freeze(

@@ -9,6 +9,12 @@ export interface VersionFields {
   readonly index: number;
 }
 
+/** A `norikv.v1.KeyRange`: from `start` up to, but not including, `end`. An empty bound is open. */
+export interface KeyRangeFields {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -106,6 +112,21 @@ export abstract class FieldReader {
     }
     this.leave(outerEnd);
     return { term, index };
+  }
+
+  /** A nested `KeyRange`, whose bounds are copies. @param earlier as for {@link FieldReader.version} */
+  protected keyRange(wire: number, earlier?: KeyRangeFields): KeyRangeFields {
+    const outerEnd = this.enter(wire);
+    let start = earlier?.start ?? NO_BYTES;
+    let end = earlier?.end ?? NO_BYTES;
+    while (this.hasMore) {
+      const tag = this.tag();
+      if (tag >>> 3 === 1) start = this.bytes(tag & 7).slice();
+      else if (tag >>> 3 === 2) end = this.bytes(tag & 7).slice();
+      else this.skip(tag & 7);
+    }
+    this.leave(outerEnd);
+    return { start, end };
   }
 
   protected double(wire: number): number {

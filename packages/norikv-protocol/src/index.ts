@@ -9,7 +9,7 @@ export {
   ProtocolError,
   type ProtocolErrorCode,
 } from './errors.js';
-export { FieldReader, type VersionFields, WIRE } from './field-reader.js';
+export { FieldReader, type KeyRangeFields, type VersionFields, WIRE } from './field-reader.js';
 export { encodeOperationFrame, encodeResultFrame, type ResultColumns } from './frame-encoder.js';
 export { frameMessage, MESSAGE_PREFIX_BYTES, MessageSplitter, writeMessagePrefix } from './framing.js';
 export * from './gen/grpc/health/v1/health_pb.js';
@@ -31,7 +31,7 @@ export {
   Transactions as TransactionsService,
 } from './gen/peer/v1/transactions_pb.js';
 export { hashTagOf, jumpHash, KEY_HASH_NAME, type KeyHasher, loadKeyHasher } from './key-hash.js';
-export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT } from './limits.js';
+export { EXPIRY_REVISION, LIMITS, PORTS, PROTOCOL_REVISION, SHARD_COUNT_DEFAULT, VIEWS_REVISION } from './limits.js';
 export { OPERATION_KIND, type OperationColumns, OperationReader, validateOperationFrame } from './operation-frame.js';
 export { RESULT_STATUS, ResultFrameBuilder, ResultReader, validateResultFrame } from './result-frame.js';
 export { ResultFrameDecoder } from './result-frame-decoder.js';
@@ -59,6 +59,7 @@ export {
   type TxnResultFields,
   type TxnWriteResultFields,
 } from './txn-response.js';
+export { decodeViewEnvelope, encodeViewEnvelope } from './view-envelope.js';
 export {
   decodeWatchResponse,
   encodeWatchResponse,

@@ -22,12 +22,19 @@ export const LIMITS = Object.freeze({
   scanLimitMax: 10_000,
   /** Key and value bytes in a scan page. A single entry may exceed it. */
   scanPageBytesMax: MIB,
-  /** Checks, reads and writes in one transaction. */
+  /** Checks, reads, writes and unchanged ranges in one transaction. */
   txnOperationsMax: 1000,
   /** Bytes of the values that a read-only transaction returns. */
   txnReadBytesMax: 2 * MIB,
   /** The same for a transaction that writes, whose result is stored for its retries. */
   txnStoredReadBytesMax: 64 * KIB,
+  /** How long a transaction view can be used. */
+  txnViewMsMax: 10_000,
+  /** Keys in a range that a transaction view validates. */
+  txnRangeKeysMax: 100_000,
+  /** A snapshot ends when it has not been read for this long. */
+  snapshotIdleMsMax: 60_000,
+  viewBytesMax: 64 * KIB,
   /** Keys and prefixes of one watch. */
   watchRangesMax: 1024,
   watchProgressMsMin: 200,
@@ -45,6 +52,8 @@ export const LIMITS = Object.freeze({
 export const PROTOCOL_REVISION = 1;
 /** The first `protocol_revision` with expiry events, puts that keep the expiry, and lock queues. */
 export const EXPIRY_REVISION = 2;
+/** The first `protocol_revision` with views: snapshots and callback transactions. */
+export const VIEWS_REVISION = 3;
 
 /** Default ports of a node. */
 export const PORTS = Object.freeze({

@@ -18,6 +18,7 @@ export interface ScanRequestFields {
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
   readonly forDelete: boolean;
+  readonly view?: Uint8Array | undefined;
 }
 
 /** Encodes the request for the page that follows `token`, to the same bytes as protobuf-es. */
@@ -37,4 +38,5 @@ export const encodeScanRequest = (fields: ScanRequestFields, token: Uint8Array, 
     to.integer(12, Number(scan.keysOnly));
     to.integer(13, Number(scan.countOnly));
     to.integer(14, Number(scan.forDelete));
+    if (scan.view !== undefined) to.bytes(15, scan.view);
   });

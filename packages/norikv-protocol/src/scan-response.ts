@@ -1,5 +1,5 @@
 // A hand-written codec for `ScanResponse`. Reflection and 64-bit integers would cost more than reading the page.
-import { FieldReader, type VersionFields } from './field-reader.js';
+import { FieldReader, type KeyRangeFields, type VersionFields } from './field-reader.js';
 import { varintSize } from './field-writer.js';
 
 /** One entry of a `ScanResponse`. With `keys_only` it has an empty value and version 0.0, which are not sent. */
@@ -18,6 +18,8 @@ export interface ScanResponsePage {
   readonly nextToken: Uint8Array;
   /** With `count_only`: the number of keys in the page. Absent means 0. */
   readonly count?: number;
+  /** The range that the page has examined. Present only in a view. */
+  readonly covered?: KeyRangeFields;
 }
 
 /** Protobuf tags: field number << 3 | wire type. */
@@ -25,6 +27,9 @@ const TAG = {
   entry: 0x0a,
   nextToken: 0x12,
   count: 0x18,
+  covered: 0x22,
+  start: 0x0a,
+  end: 0x12,
   key: 0x0a,
   value: 0x12,
   version: 0x1a,
@@ -38,6 +43,7 @@ const NO_VERSION: VersionFields = { term: 0, index: 0 };
 // Fields with default values are omitted, except for the optional expiry.
 const numberSize = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
 const bytesSize = ({ length }: Uint8Array): number => numberSize(length) + length;
+const rangeSize = ({ start, end }: KeyRangeFields): number => bytesSize(start) + bytesSize(end);
 const versionSize = ({ version }: ScanResponseEntry): number => numberSize(version.term) + numberSize(version.index);
 const expirySize = ({ expiresAtMs }: ScanResponseEntry): number =>
   expiresAtMs === undefined ? 0 : 1 + varintSize(expiresAtMs);
@@ -61,8 +67,9 @@ const writeBytes = (target: Uint8Array, offset: number, tag: number, bytes: Uint
 };
 
 /** The encoded size of a page. */
-export const scanResponseSize = ({ entries, nextToken, count = 0 }: ScanResponsePage): number => {
+export const scanResponseSize = ({ entries, nextToken, count = 0, covered }: ScanResponsePage): number => {
   let size = bytesSize(nextToken) + numberSize(count);
+  if (covered !== undefined) size += 1 + varintSize(rangeSize(covered)) + rangeSize(covered);
   for (const entry of entries) {
     const length = entrySize(entry, versionSize(entry));
     size += 1 + varintSize(length) + length;
@@ -85,7 +92,11 @@ export const writeScanResponse = (page: ScanResponsePage, target: Uint8Array, of
     if (entry.expiresAtMs !== undefined) at = writeField(target, at, TAG.expiry, entry.expiresAtMs);
   }
   at = writeBytes(target, at, TAG.nextToken, page.nextToken);
-  return page.count ? writeField(target, at, TAG.count, page.count) : at;
+  if (page.count) at = writeField(target, at, TAG.count, page.count);
+  if (page.covered === undefined) return at;
+  at = writeField(target, at, TAG.covered, rangeSize(page.covered));
+  at = writeBytes(target, at, TAG.start, page.covered.start);
+  return writeBytes(target, at, TAG.end, page.covered.end);
 };
 
 /**
@@ -116,16 +127,19 @@ export class ScanResponseDecoder extends FieldReader {
     const entries: ScanResponseEntry[] = [];
     let nextToken: Uint8Array = NO_BYTES;
     let count = 0;
+    let covered: KeyRangeFields | undefined;
     this.begin(new Uint8Array(message.buffer, message.byteOffset, message.length));
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) entries.push(this.#entry(tag & 7));
       else if (tag >>> 3 === 2) nextToken = this.ownBytes(tag & 7);
       else if (tag >>> 3 === 3) count = this.integer(tag & 7);
+      else if (tag >>> 3 === 4) covered = this.keyRange(tag & 7, covered);
       else this.skip(tag & 7);
     }
     this.begin(NO_BYTES);
-    return count === 0 ? { entries, nextToken } : { entries, nextToken, count };
+    const page = count === 0 ? { entries, nextToken } : { entries, nextToken, count };
+    return covered === undefined ? page : { ...page, covered };
   }
 
   #entry(wire: number): ScanResponseEntry {

@@ -1,6 +1,6 @@
 // A hand-written codec for `TxnRequest`. With protobuf-es, a transaction would cost more to decode than to apply.
 import { ProtocolError } from './errors.js';
-import { FieldReader, type VersionFields } from './field-reader.js';
+import { FieldReader, type KeyRangeFields, type VersionFields } from './field-reader.js';
 import { encodeFields, type FieldWriter } from './field-writer.js';
 import { LIMITS } from './limits.js';
 
@@ -44,15 +44,32 @@ export interface TxnFields {
   readonly reads: readonly Uint8Array[];
   readonly writes: readonly TxnWriteFields[];
   readonly lock?: LockWaitFields | undefined;
+  readonly view?: Uint8Array | undefined;
+  readonly unchanged?: readonly KeyRangeFields[] | undefined;
+  readonly openView?: 'snapshot' | 'transaction' | undefined;
+  readonly closeView?: boolean | undefined;
+  readonly scanPrefix?: Uint8Array | undefined;
+}
+
+interface ViewFields {
+  view?: Uint8Array | undefined;
+  unchanged?: KeyRangeFields[];
+  openView?: TxnFields['openView'];
+  closeView?: boolean;
+  scanPrefix?: Uint8Array | undefined;
 }
 
 /** In the order of their numbers, which start at 1. */
 const CHECK_KINDS = ['version', 'absent', 'present'] as const;
 const WRITE_KINDS = ['put', 'delete', 'increment', 'touch', 'put'] as const;
+const VIEW_KINDS = ['snapshot', 'transaction'] as const;
 const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
-const writeTxn = ({ checks, reads, writes, lock }: TxnFields, to: FieldWriter): void => {
+const writeTxn = (
+  { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix }: TxnFields,
+  to: FieldWriter,
+): void => {
   for (const check of checks) {
     const nested = to.enter(1);
     to.integer(1, CHECK_KINDS.indexOf(check.kind) + 1);
@@ -74,7 +91,22 @@ const writeTxn = ({ checks, reads, writes, lock }: TxnFields, to: FieldWriter): 
     }
     to.leave(nested);
   }
-  if (lock === undefined) return;
+  if (lock !== undefined) writeLock(lock, to);
+  if (view !== undefined) to.bytes(6, view);
+  if (unchanged !== undefined) for (const range of unchanged) writeUnchanged(range, to);
+  if (openView !== undefined) to.integer(8, VIEW_KINDS.indexOf(openView) + 1);
+  if (closeView) to.integer(9, 1);
+  if (scanPrefix !== undefined) to.bytes(10, scanPrefix);
+};
+
+const writeUnchanged = ({ start, end }: KeyRangeFields, to: FieldWriter): void => {
+  const nested = to.enter(7);
+  to.bytes(1, start);
+  to.bytes(2, end);
+  to.leave(nested);
+};
+
+const writeLock = (lock: LockWaitFields, to: FieldWriter): void => {
   const nested = to.enter(5);
   to.bytes(1, lock.waiter);
   to.integer(2, lock.ticket);
@@ -90,6 +122,13 @@ const invalid = (message: string): never => {
   throw new ProtocolError('PROTOCOL_MALFORMED', message);
 };
 
+const nonEmpty = (bytes: Uint8Array): Uint8Array | undefined => (bytes.length > 0 ? bytes : undefined);
+
+const viewKindOf = (number: number): TxnFields['openView'] =>
+  number === 0
+    ? undefined
+    : (VIEW_KINDS[number - 1] ?? invalid(`open_view is ${number}: allowed are 1 (snapshot), 2 (transaction)`));
+
 class TxnRequestDecoder extends FieldReader {
   constructor() {
     super('transaction', []);
@@ -100,6 +139,7 @@ class TxnRequestDecoder extends FieldReader {
     const reads: Uint8Array[] = [];
     const writes: TxnWriteFields[] = [];
     let lock: LockWaitFields | undefined;
+    let inView: ViewFields | undefined;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
@@ -107,12 +147,28 @@ class TxnRequestDecoder extends FieldReader {
       else if (tag >>> 3 === 2) reads.push(this.bytes(tag & 7));
       else if (tag >>> 3 === 3) writes.push(this.#write(tag & 7, writes.length));
       else if (tag >>> 3 === 5) lock = this.#lock(tag & 7, lock);
+      else if (tag >>> 3 >= 6) inView = this.#viewField(tag, inView ?? {});
       else this.skip(tag & 7);
-      if (checks.length + reads.length + writes.length > LIMITS.txnOperationsMax) {
-        invalid(`The transaction has over ${LIMITS.txnOperationsMax} checks, reads and writes, which is the limit`);
+      if (checks.length + reads.length + writes.length + (inView?.unchanged?.length ?? 0) > LIMITS.txnOperationsMax) {
+        const items = inView?.unchanged === undefined ? 'checks, reads and writes' : 'checks, reads, writes and ranges';
+        invalid(`The transaction has over ${LIMITS.txnOperationsMax} ${items}, which is the limit`);
       }
     }
-    return lock === undefined ? { checks, reads, writes } : { checks, reads, writes, lock };
+    const txn = lock === undefined ? { checks, reads, writes } : { checks, reads, writes, lock };
+    return inView === undefined ? txn : Object.assign(txn, inView);
+  }
+
+  #viewField(tag: number, fields: ViewFields): ViewFields {
+    const wire = tag & 7;
+    if (tag >>> 3 === 6) fields.view = nonEmpty(this.bytes(wire));
+    else if (tag >>> 3 === 7) {
+      fields.unchanged ??= [];
+      fields.unchanged.push(this.keyRange(wire));
+    } else if (tag >>> 3 === 8) fields.openView = viewKindOf(this.uint32(wire));
+    else if (tag >>> 3 === 9) fields.closeView = this.uint32(wire) !== 0;
+    else if (tag >>> 3 === 10) fields.scanPrefix = nonEmpty(this.bytes(wire));
+    else this.skip(wire);
+    return fields;
   }
 
   /** @param earlier a previous occurrence of the field, which protobuf merges with this one */

@@ -26,18 +26,22 @@ export type TxnResultFields =
       /** Undefined for an absent key. */
       readonly reads: readonly (TxnReadFields | undefined)[];
       readonly writes: readonly TxnWriteResultFields[];
+      /** The view that `openView` has opened. */
+      readonly view?: Uint8Array;
     }
   | {
       readonly ok: false;
-      readonly reason: 'check' | 'bounds' | 'absent';
+      readonly reason: 'check' | 'bounds' | 'absent' | 'changed';
       readonly index: number;
       readonly current: VersionFields | undefined;
       /** The place of a waiter in a lock's queue. */
       readonly ticket?: number;
+      /** For `bounds`: when the key expires. Absent: never, or unknown. */
+      readonly expiresAtMs?: number;
     };
 
 /** In the order of their numbers, which start at 1. */
-const REASONS = ['check', 'bounds', 'absent'] as const;
+const REASONS = ['check', 'bounds', 'absent', 'changed'] as const;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 const writeResult = (result: TxnResultFields, to: FieldWriter): void => {
@@ -47,6 +51,7 @@ const writeResult = (result: TxnResultFields, to: FieldWriter): void => {
     to.integer(2, result.index);
     if (result.current !== undefined) to.version(3, result.current);
     to.integer(4, result.ticket ?? 0);
+    to.integer(5, result.expiresAtMs ?? 0);
     to.leave(nested);
     return;
   }
@@ -68,6 +73,7 @@ const writeResult = (result: TxnResultFields, to: FieldWriter): void => {
     to.integer(4, write.expiresAtMs);
     to.leave(nested);
   }
+  if (result.view !== undefined) to.bytes(4, result.view);
 };
 
 /** Encodes a result to the same bytes as protobuf-es. */
@@ -83,15 +89,17 @@ class TxnResponseDecoder extends FieldReader {
     let failure: TxnResultFields | undefined;
     const reads: (TxnReadFields | undefined)[] = [];
     const writes: TxnWriteResultFields[] = [];
+    let view: Uint8Array = NO_BYTES;
     this.begin(message);
     while (this.hasMore) {
       const tag = this.tag();
       if (tag >>> 3 === 1) failure = this.#failure(tag & 7);
       else if (tag >>> 3 === 2) reads.push(this.#read(tag & 7));
       else if (tag >>> 3 === 3) writes.push(this.#write(tag & 7));
+      else if (tag >>> 3 === 4) view = this.bytes(tag & 7).slice();
       else this.skip(tag & 7);
     }
-    return failure ?? { ok: true, reads, writes };
+    return failure ?? (view.length === 0 ? { ok: true, reads, writes } : { ok: true, reads, writes, view });
   }
 
   #failure(wire: number): TxnResultFields {
@@ -99,6 +107,7 @@ class TxnResponseDecoder extends FieldReader {
     let number = 0;
     let index = 0;
     let ticket = 0;
+    let expiresAtMs = 0;
     let current: VersionFields | undefined;
     while (this.hasMore) {
       const tag = this.tag();
@@ -106,11 +115,14 @@ class TxnResponseDecoder extends FieldReader {
       else if (tag >>> 3 === 2) index = this.uint32(tag & 7);
       else if (tag >>> 3 === 3) current = this.version(tag & 7, current);
       else if (tag >>> 3 === 4) ticket = this.integer(tag & 7);
+      else if (tag >>> 3 === 5) expiresAtMs = this.integer(tag & 7);
       else this.skip(tag & 7);
     }
     this.leave(outerEnd);
     const reason = REASONS[number - 1] ?? this.fail(`is ${number}`, 'the reason');
-    return ticket === 0 ? { ok: false, reason, index, current } : { ok: false, reason, index, current, ticket };
+    const failure: TxnResultFields =
+      ticket === 0 ? { ok: false, reason, index, current } : { ok: false, reason, index, current, ticket };
+    return expiresAtMs === 0 ? failure : { ...failure, expiresAtMs };
   }
 
   #read(wire: number): TxnReadFields | undefined {

@@ -81,7 +81,7 @@ export class Transactions {
     if (!response.ok) {
       const { reason, index, current } = response;
       const key = (reason === 'check' ? checkKeys : writeKeys)?.[index];
-      if (key === undefined)
+      if (key === undefined || reason === 'changed')
         throw new NoriError('INTERNAL', `A node rejected the transaction at unknown index ${index}`);
       return { ok: false, failed: { reason, index, key }, current };
     }

@@ -24,7 +24,12 @@ export interface NodeErrorDetails {
 }
 
 /** Routine errors. Their stack traces are of no use, and capturing one takes as long as the operation. */
-const WITHOUT_STACK: ReadonlySet<ErrorCodeName> = new Set(['NOT_LEADER', 'VERSION_MISMATCH', 'ALREADY_EXISTS']);
+const WITHOUT_STACK: ReadonlySet<ErrorCodeName> = new Set([
+  'NOT_LEADER',
+  'VERSION_MISMATCH',
+  'ALREADY_EXISTS',
+  'CONFLICT',
+]);
 
 /** A message may quote a field of a request, which can have megabytes, and gRPC sends it as a header. */
 const MESSAGE_LENGTH_MAX = 2000;

@@ -13,6 +13,8 @@ export interface FeatureGate {
   requireExpiries(): Promise<void> | undefined;
   /** The same for transactions over several shards. Those without writes need it too, because they log their locks. */
   requireCrossShard(): Promise<void> | undefined;
+  /** The same for snapshots and callback transactions. */
+  requireViews(): Promise<void> | undefined;
 }
 
 /** The cluster's feature level, as one node knows it. */

@@ -50,6 +50,11 @@ export interface TxnRequest extends Pick<WriteRequest, 'identity' | 'deadlineMs'
   onCancel?: (() => void) | undefined;
   /** Set by forwarding, which acts on `NOT_LEADER` for any of the transaction's groups. */
   followsRedirects?: boolean;
+  /**
+   * Set by access control if the transaction uses a view. Undefined for root, a peer, or a caller without a token, who
+   * may use anyone's view.
+   */
+  user?: string | undefined;
 }
 
 /** The part of an `AbortSignal` that a scan uses, so that a transport can pass a cheaper substitute. */
@@ -65,6 +70,10 @@ export interface ScanQuery extends ScanSelection {
   readonly signal: ScanSignal | undefined;
   /** Whether the caller needs a write grant for the range. Only the receiving node checks it. Default: false. */
   readonly forDelete?: boolean | undefined;
+  /** The encoded view to read in. */
+  readonly view?: Uint8Array | undefined;
+  /** See {@link TxnRequest.user}. Set only with `view`. */
+  readonly user?: string | undefined;
 }
 
 /** The routing table for clients. Its fields match the protocol's `ClusterView`. */

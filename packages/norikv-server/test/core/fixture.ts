@@ -287,6 +287,7 @@ export const scanAll = async (node: KvNode, options: Partial<ScanQuery> = {}): P
 /** The gate of a cluster that already has the highest feature level. */
 export const ALL_FEATURES = {
   requireCrossShard: () => undefined,
+  requireViews: () => undefined,
   requireExpiries: () => undefined,
   requireTransactions: () => undefined,
   allowReadOnlyTransactions: () => undefined,

@@ -4,6 +4,7 @@ import { OPERATION_KIND } from 'norikv-protocol';
 import { operationProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
+import type { ViewKind } from '../../domain/kv/view.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
   KvOperations,
@@ -224,6 +225,23 @@ export class SingleOperations {
     return this.measure(OPERATION_KIND.txn, run, () => true, key, !isLongPoll(txn));
   }
 
+  /** @throws NodeError */
+  async openView(kind: ViewKind, deadlineMs: number, disconnect: DisconnectSignal): Promise<Uint8Array> {
+    const result = await this.txn({ ...EMPTY_TXN, openView: kind }, undefined, deadlineMs, disconnect);
+    if (result.ok && result.view !== undefined) return result.view;
+    throw new NodeError('INTERNAL', 'The node has not opened the view.');
+  }
+
+  /** It proceeds even if the caller disconnects. @throws NodeError */
+  async closeView(view: Uint8Array, deadlineMs: number): Promise<void> {
+    await this.txn({ ...EMPTY_TXN, view, closeView: true }, undefined, deadlineMs, CONNECTED);
+  }
+
+  /** Closes a view that nobody will use. If that fails, it ends by itself. */
+  abandonView(view: Uint8Array): Promise<void> {
+    return this.closeView(view, this.deadline(ABANDON_TIMEOUT_MS)).catch(() => {});
+  }
+
   /** Runs the put as a transaction with one write, and gives it the result and errors of a put. */
   async #putKeepingTtl(write: SingleWrite, deadlineMs: number, disconnect: DisconnectSignal): Promise<Written> {
     const operation = toOperation(write, 0);
@@ -260,6 +278,9 @@ export class SingleOperations {
   }
 }
 
+const ABANDON_TIMEOUT_MS = 2_000;
+const EMPTY_TXN: Txn = { checks: [], reads: [], writes: [] };
+const CONNECTED: DisconnectSignal = { aborted: false, addEventListener: () => {} };
 const NO_BYTES = new Uint8Array(0);
 
 const toOperation = (write: SingleWrite, tag: number): WriteOperation => ({

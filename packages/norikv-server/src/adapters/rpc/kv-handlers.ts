@@ -120,6 +120,15 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
       return fromBinary(TxnResponseSchema, encodeTxnResponse(result));
     },
 
+    async openView(request, context) {
+      return { view: await callsOf(context).openView(request, callOf(context)) };
+    },
+
+    async closeView(request, context) {
+      await callsOf(context).closeView(request, callOf(context));
+      return {};
+    },
+
     async *watch(request, { signal, values }) {
       const call = values.get(WATCH_CALL)!;
       signal.throwIfAborted();

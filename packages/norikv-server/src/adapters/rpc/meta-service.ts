@@ -5,10 +5,10 @@ import type { ServiceImpl } from '@connectrpc/connect';
 import {
   type ClusterView,
   ClusterViewSchema,
-  EXPIRY_REVISION,
   KEY_HASH_NAME,
   type Meta,
   NodeState,
+  VIEWS_REVISION,
   type WatchClusterResponse,
   WatchClusterResponseSchema,
 } from 'norikv-protocol';
@@ -37,7 +37,7 @@ const clusterView = (cluster: ClusterSnapshot): ClusterView =>
     shardTerms: cluster.shardTerms.map(BigInt),
     shardReplicaCounts: [...cluster.replicaCounts],
     shardReplicas: [...cluster.replicas],
-    protocolRevision: EXPIRY_REVISION,
+    protocolRevision: VIEWS_REVISION,
   });
 
 const encodedResponses = new WeakMap<ClusterSnapshot, WatchClusterResponse>();

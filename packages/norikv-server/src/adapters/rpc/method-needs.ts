@@ -10,6 +10,8 @@ const NEEDS: Readonly<Record<string, Need>> = {
   '/norikv.v1.Kv/Watch': 'keys',
   '/norikv.v1.Kv/Batch': 'keys',
   '/norikv.v1.Kv/Pipeline': 'keys',
+  '/norikv.v1.Kv/OpenView': 'keys',
+  '/norikv.v1.Kv/CloseView': 'keys',
   '/norikv.v1.Meta/WatchCluster': 'user',
   '/norikv.v1.Admin/Status': 'user',
   '/norikv.v1.Admin/Flush': 'admin',

@@ -5,9 +5,11 @@ import {
   LIMITS,
   type WriteIdentity as ProtocolIdentity,
   type Version as ProtocolVersion,
+  ViewKind as ProtocolViewKind,
 } from 'norikv-protocol';
 import { toHex } from '../../domain/codec/hex.js';
 import type { Version } from '../../domain/kv/version.js';
+import type { ViewKind } from '../../domain/kv/view.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ReadConsistency, ReadFreshness, WriteIdentity } from '../../ports/kv.js';
 
@@ -70,6 +72,13 @@ export const toIdentity = (identity: ProtocolIdentity | undefined): WriteIdentit
     floor: toInteger('identity.floor', identity.floor),
     ageMs: toInteger('identity.age_ms', identity.ageMs),
   };
+};
+
+/** @throws NodeError `INVALID_ARGUMENT` */
+export const toViewKind = (kind: ProtocolViewKind): ViewKind => {
+  if (kind === ProtocolViewKind.SNAPSHOT) return 'snapshot';
+  if (kind === ProtocolViewKind.TRANSACTION) return 'transaction';
+  throw new NodeError('INVALID_ARGUMENT', `kind is ${kind}: allowed are 1 (snapshot), 2 (transaction)`);
 };
 
 /** A version as the protocol's message. */

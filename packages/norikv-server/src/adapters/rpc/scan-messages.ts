@@ -22,6 +22,7 @@ export const toScanQuery = (request: ScanFields, deadlineMs: number, signal: Sca
   keysOnly: request.keysOnly,
   countOnly: request.countOnly,
   forDelete: request.forDelete,
+  view: request.view.length > 0 ? request.view : undefined,
   deadlineMs,
   signal,
 });
@@ -35,7 +36,7 @@ export const decodeScanRequest = (bytes: Uint8Array): ScanFields => {
   }
 };
 
-export const fromScanPage = ({ entries, nextToken, count = 0 }: ScanPage): ScanResponse =>
+export const fromScanPage = ({ entries, nextToken, count = 0, covered }: ScanPage): ScanResponse =>
   create(ScanResponseSchema, {
     entries: entries.map(({ key, value, version, expiresAtMs }) => ({
       key,
@@ -45,4 +46,5 @@ export const fromScanPage = ({ entries, nextToken, count = 0 }: ScanPage): ScanR
     })),
     nextToken,
     count: BigInt(count),
+    covered,
   });

@@ -1,12 +1,18 @@
 // The unary `Kv` calls, independent of the wire protocol. kv-handlers.ts and unary-methods.ts both use them.
 import { Code, ConnectError } from '@connectrpc/connect';
-import { type DeleteRequest, OPERATION_KIND, type WriteIdentity } from 'norikv-protocol';
+import {
+  type CloseViewRequest,
+  type DeleteRequest,
+  OPERATION_KIND,
+  type OpenViewRequest,
+  type WriteIdentity,
+} from 'norikv-protocol';
 import type { Txn, TxnResult } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanSignal } from '../../ports/kv.js';
 import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
 import type { RunnerContext } from './operation-runner.js';
-import { toFreshness, toIdentity, toIfVersion, toInteger } from './request-fields.js';
+import { toFreshness, toIdentity, toIfVersion, toInteger, toViewKind } from './request-fields.js';
 import { toScanQuery } from './scan-messages.js';
 import type { GetFields, PutFields, ScanFields } from './unary-codecs.js';
 
@@ -70,6 +76,14 @@ export class UnaryCalls {
 
   async txn(txn: Txn, identity: WriteIdentity | undefined, call: CallContext): Promise<TxnResult> {
     return this.#operations.txn(txn, toIdentity(identity), call.deadlineMs, call.disconnect);
+  }
+
+  async openView({ kind }: OpenViewRequest, { deadlineMs, disconnect }: CallContext): Promise<Uint8Array> {
+    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect);
+  }
+
+  closeView({ view }: CloseViewRequest, { deadlineMs }: CallContext): Promise<void> {
+    return this.#operations.closeView(view, deadlineMs);
   }
 
   async scan(request: ScanFields, deadlineMs: number, signal: ScanSignal): Promise<ScanPage> {

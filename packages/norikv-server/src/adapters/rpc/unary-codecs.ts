@@ -45,6 +45,7 @@ const SCAN_FIELDS = [
   { flag: 'keysOnly' },
   { flag: 'countOnly' },
   { flag: 'forDelete' },
+  { bytes: 'view' },
 ] as const;
 
 /** Decodes requests; keeps nothing between them. */
@@ -97,6 +98,7 @@ class RequestDecoder extends FieldReader {
       keysOnly: false,
       countOnly: false,
       forDelete: false,
+      view: NO_BYTES,
     };
     while (this.hasMore) {
       const tag = this.tag();

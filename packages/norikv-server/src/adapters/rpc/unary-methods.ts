@@ -1,12 +1,15 @@
 // The unary methods of `Kv`, from request bytes to a prefixed gRPC response message.
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
 import {
+  CloseViewRequestSchema,
   DeleteRequestSchema,
   DeleteResponseSchema,
   decodeTxnRequest,
   encodeScanResponse,
   encodeTxnResponse,
   frameMessage,
+  OpenViewRequestSchema,
+  OpenViewResponseSchema,
 } from 'norikv-protocol';
 import { NodeError } from '../../domain/node-error.js';
 import { OperationFrameDecoder } from './operation-frame-decoder.js';
@@ -96,6 +99,20 @@ export const UNARY_METHODS: ReadonlyMap<string, UnaryMethod> = new Map<string, U
         () => requests.isWellFormed(message),
       );
       return withPrefix(encodeTxnResponse, await new UnaryCalls(parts).txn(txn, identity, call));
+    },
+  ],
+  [
+    '/norikv.v1.Kv/OpenView',
+    async (message, call, parts) => {
+      const view = await new UnaryCalls(parts).openView(decode(OpenViewRequestSchema, message), call);
+      return frameMessage(toBinary(OpenViewResponseSchema, create(OpenViewResponseSchema, { view })));
+    },
+  ],
+  [
+    '/norikv.v1.Kv/CloseView',
+    async (message, call, parts) => {
+      await new UnaryCalls(parts).closeView(decode(CloseViewRequestSchema, message), call);
+      return ABSENT;
     },
   ],
   ['/norikv.v1.Kv/Batch', batch],

@@ -1,7 +1,10 @@
 // Decides whether a user's prefix grants cover a key or a range.
+
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Permissions } from '../../domain/users/user.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import { compareKeys, NO_TOKEN, rangeOf } from '../scan/scan-range.js';
+import { coveredRange, isEmptyRange } from '../scan/covered-range.js';
+import { compareKeys, NO_TOKEN, prefixEnd } from '../scan/scan-range.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -37,14 +40,16 @@ class PrefixSet {
     }
     return undefined;
   }
-}
 
-/** The least key that is greater than `key`. */
-const successor = (key: Uint8Array): Uint8Array => {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
-};
+  /** Whether the range is empty, or all its keys start with one of the prefixes. */
+  covers(range: KeyRange): boolean {
+    if (isEmptyRange(range)) return true;
+    const prefix = this.find(range.start);
+    if (prefix === undefined) return false;
+    const granted = prefixEnd(prefix);
+    return granted === undefined || (range.end.length > 0 && compareKeys(range.end, granted) <= 0);
+  }
+}
 
 /** The keys that one user may read and write. Checking a key allocates nothing. */
 export class Grants {
@@ -71,13 +76,11 @@ export class Grants {
    * @throws NodeError `INVALID_ARGUMENT`
    */
   canScan(query: ScanQuery): boolean {
-    const { lower, lowerExclusive, upper, upperExclusive } = rangeOf(query);
-    const first = lower !== undefined && lowerExclusive ? successor(lower) : (lower ?? NO_BYTES);
-    const end = upper === undefined || upperExclusive ? upper : successor(upper);
-    if (end !== undefined && compareKeys(first, end) >= 0) return true;
-    const prefix = (query.forDelete ? this.#writable : this.#readable).find(first);
-    if (prefix === undefined) return false;
-    const granted = rangeOf({ ...query, prefix, start: undefined, end: undefined, token: NO_TOKEN }).upper;
-    return granted === undefined || (end !== undefined && compareKeys(end, granted) <= 0);
+    return (query.forDelete ? this.#writable : this.#readable).covers(coveredRange(query, NO_TOKEN));
+  }
+
+  /** The same for a range that a transaction requires to be unchanged. */
+  canReadRange(range: KeyRange): boolean {
+    return this.#readable.covers(range);
   }
 }

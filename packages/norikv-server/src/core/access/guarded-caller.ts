@@ -1,6 +1,6 @@
 // The services behind a `Guard`. Each wrapper implements its interface method by method, so a method that is added to
 // an interface does not compile until it has a rule here.
-import type { Txn, TxnResult } from '../../domain/kv/txn.js';
+import { type Txn, type TxnResult, usesView } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserCommand } from '../../domain/users/user.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
@@ -84,14 +84,18 @@ class GuardedNode implements KvNode {
   txn(request: TxnRequest): Promise<TxnResult> {
     const { txn, identity } = request;
     const error = this.#txnError(txn) ?? (txn.writes.length > 0 ? this.#scope(identity) : undefined);
+    if (usesView(txn)) request.user = this.#user;
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
 
-  #txnError({ checks, reads, writes }: Txn): NodeError | undefined {
+  #txnError({ checks, reads, writes, unchanged }: Txn): NodeError | undefined {
     const grants = this.#guard.account?.grants;
     for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.deny('write', 'txn');
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.deny('read', 'txn');
     for (const key of reads) if (!grants?.canRead(key)) return this.#guard.deny('read', 'txn');
+    if (grants === undefined) return this.#guard.deny('read', 'txn');
+    if (unchanged === undefined) return undefined;
+    for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.deny('scan', 'txn');
     return undefined;
   }
 
@@ -100,7 +104,13 @@ class GuardedNode implements KvNode {
     const need = query.forDelete ? 'delete' : 'scan';
     const error = isAllowed ? undefined : this.#guard.deny(need, need);
     if (error !== undefined) throw error;
-    return this.#operations.scan(query);
+    return this.#operations.scan(query.view === undefined ? query : { ...query, user: this.#user });
+  }
+
+  /** Root has no name here, because a node without access control does not recognize it. */
+  get #user(): string | undefined {
+    const { account } = this.#guard;
+    return account?.isRoot ? undefined : account?.name;
   }
 
   watch(query: WatchQuery): ChangeFeed {

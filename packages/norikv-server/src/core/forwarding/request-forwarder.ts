@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { expiryUnsupported, haveExpiry, withoutValue } from '../../domain/kv/read.js';
-import { isLongPoll, type TxnResult } from '../../domain/kv/txn.js';
+import { isLongPoll, isViewRead, type TxnResult } from '../../domain/kv/txn.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import { encodeForwarded, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -235,7 +235,7 @@ export class RequestForwarder implements KvOperations {
   txn(request: TxnRequest): Promise<TxnResult> {
     const forwarding = this.#forwarding;
     request.followsRedirects = true;
-    if (forwarding === undefined) return this.#node.txn(request);
+    if (forwarding === undefined || isViewRead(request.txn)) return this.#node.txn(request);
     const arrivedMs = this.#clock.monotonic();
     return this.#node.txn(request).catch((cause: unknown) => {
       const refusal = asNodeError(cause);
@@ -254,7 +254,7 @@ export class RequestForwarder implements KvOperations {
     });
   }
 
-  /** Only a scan within one shard is forwarded. For a wider one the local node collects the parts itself. */
+  /** Only a scan within one shard and without a view is forwarded. For any other, the local node collects the parts. */
   async scan(query: ScanQuery): Promise<ScanPage> {
     try {
       return await this.#node.scan(query);

@@ -1,5 +1,11 @@
 import type { Clock } from 'nori-io';
-import { CROSS_SHARD_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
+import {
+  CROSS_SHARD_LEVEL,
+  EXPIRY_LEVEL,
+  TRANSACTIONS_LEVEL,
+  VIEWS_LEVEL,
+  WORKERS_LEVEL,
+} from '../../domain/cluster/features.js';
 import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
@@ -29,6 +35,7 @@ const TRANSACTIONS: Feature = { level: TRANSACTIONS_LEVEL, name: 'Transactions a
 const EXPIRIES: Feature = { level: EXPIRY_LEVEL, name: 'Expiry events and puts that keep the TTL' };
 const WORKERS: Feature = { level: WORKERS_LEVEL, name: 'Workers' };
 const CROSS_SHARD: Feature = { level: CROSS_SHARD_LEVEL, name: 'Transactions over several shards' };
+const VIEWS: Feature = { level: VIEWS_LEVEL, name: 'Snapshots and callback transactions' };
 
 const notEnabled = ({ name }: Feature, why: string): NodeError =>
   new NodeError('UNAVAILABLE', `${name} are not enabled yet, and nothing was written. ${why}`, {
@@ -62,6 +69,10 @@ export class LevelRaiser implements FeatureGate {
 
   requireCrossShard(): Promise<void> | undefined {
     return this.#require(CROSS_SHARD);
+  }
+
+  requireViews(): Promise<void> | undefined {
+    return this.#require(VIEWS);
   }
 
   /** Must resolve before a further worker asks to join, because an older node would take it for a host. */

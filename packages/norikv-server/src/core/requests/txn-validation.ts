@@ -2,12 +2,15 @@ import { LIMITS } from 'norikv-protocol';
 import type { ShardId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import { isInt64 } from '../../domain/kv/counter.js';
-import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
+import { claimOf, keepsTtl, type Txn, type TxnCheck, type TxnWrite, txnBytes, usesView } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { Router } from './router.js';
 import { invalid, keyProblem, ttlProblem, valueProblem, versionProblem } from './validation.js';
 
 const WAITER_BYTES = 16;
+/** The bound after a key is that key and a zero byte. */
+const BOUND_BYTES_MAX = LIMITS.keyBytesMax + 1;
 
 const checkProblem = (check: TxnCheck): NodeError | undefined =>
   keyProblem(check.key) ?? (check.kind === 'version' ? versionProblem(check.version) : undefined);
@@ -63,19 +66,46 @@ const lockProblem = (txn: Txn): NodeError | undefined => {
   return invalid(`lock.waiter has ${waiter.length} bytes; it must have ${WAITER_BYTES}.`);
 };
 
+const rangeProblem = ({ start, end }: KeyRange): NodeError | undefined => {
+  const bytes = Math.max(start.length, end.length);
+  return bytes > BOUND_BYTES_MAX ? invalid(`A bound has ${bytes} bytes; the limit is ${BOUND_BYTES_MAX}.`) : undefined;
+};
+
+const viewProblem = (txn: Txn): NodeError | undefined => {
+  const { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix } = txn;
+  const isCommit = checks.length + writes.length > 0;
+  if (lock !== undefined) return invalid('A transaction with lock cannot use a view.');
+  if (openView && (isCommit || view !== undefined || unchanged !== undefined)) {
+    return invalid('A transaction that opens a view may have only reads. Send the rest with the view that it returns.');
+  }
+  if (closeView && (isCommit || view === undefined || reads.length > 0)) {
+    return invalid('A request that closes a view must have that view and nothing else.');
+  }
+  if (scanPrefix !== undefined && scanPrefix.length > LIMITS.keyBytesMax) return keyProblem(scanPrefix);
+  if (isCommit && reads.length > 0) {
+    return invalid('A transaction in a view cannot have reads beside checks or writes. Read first, and then commit.');
+  }
+  if (unchanged === undefined) return undefined;
+  if (view === undefined) return invalid('Unchanged ranges need the transaction view in which they were read.');
+  if (!isCommit) return invalid('A transaction with unchanged ranges needs at least one check or write.');
+  return listProblem('Range', unchanged, rangeProblem);
+};
+
 /** Returns an `INVALID_ARGUMENT` error, or undefined if the transaction is valid. */
 export const txnProblem = (txn: Txn): NodeError | undefined => {
   const { checks, reads, writes } = txn;
-  const count = checks.length + reads.length + writes.length;
+  const count = checks.length + reads.length + writes.length + (txn.unchanged?.length ?? 0);
   if (count > LIMITS.txnOperationsMax) {
-    return invalid(`The transaction has ${count} checks, reads and writes; the limit is ${LIMITS.txnOperationsMax}.`);
+    const items = txn.unchanged === undefined ? 'checks, reads and writes' : 'checks, reads, writes and ranges';
+    return invalid(`The transaction has ${count} ${items}; the limit is ${LIMITS.txnOperationsMax}.`);
   }
   const problem =
     listProblem('Check', checks, checkProblem) ??
     listProblem('Read', reads, keyProblem) ??
     listProblem('Write', writes, writeProblem) ??
     duplicateProblem(writes) ??
-    lockProblem(txn);
+    lockProblem(txn) ??
+    (usesView(txn) ? viewProblem(txn) : undefined);
   if (problem !== undefined) return problem;
   const bytes = txnBytes(txn);
   if (bytes <= LIMITS.requestBytesMax) return undefined;

@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import { type GroupId, SHARD_COUNT, type ShardId } from '../../domain/cluster/groups.js';
-import { keepsTtl, type Txn, type TxnResult } from '../../domain/kv/txn.js';
+import { keepsTtl, type Txn, type TxnResult, usesView } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { splitTxn } from '../../domain/txn/parts.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
@@ -32,6 +32,7 @@ import { hasReplica } from '../scan/scan-part.js';
 import type { Store } from '../store/store.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { failedFeed } from '../watch/watch-service.js';
+import { type ViewBackend, ViewDispatcher, withoutRedirect } from './view-dispatcher.js';
 
 const STARTING_RETRY_AFTER_MS = 500;
 
@@ -43,15 +44,12 @@ export interface KvServiceDependencies {
 }
 
 /** What exists only once the node has joined a cluster and opened its store. */
-export interface KvBackend {
+export interface KvBackend extends ViewBackend {
   readonly router: Router;
   readonly store: Store;
   readonly peers: GroupPeers;
-  readonly features: FeatureGate;
   readonly locks: LockService;
   readonly crossGroup: Pick<CrossGroupTxns, 'run'>;
-  /** Takes a transaction over several groups to the leader of its home, which may be this node. */
-  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
   readonly watch: (query: WatchQuery) => ChangeFeed;
   readonly decommission: (nodeId: string, isLeaving: boolean) => Promise<Departure>;
   readonly check: (request: CheckRequest, signal: AbortSignal) => AsyncIterable<CheckEvent>;
@@ -72,6 +70,7 @@ export class KvService implements KvNode {
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #backend: (KvBackend & ScanContext) | undefined;
+  #views: ViewDispatcher | undefined;
   /** Write operations received so far, by shard. */
   readonly writes = new Float64Array(SHARD_COUNT);
 
@@ -87,6 +86,7 @@ export class KvService implements KvNode {
   /** Starts serving requests. */
   open(backend: KvBackend): void {
     this.#backend = scanContextOf({ ...backend, clock: this.#clock });
+    this.#views = new ViewDispatcher(backend, () => this.cluster().clusterId);
     this.clusterChanged();
   }
 
@@ -167,6 +167,7 @@ export class KvService implements KvNode {
     if (backend === undefined) return Promise.reject(starting());
     const { txn, identity } = request;
     const problem = txnProblem(txn) ?? (identity && txn.writes.length > 0 ? identityProblem(identity) : undefined);
+    if (problem === undefined && usesView(txn)) return this.#views!.txn(request);
     const shard = problem ?? shardOfTxn(txn, backend.router);
     if (shard instanceof NodeError) return Promise.reject(shard);
     if (shard === undefined) return Promise.resolve({ ok: true, reads: [], writes: [] });
@@ -207,6 +208,7 @@ export class KvService implements KvNode {
   async scan(query: ScanQuery): Promise<ScanPage> {
     if (this.#backend === undefined) throw starting();
     try {
+      if (query.view !== undefined) return await this.#views!.scan(query.view, query);
       return await scanPage(query, this.#backend);
     } catch (error) {
       throw asNodeError(error);
@@ -258,11 +260,6 @@ export class KvService implements KvNode {
 const gateOf = ({ writes }: Txn, features: FeatureGate): Promise<void> | undefined => {
   if (writes.length === 0) return features.allowReadOnlyTransactions();
   return writes.some(keepsTtl) ? features.requireExpiries() : features.requireTransactions();
-};
-
-const withoutRedirect = (cause: unknown): never => {
-  const error = asNodeError(cause);
-  throw error.code === 'NOT_LEADER' ? new NodeError('UNAVAILABLE', error.message, { cause }) : error;
 };
 
 const readTooLate = (): NodeError =>

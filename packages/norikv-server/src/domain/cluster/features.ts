@@ -17,6 +17,7 @@
 // - Level 9: workers (hosts.ts). They need no format, but older nodes would take each for a host.
 // - Level 10: transactions over several shards (entry format 5, applied state format 7, effect record format 3, and the
 //   peer call `transactions`).
+// - Level 11: views, which are snapshots and callback transactions. An older node would ignore the view of a request.
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -30,7 +31,7 @@
 import type { MetaCommand } from './meta-command.js';
 
 /** The level of this build. */
-export const FEATURE_LEVEL = 10;
+export const FEATURE_LEVEL = 11;
 /** The highest level that a cluster reaches by upgrades alone. */
 export const AUTOMATIC_LEVEL_MAX = 3;
 /** The level that allows entry format 2. */
@@ -53,6 +54,8 @@ export const EXPIRY_LEVEL = 8;
 export const WORKERS_LEVEL = 9;
 /** The level that allows transactions over several shards. */
 export const CROSS_SHARD_LEVEL = 10;
+/** The level that allows snapshots and callback transactions. */
+export const VIEWS_LEVEL = 11;
 
 /** The level that each command requires. */
 export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {

@@ -1,5 +1,6 @@
 // The types of gets and scans that the ports and the peer call encodings share.
 import { NodeError } from '../node-error.js';
+import type { KeyRange } from './scan-range.js';
 import type { Version } from './version.js';
 
 /** The positions are sent between nodes (docs/formats/peer-call.md), so only append. */
@@ -58,6 +59,8 @@ export interface ScanPage {
   readonly nextToken: Uint8Array;
   /** The number of keys in the page. Present only with `countOnly`. */
   readonly count?: number;
+  /** The range that the page has examined. Present only in a view. */
+  readonly covered?: KeyRange;
 }
 
 /** The value and version in the entries of a keys-only scan. */

@@ -1,3 +1,9 @@
+/** The keys from `start` up to, but not including, `end`. An empty bound is open. */
+export interface KeyRange {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array;
+}
+
 /** A key range and a direction. An undefined bound is open. */
 export interface ScanRange {
   readonly lower: Uint8Array | undefined;

@@ -25,6 +25,7 @@ const REASONS = [
   'overflow',
   'touches_too_large',
   'reads_too_large',
+  'changed',
 ] as const;
 
 const HAS_MIN = 1;

@@ -1,7 +1,9 @@
 // Transactions and their results (docs/transactions.md).
 import type { LockWaitFields, TxnCheckFields, TxnWriteFields } from 'norikv-protocol';
 import { keyText } from '../codec/byte-text.js';
+import type { KeyRange } from './scan-range.js';
 import type { Version } from './version.js';
+import type { ViewKind } from './view.js';
 
 export type TxnCheck = TxnCheckFields;
 
@@ -21,6 +23,13 @@ export interface Txn {
   readonly writes: readonly TxnWrite[];
   /** It never enters the log. */
   readonly lock?: LockWait | undefined;
+  /** An encoded view (view.ts). It and the following fields are as in the protocol, and never enter the log. */
+  readonly view?: Uint8Array | undefined;
+  /** Undefined rather than empty. */
+  readonly unchanged?: readonly KeyRange[] | undefined;
+  readonly openView?: ViewKind | undefined;
+  readonly closeView?: boolean | undefined;
+  readonly scanPrefix?: Uint8Array | undefined;
 }
 
 export interface TxnRead {
@@ -46,19 +55,23 @@ export interface TxnSuccess {
   /** Undefined for an absent key. */
   readonly reads: readonly (TxnRead | undefined)[];
   readonly writes: readonly TxnWriteResult[];
+  /** The view that `openView` has opened. */
+  readonly view?: Uint8Array;
 }
 
 /** The first condition that did not hold. Nothing was written. */
 export interface TxnFailure {
   readonly ok: false;
-  /** A check, the bounds of an increment, or the absent key of a touch. */
-  readonly reason: 'check' | 'bounds' | 'absent';
-  /** A position in the checks for `check`, and otherwise in the writes. */
+  /** A check, the bounds of an increment, the absent key of a touch, or a range that has changed. */
+  readonly reason: 'check' | 'bounds' | 'absent' | 'changed';
+  /** A position in the checks for `check`, in `unchanged` for `changed`, and otherwise in the writes. */
   readonly index: number;
   /** The key's version. Undefined: it does not exist. */
   readonly current: Version | undefined;
   /** The place of a waiter in a lock's queue. */
   readonly ticket?: number;
+  /** For `bounds`: when the key expires, in Unix time. Absent: never, or unknown. */
+  readonly expiresAtMs?: number;
 }
 
 export type TxnResult = TxnSuccess | TxnFailure;
@@ -78,7 +91,17 @@ export interface TxnError {
 export type TxnVerdict = TxnResult | TxnError;
 
 export const isTxnError = (verdict: TxnVerdict): verdict is TxnError =>
-  !verdict.ok && verdict.reason !== 'check' && verdict.reason !== 'bounds' && verdict.reason !== 'absent';
+  !verdict.ok &&
+  verdict.reason !== 'check' &&
+  verdict.reason !== 'bounds' &&
+  verdict.reason !== 'absent' &&
+  verdict.reason !== 'changed';
+
+export const usesView = ({ view, unchanged, openView, closeView }: Txn): boolean =>
+  view !== undefined || unchanged !== undefined || openView !== undefined || closeView === true;
+
+/** Whether a transaction only opens, reads or closes a view. The receiving node serves it. */
+export const isViewRead = (txn: Txn): boolean => usesView(txn) && txn.checks.length + txn.writes.length === 0;
 
 /** Whether a write is a put that keeps the key's expiry. It needs entry format 4. */
 export const keepsTtl = (write: { readonly kind: string; readonly keepTtl?: boolean }): boolean =>

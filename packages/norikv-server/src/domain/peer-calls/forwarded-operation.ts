@@ -1,18 +1,18 @@
 // The encoding of a forwarded request and its results (docs/formats/peer-call.md).
 
-import { ERROR_TABLE, errorCodeName } from 'norikv-protocol';
+import { decodeTxnRequest, ERROR_TABLE, encodeTxnRequest, errorCodeName } from 'norikv-protocol';
 import { ByteReader } from '../codec/byte-reader.js';
 import { readText, writeText } from '../codec/byte-text.js';
 import { ByteWriter } from '../codec/byte-writer.js';
 import type { WriteIdentity, WriteOperation } from '../kv/operation.js';
 import { CONSISTENCIES, type ReadFreshness, type ScanPage, type ScanSelection } from '../kv/read.js';
-import { isTxnError, type LockWait, type Txn, type TxnResult, txnBytes } from '../kv/txn.js';
+import { isTxnError, type LockWait, type Txn, type TxnResult, txnBytes, usesView } from '../kv/txn.js';
 import { decodeTxn, decodeVerdict, encodeTxn, encodeVerdict } from '../kv/txn-codec.js';
 import type { Version } from '../kv/version.js';
 import { type LeaderHint, NodeError } from '../node-error.js';
 import { readEntries, readExpiries, writeEntries, writeExpiries } from './scan-entries.js';
 
-const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4 } as const;
+const KIND = { get: 0, write: 1, scan: 2, txn: 3, readOnlyTxn: 4, txnInView: 5 } as const;
 const FLAG = { delete: 1, ifAbsent: 2, ifVersion: 4 } as const;
 const LOCK_FLAG = { leave: 1, mayReturn: 2 } as const;
 const RESULT = { value: 0, absent: 1, written: 2, failed: 3, page: 4, pageWithExpiry: 5, txn: 6, count: 7 } as const;
@@ -160,6 +160,14 @@ const readLock = (from: ByteReader): LockWait => {
   return { waiter: from.blob(), ticket: from.varint(), waitMs: from.varint(), leave, mayReturn };
 };
 
+const readTxnRequest = (from: ByteReader): Txn => {
+  try {
+    return decodeTxnRequest(from.blob());
+  } catch (cause) {
+    throw new RangeError('malformed transaction', { cause });
+  }
+};
+
 export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: ForwardedOperation): Uint8Array => {
   const operations = operation.kind === 'write' ? operation.operations : [];
   let bytes = operation.kind === 'txn' ? 256 + txnBytes(operation.txn) : 256;
@@ -169,6 +177,12 @@ export const encodeForwarded = ({ timeoutMs, traceparent = '', operation }: Forw
   // The caller field is reserved.
   writeText('', to);
   writeText(traceparent, to);
+  if (operation.kind === 'txn' && usesView(operation.txn)) {
+    to.u8(KIND.txnInView);
+    writeIdentity(operation.identity, to);
+    to.blob(encodeTxnRequest(operation.txn));
+    return to.view();
+  }
   if (operation.kind === 'txn') {
     const hasWrites = operation.txn.writes.length > 0;
     to.u8(hasWrites ? KIND.txn : KIND.readOnlyTxn);
@@ -215,6 +229,9 @@ export const decodeForwarded = (bytes: Uint8Array): ForwardedOperation => {
     if (kind === KIND.readOnlyTxn && txn.writes.length > 0) throw new RangeError('a read-only transaction has writes');
     return { ...common, operation: { kind: 'txn', txn, identity } };
   }
+  if (kind === KIND.txnInView) {
+    return { ...common, operation: { kind: 'txn', identity: readIdentity(from), txn: readTxnRequest(from) } };
+  }
   if (kind !== KIND.write) throw new RangeError(`unknown operation kind ${kind}`);
   const identity = readIdentity(from);
   const count = from.varint();
@@ -230,7 +247,7 @@ export const isForwardedRead = (bytes: Uint8Array): boolean => {
   from.blob();
   from.blob();
   const kind = from.u8();
-  return kind !== KIND.write && kind !== KIND.txn;
+  return kind !== KIND.write && kind !== KIND.txn && kind !== KIND.txnInView;
 };
 
 const writeError = (error: NodeError, to: ByteWriter): void => {
@@ -280,7 +297,9 @@ const readPage = (from: ByteReader, withExpiry: boolean): ScanPage => {
 const readTxnResult = (from: ByteReader, isLast: boolean): TxnResult => {
   const verdict = decodeVerdict(from);
   if (isTxnError(verdict)) throw new RangeError(`${verdict.reason} is not a result of a transaction`);
-  return isLast && !verdict.ok && from.remaining > 0 ? { ...verdict, ticket: from.varint() } : verdict;
+  if (!isLast || verdict.ok || from.remaining === 0) return verdict;
+  const ticket = from.varint();
+  return { ...verdict, ...(ticket > 0 && { ticket }), ...(from.remaining > 0 && { expiresAtMs: from.varint() }) };
 };
 
 export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array => {
@@ -302,7 +321,11 @@ export const encodeResults = (results: readonly ForwardedResult[]): Uint8Array =
   // Older nodes ignore the bytes after the last result.
   const last = results.at(-1);
   if (last?.kind === 'value' && last.expiresAtMs !== 0) to.varint(last.expiresAtMs);
-  if (last?.kind === 'txn' && !last.result.ok && last.result.ticket) to.varint(last.result.ticket);
+  if (last?.kind === 'txn' && !last.result.ok) {
+    const { ticket = 0, expiresAtMs = 0 } = last.result;
+    if (ticket > 0 || expiresAtMs > 0) to.varint(ticket);
+    if (expiresAtMs > 0) to.varint(expiresAtMs);
+  }
   return to.view();
 };
 

@@ -5,12 +5,12 @@ import { until } from 'nori-testkit';
 import {
   decodeTxnResponse,
   ErrorCode,
-  EXPIRY_REVISION,
   encodeTxnRequest,
   Kv,
   Meta,
   OPERATION_KIND,
   type TxnFields,
+  VIEWS_REVISION,
 } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { NodeError } from '../../../src/domain/node-error.js';
@@ -142,6 +142,6 @@ describe.each([
 
   test('the cluster view has the protocol revision', async () => {
     const views = createClient(Meta, transport()).watchCluster({})[Symbol.asyncIterator]();
-    expect((await views.next()).value.view.protocolRevision).toBe(EXPIRY_REVISION);
+    expect((await views.next()).value.view.protocolRevision).toBe(VIEWS_REVISION);
   });
 });

@@ -14,7 +14,103 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/kv.proto.
  */
 export const file_norikv_v1_kv: GenFile = /*@__PURE__*/
-  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSKfAQoKUHV0UmVxdWVzdBILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDgoGdHRsX21zGAMgASgEEhEKCWlmX2Fic2VudBgEIAEoCBImCgppZl92ZXJzaW9uGAUgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYBiABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSIyCgtQdXRSZXNwb25zZRIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iYAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSKwoLY29uc2lzdGVuY3kYAiABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSGAoQbWF4X3N0YWxlbmVzc19tcxgDIAEoDSJnCgtHZXRSZXNwb25zZRINCgVmb3VuZBgBIAEoCBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SFQoNZXhwaXJlc19hdF9tcxgEIAEoBCJwCg1EZWxldGVSZXF1ZXN0EgsKA2tleRgBIAEoDBImCgppZl92ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYAyABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSJGCg5EZWxldGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIEiMKB3ZlcnNpb24YAiABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbiLLAgoLU2NhblJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhIKBXN0YXJ0GAIgASgMSACIAQESFwoPc3RhcnRfZXhjbHVzaXZlGAMgASgIEhAKA2VuZBgEIAEoDEgBiAEBEhUKDWVuZF9pbmNsdXNpdmUYBSABKAgSDwoHcmV2ZXJzZRgGIAEoCBINCgVsaW1pdBgHIAEoDRIrCgtjb25zaXN0ZW5jeRgIIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeRINCgV0b2tlbhgJIAEoDBIYChBtYXhfc3RhbGVuZXNzX21zGAogASgNEhMKC3dpdGhfZXhwaXJ5GAsgASgIEhEKCWtleXNfb25seRgMIAEoCBISCgpjb3VudF9vbmx5GA0gASgIEhIKCmZvcl9kZWxldGUYDiABKAhCCAoGX3N0YXJ0QgYKBF9lbmQiegoJU2NhbkVudHJ5EgsKA2tleRgBIAEoDBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SGgoNZXhwaXJlc19hdF9tcxgEIAEoBEgAiAEBQhAKDl9leHBpcmVzX2F0X21zIlgKDFNjYW5SZXNwb25zZRIlCgdlbnRyaWVzGAEgAygLMhQubm9yaWt2LnYxLlNjYW5FbnRyeRISCgpuZXh0X3Rva2VuGAIgASgMEg0KBWNvdW50GAMgASgEIrQBCgpUeG5SZXF1ZXN0EiMKBmNoZWNrcxgBIAMoCzITLm5vcmlrdi52MS5UeG5DaGVjaxINCgVyZWFkcxgCIAMoDBIjCgZ3cml0ZXMYAyADKAsyEy5ub3Jpa3YudjEuVHhuV3JpdGUSKgoIaWRlbnRpdHkYBCABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eRIhCgRsb2NrGAUgASgLMhMubm9yaWt2LnYxLkxvY2tXYWl0IkoKCExvY2tXYWl0Eg4KBndhaXRlchgBIAEoDBIOCgZ0aWNrZXQYAiABKAQSDwoHd2FpdF9tcxgDIAEoDRINCgVsZWF2ZRgEIAEoCCK3AQoIVHhuQ2hlY2sSJgoEa2luZBgBIAEoDjIYLm5vcmlrdi52MS5UeG5DaGVjay5LaW5kEgsKA2tleRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iUQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASEAoMS0lORF9WRVJTSU9OEAESDwoLS0lORF9BQlNFTlQQAhIQCgxLSU5EX1BSRVNFTlQQAyKWAgoIVHhuV3JpdGUSJgoEa2luZBgBIAEoDjIYLm5vcmlrdi52MS5UeG5Xcml0ZS5LaW5kEgsKA2tleRgCIAEoDBINCgV2YWx1ZRgDIAEoDBIOCgZ0dGxfbXMYBCABKAQSCgoCYnkYBSABKBISEAoDbWluGAYgASgSSACIAQESEAoDbWF4GAcgASgSSAGIAQEidgoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASDAoIS0lORF9QVVQQARIPCgtLSU5EX0RFTEVURRACEhIKDktJTkRfSU5DUkVNRU5UEAMSDgoKS0lORF9UT1VDSBAEEhUKEUtJTkRfUFVUX0tFRVBfVFRMEAVCBgoEX21pbkIGCgRfbWF4IocBCgtUeG5SZXNwb25zZRImCgdmYWlsdXJlGAEgASgLMhUubm9yaWt2LnYxLlR4bkZhaWx1cmUSJQoFcmVhZHMYAiADKAsyFi5ub3Jpa3YudjEuR2V0UmVzcG9uc2USKQoGd3JpdGVzGAMgAygLMhkubm9yaWt2LnYxLlR4bldyaXRlUmVzdWx0ItgBCgpUeG5GYWlsdXJlEiwKBnJlYXNvbhgBIAEoDjIcLm5vcmlrdi52MS5UeG5GYWlsdXJlLlJlYXNvbhINCgVpbmRleBgCIAEoDRIjCgdjdXJyZW50GAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDgoGdGlja2V0GAQgASgEIlgKBlJlYXNvbhIWChJSRUFTT05fVU5TUEVDSUZJRUQQABIQCgxSRUFTT05fQ0hFQ0sQARIRCg1SRUFTT05fQk9VTkRTEAISEQoNUkVBU09OX0FCU0VOVBADImwKDlR4bldyaXRlUmVzdWx0EiMKB3ZlcnNpb24YASABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbhIPCgdkZWxldGVkGAIgASgIEg0KBXZhbHVlGAMgASgSEhUKDWV4cGlyZXNfYXRfbXMYBCABKAQifwoMV2F0Y2hSZXF1ZXN0EgwKBGtleXMYASADKAwSEAoIcHJlZml4ZXMYAiADKAwSDwoHaW5pdGlhbBgDIAEoCBIOCgZjdXJzb3IYBCABKAkSHAoUcHJvZ3Jlc3NfaW50ZXJ2YWxfbXMYBSABKA0SEAoIZXhwaXJpZXMYBiABKAgizgEKDVdhdGNoUmVzcG9uc2USDQoFa2luZHMYASABKAwSDAoEa2V5cxgCIAMoDBIOCgZ2YWx1ZXMYAyADKAwSDQoFdGVybXMYBCADKAESDwoHaW5kZXhlcxgFIAMoARITCgtleHBpcmllc19tcxgGIAMoARIOCgZjdXJzb3IYByABKAkSDgoGc3luY2VkGAggASgIEg0KBXJlc2V0GAkgASgIEhoKEnVucmVhY2hhYmxlX2dyb3VwcxgKIAEoDRIQCghleHBpcmllcxgLIAEoCCL5AwoOT3BlcmF0aW9uRnJhbWUSEAoIZmlyc3RfaWQYASABKA0SDQoFa2luZHMYAiABKAwSDAoEa2V5cxgDIAMoDBIOCgZ2YWx1ZXMYBCADKAwSFQoNY29uc2lzdGVuY2llcxgFIAEoDBITCgt0aW1lb3V0c19tcxgGIAMoDRIRCgljbGllbnRfaWQYByABKAwSEQoJc2VxdWVuY2VzGAggAygBEg0KBWZsb29yGAkgASgBEg8KB2FnZXNfbXMYCiADKA0SEAoIdHRsX3Jvd3MYCyADKA0SDwoHdHRsc19tcxgMIAMoARIWCg5pZl9hYnNlbnRfcm93cxgNIAMoDRIXCg9pZl92ZXJzaW9uX3Jvd3MYDiADKA0SGAoQaWZfdmVyc2lvbl90ZXJtcxgPIAMoARIaChJpZl92ZXJzaW9uX2luZGV4ZXMYECADKAESFQoNYXRvbWljX3N0YXJ0cxgRIAMoDRIVCg1hdG9taWNfY291bnRzGBIgAygNEg8KB2NhbmNlbHMYEyADKA0SGgoSbWF4X3N0YWxlbmVzc2VzX21zGBYgAygNEg0KBXNjYW5zGBcgAygMEhIKCnRyYWNlX3Jvd3MYGCADKA0SFAoMdHJhY2VwYXJlbnRzGBkgAygJEgwKBHR4bnMYGiADKAxKBAgUEBVKBAgVEBYivAEKC1Jlc3VsdEZyYW1lEgsKA2lkcxgBIAMoDRIQCghzdGF0dXNlcxgCIAEoDBIOCgZ2YWx1ZXMYAyADKAwSDAoEdGVybRgEIAEoDRINCgV0ZXJtcxgFIAMoARIPCgdpbmRleGVzGAYgAygBEiYKBmVycm9ycxgHIAMoCzIWLm5vcmlrdi52MS5FcnJvckRldGFpbBITCgtleHBpcnlfcm93cxgIIAMoDRITCgtleHBpcmllc19tcxgJIAMoATLbAwoCS3YSNAoDUHV0EhUubm9yaWt2LnYxLlB1dFJlcXVlc3QaFi5ub3Jpa3YudjEuUHV0UmVzcG9uc2USNAoDR2V0EhUubm9yaWt2LnYxLkdldFJlcXVlc3QaFi5ub3Jpa3YudjEuR2V0UmVzcG9uc2USPQoGRGVsZXRlEhgubm9yaWt2LnYxLkRlbGV0ZVJlcXVlc3QaGS5ub3Jpa3YudjEuRGVsZXRlUmVzcG9uc2USNwoEU2NhbhIWLm5vcmlrdi52MS5TY2FuUmVxdWVzdBoXLm5vcmlrdi52MS5TY2FuUmVzcG9uc2USNAoDVHhuEhUubm9yaWt2LnYxLlR4blJlcXVlc3QaFi5ub3Jpa3YudjEuVHhuUmVzcG9uc2USPAoFV2F0Y2gSFy5ub3Jpa3YudjEuV2F0Y2hSZXF1ZXN0Ghgubm9yaWt2LnYxLldhdGNoUmVzcG9uc2UwARI6CgVCYXRjaBIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZRJBCghQaXBlbGluZRIZLm5vcmlrdi52MS5PcGVyYXRpb25GcmFtZRoWLm5vcmlrdi52MS5SZXN1bHRGcmFtZSgBMAFCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z", [file_norikv_v1_types]);
+  fileDesc("ChJub3Jpa3YvdjEva3YucHJvdG8SCW5vcmlrdi52MSI0Cg9PcGVuVmlld1JlcXVlc3QSIQoEa2luZBgBIAEoDjITLm5vcmlrdi52MS5WaWV3S2luZCIgChBPcGVuVmlld1Jlc3BvbnNlEgwKBHZpZXcYASABKAwiIAoQQ2xvc2VWaWV3UmVxdWVzdBIMCgR2aWV3GAEgASgMIhMKEUNsb3NlVmlld1Jlc3BvbnNlIiYKCEtleVJhbmdlEg0KBXN0YXJ0GAEgASgMEgsKA2VuZBgCIAEoDCKfAQoKUHV0UmVxdWVzdBILCgNrZXkYASABKAwSDQoFdmFsdWUYAiABKAwSDgoGdHRsX21zGAMgASgEEhEKCWlmX2Fic2VudBgEIAEoCBImCgppZl92ZXJzaW9uGAUgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYBiABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSIyCgtQdXRSZXNwb25zZRIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24iYAoKR2V0UmVxdWVzdBILCgNrZXkYASABKAwSKwoLY29uc2lzdGVuY3kYAiABKA4yFi5ub3Jpa3YudjEuQ29uc2lzdGVuY3kSGAoQbWF4X3N0YWxlbmVzc19tcxgDIAEoDSJnCgtHZXRSZXNwb25zZRINCgVmb3VuZBgBIAEoCBINCgV2YWx1ZRgCIAEoDBIjCgd2ZXJzaW9uGAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SFQoNZXhwaXJlc19hdF9tcxgEIAEoBCJwCg1EZWxldGVSZXF1ZXN0EgsKA2tleRgBIAEoDBImCgppZl92ZXJzaW9uGAIgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SKgoIaWRlbnRpdHkYAyABKAsyGC5ub3Jpa3YudjEuV3JpdGVJZGVudGl0eSJGCg5EZWxldGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIEiMKB3ZlcnNpb24YAiABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbiLZAgoLU2NhblJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhIKBXN0YXJ0GAIgASgMSACIAQESFwoPc3RhcnRfZXhjbHVzaXZlGAMgASgIEhAKA2VuZBgEIAEoDEgBiAEBEhUKDWVuZF9pbmNsdXNpdmUYBSABKAgSDwoHcmV2ZXJzZRgGIAEoCBINCgVsaW1pdBgHIAEoDRIrCgtjb25zaXN0ZW5jeRgIIAEoDjIWLm5vcmlrdi52MS5Db25zaXN0ZW5jeRINCgV0b2tlbhgJIAEoDBIYChBtYXhfc3RhbGVuZXNzX21zGAogASgNEhMKC3dpdGhfZXhwaXJ5GAsgASgIEhEKCWtleXNfb25seRgMIAEoCBISCgpjb3VudF9vbmx5GA0gASgIEhIKCmZvcl9kZWxldGUYDiABKAgSDAoEdmlldxgPIAEoDEIICgZfc3RhcnRCBgoEX2VuZCJ6CglTY2FuRW50cnkSCwoDa2V5GAEgASgMEg0KBXZhbHVlGAIgASgMEiMKB3ZlcnNpb24YAyABKAsyEi5ub3Jpa3YudjEuVmVyc2lvbhIaCg1leHBpcmVzX2F0X21zGAQgASgESACIAQFCEAoOX2V4cGlyZXNfYXRfbXMifgoMU2NhblJlc3BvbnNlEiUKB2VudHJpZXMYASADKAsyFC5ub3Jpa3YudjEuU2NhbkVudHJ5EhIKCm5leHRfdG9rZW4YAiABKAwSDQoFY291bnQYAyABKAQSJAoHY292ZXJlZBgEIAEoCzITLm5vcmlrdi52MS5LZXlSYW5nZSK7AgoKVHhuUmVxdWVzdBIjCgZjaGVja3MYASADKAsyEy5ub3Jpa3YudjEuVHhuQ2hlY2sSDQoFcmVhZHMYAiADKAwSIwoGd3JpdGVzGAMgAygLMhMubm9yaWt2LnYxLlR4bldyaXRlEioKCGlkZW50aXR5GAQgASgLMhgubm9yaWt2LnYxLldyaXRlSWRlbnRpdHkSIQoEbG9jaxgFIAEoCzITLm5vcmlrdi52MS5Mb2NrV2FpdBIMCgR2aWV3GAYgASgMEiYKCXVuY2hhbmdlZBgHIAMoCzITLm5vcmlrdi52MS5LZXlSYW5nZRImCglvcGVuX3ZpZXcYCCABKA4yEy5ub3Jpa3YudjEuVmlld0tpbmQSEgoKY2xvc2VfdmlldxgJIAEoCBITCgtzY2FuX3ByZWZpeBgKIAEoDCJKCghMb2NrV2FpdBIOCgZ3YWl0ZXIYASABKAwSDgoGdGlja2V0GAIgASgEEg8KB3dhaXRfbXMYAyABKA0SDQoFbGVhdmUYBCABKAgitwEKCFR4bkNoZWNrEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuQ2hlY2suS2luZBILCgNrZXkYAiABKAwSIwoHdmVyc2lvbhgDIAEoCzISLm5vcmlrdi52MS5WZXJzaW9uIlEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhAKDEtJTkRfVkVSU0lPThABEg8KC0tJTkRfQUJTRU5UEAISEAoMS0lORF9QUkVTRU5UEAMilgIKCFR4bldyaXRlEiYKBGtpbmQYASABKA4yGC5ub3Jpa3YudjEuVHhuV3JpdGUuS2luZBILCgNrZXkYAiABKAwSDQoFdmFsdWUYAyABKAwSDgoGdHRsX21zGAQgASgEEgoKAmJ5GAUgASgSEhAKA21pbhgGIAEoEkgAiAEBEhAKA21heBgHIAEoEkgBiAEBInYKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEgwKCEtJTkRfUFVUEAESDwoLS0lORF9ERUxFVEUQAhISCg5LSU5EX0lOQ1JFTUVOVBADEg4KCktJTkRfVE9VQ0gQBBIVChFLSU5EX1BVVF9LRUVQX1RUTBAFQgYKBF9taW5CBgoEX21heCKVAQoLVHhuUmVzcG9uc2USJgoHZmFpbHVyZRgBIAEoCzIVLm5vcmlrdi52MS5UeG5GYWlsdXJlEiUKBXJlYWRzGAIgAygLMhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEikKBndyaXRlcxgDIAMoCzIZLm5vcmlrdi52MS5UeG5Xcml0ZVJlc3VsdBIMCgR2aWV3GAQgASgMIoMCCgpUeG5GYWlsdXJlEiwKBnJlYXNvbhgBIAEoDjIcLm5vcmlrdi52MS5UeG5GYWlsdXJlLlJlYXNvbhINCgVpbmRleBgCIAEoDRIjCgdjdXJyZW50GAMgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDgoGdGlja2V0GAQgASgEEhUKDWV4cGlyZXNfYXRfbXMYBSABKAQibAoGUmVhc29uEhYKElJFQVNPTl9VTlNQRUNJRklFRBAAEhAKDFJFQVNPTl9DSEVDSxABEhEKDVJFQVNPTl9CT1VORFMQAhIRCg1SRUFTT05fQUJTRU5UEAMSEgoOUkVBU09OX0NIQU5HRUQQBCJsCg5UeG5Xcml0ZVJlc3VsdBIjCgd2ZXJzaW9uGAEgASgLMhIubm9yaWt2LnYxLlZlcnNpb24SDwoHZGVsZXRlZBgCIAEoCBINCgV2YWx1ZRgDIAEoEhIVCg1leHBpcmVzX2F0X21zGAQgASgEIn8KDFdhdGNoUmVxdWVzdBIMCgRrZXlzGAEgAygMEhAKCHByZWZpeGVzGAIgAygMEg8KB2luaXRpYWwYAyABKAgSDgoGY3Vyc29yGAQgASgJEhwKFHByb2dyZXNzX2ludGVydmFsX21zGAUgASgNEhAKCGV4cGlyaWVzGAYgASgIIs4BCg1XYXRjaFJlc3BvbnNlEg0KBWtpbmRzGAEgASgMEgwKBGtleXMYAiADKAwSDgoGdmFsdWVzGAMgAygMEg0KBXRlcm1zGAQgAygBEg8KB2luZGV4ZXMYBSADKAESEwoLZXhwaXJpZXNfbXMYBiADKAESDgoGY3Vyc29yGAcgASgJEg4KBnN5bmNlZBgIIAEoCBINCgVyZXNldBgJIAEoCBIaChJ1bnJlYWNoYWJsZV9ncm91cHMYCiABKA0SEAoIZXhwaXJpZXMYCyABKAgi+QMKDk9wZXJhdGlvbkZyYW1lEhAKCGZpcnN0X2lkGAEgASgNEg0KBWtpbmRzGAIgASgMEgwKBGtleXMYAyADKAwSDgoGdmFsdWVzGAQgAygMEhUKDWNvbnNpc3RlbmNpZXMYBSABKAwSEwoLdGltZW91dHNfbXMYBiADKA0SEQoJY2xpZW50X2lkGAcgASgMEhEKCXNlcXVlbmNlcxgIIAMoARINCgVmbG9vchgJIAEoARIPCgdhZ2VzX21zGAogAygNEhAKCHR0bF9yb3dzGAsgAygNEg8KB3R0bHNfbXMYDCADKAESFgoOaWZfYWJzZW50X3Jvd3MYDSADKA0SFwoPaWZfdmVyc2lvbl9yb3dzGA4gAygNEhgKEGlmX3ZlcnNpb25fdGVybXMYDyADKAESGgoSaWZfdmVyc2lvbl9pbmRleGVzGBAgAygBEhUKDWF0b21pY19zdGFydHMYESADKA0SFQoNYXRvbWljX2NvdW50cxgSIAMoDRIPCgdjYW5jZWxzGBMgAygNEhoKEm1heF9zdGFsZW5lc3Nlc19tcxgWIAMoDRINCgVzY2FucxgXIAMoDBISCgp0cmFjZV9yb3dzGBggAygNEhQKDHRyYWNlcGFyZW50cxgZIAMoCRIMCgR0eG5zGBogAygMSgQIFBAVSgQIFRAWIrwBCgtSZXN1bHRGcmFtZRILCgNpZHMYASADKA0SEAoIc3RhdHVzZXMYAiABKAwSDgoGdmFsdWVzGAMgAygMEgwKBHRlcm0YBCABKA0SDQoFdGVybXMYBSADKAESDwoHaW5kZXhlcxgGIAMoARImCgZlcnJvcnMYByADKAsyFi5ub3Jpa3YudjEuRXJyb3JEZXRhaWwSEwoLZXhwaXJ5X3Jvd3MYCCADKA0SEwoLZXhwaXJpZXNfbXMYCSADKAEqWAoIVmlld0tpbmQSGQoVVklFV19LSU5EX1VOU1BFQ0lGSUVEEAASFgoSVklFV19LSU5EX1NOQVBTSE9UEAESGQoVVklFV19LSU5EX1RSQU5TQUNUSU9OEAIy6AQKAkt2EjQKA1B1dBIVLm5vcmlrdi52MS5QdXRSZXF1ZXN0GhYubm9yaWt2LnYxLlB1dFJlc3BvbnNlEjQKA0dldBIVLm5vcmlrdi52MS5HZXRSZXF1ZXN0GhYubm9yaWt2LnYxLkdldFJlc3BvbnNlEj0KBkRlbGV0ZRIYLm5vcmlrdi52MS5EZWxldGVSZXF1ZXN0Ghkubm9yaWt2LnYxLkRlbGV0ZVJlc3BvbnNlEjcKBFNjYW4SFi5ub3Jpa3YudjEuU2NhblJlcXVlc3QaFy5ub3Jpa3YudjEuU2NhblJlc3BvbnNlEjQKA1R4bhIVLm5vcmlrdi52MS5UeG5SZXF1ZXN0GhYubm9yaWt2LnYxLlR4blJlc3BvbnNlEjwKBVdhdGNoEhcubm9yaWt2LnYxLldhdGNoUmVxdWVzdBoYLm5vcmlrdi52MS5XYXRjaFJlc3BvbnNlMAESOgoFQmF0Y2gSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUSQQoIUGlwZWxpbmUSGS5ub3Jpa3YudjEuT3BlcmF0aW9uRnJhbWUaFi5ub3Jpa3YudjEuUmVzdWx0RnJhbWUoATABEkMKCE9wZW5WaWV3Ehoubm9yaWt2LnYxLk9wZW5WaWV3UmVxdWVzdBobLm5vcmlrdi52MS5PcGVuVmlld1Jlc3BvbnNlEkYKCUNsb3NlVmlldxIbLm5vcmlrdi52MS5DbG9zZVZpZXdSZXF1ZXN0Ghwubm9yaWt2LnYxLkNsb3NlVmlld1Jlc3BvbnNlQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw", [file_norikv_v1_types]);
+
+/**
+ * @generated from message norikv.v1.OpenViewRequest
+ */
+export type OpenViewRequest = Message<"norikv.v1.OpenViewRequest"> & {
+  /**
+   * @generated from field: norikv.v1.ViewKind kind = 1;
+   */
+  kind: ViewKind;
+};
+
+/**
+ * Describes the message norikv.v1.OpenViewRequest.
+ * Use `create(OpenViewRequestSchema)` to create a new message.
+ */
+export const OpenViewRequestSchema: GenMessage<OpenViewRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 0);
+
+/**
+ * @generated from message norikv.v1.OpenViewResponse
+ */
+export type OpenViewResponse = Message<"norikv.v1.OpenViewResponse"> & {
+  /**
+   * Opaque and never empty. It is valid on every node of the cluster, for the user who opened it. It grants no access:
+   * each read is checked against the user's current grants.
+   *
+   * @generated from field: bytes view = 1;
+   */
+  view: Uint8Array;
+};
+
+/**
+ * Describes the message norikv.v1.OpenViewResponse.
+ * Use `create(OpenViewResponseSchema)` to create a new message.
+ */
+export const OpenViewResponseSchema: GenMessage<OpenViewResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 1);
+
+/**
+ * @generated from message norikv.v1.CloseViewRequest
+ */
+export type CloseViewRequest = Message<"norikv.v1.CloseViewRequest"> & {
+  /**
+   * @generated from field: bytes view = 1;
+   */
+  view: Uint8Array;
+};
+
+/**
+ * Describes the message norikv.v1.CloseViewRequest.
+ * Use `create(CloseViewRequestSchema)` to create a new message.
+ */
+export const CloseViewRequestSchema: GenMessage<CloseViewRequest> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 2);
+
+/**
+ * @generated from message norikv.v1.CloseViewResponse
+ */
+export type CloseViewResponse = Message<"norikv.v1.CloseViewResponse"> & {
+};
+
+/**
+ * Describes the message norikv.v1.CloseViewResponse.
+ * Use `create(CloseViewResponseSchema)` to create a new message.
+ */
+export const CloseViewResponseSchema: GenMessage<CloseViewResponse> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 3);
+
+/**
+ * The keys from `start` up to, but not including, `end`. A bound has up to 1,025 bytes, because the least key after
+ * another is that key followed by a zero byte.
+ *
+ * @generated from message norikv.v1.KeyRange
+ */
+export type KeyRange = Message<"norikv.v1.KeyRange"> & {
+  /**
+   * Empty: unbounded.
+   *
+   * @generated from field: bytes start = 1;
+   */
+  start: Uint8Array;
+
+  /**
+   * Empty: unbounded. Otherwise the range has no keys unless this is greater than `start`.
+   *
+   * @generated from field: bytes end = 2;
+   */
+  end: Uint8Array;
+};
+
+/**
+ * Describes the message norikv.v1.KeyRange.
+ * Use `create(KeyRangeSchema)` to create a new message.
+ */
+export const KeyRangeSchema: GenMessage<KeyRange> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_kv, 4);
 
 /**
  * @generated from message norikv.v1.PutRequest
@@ -64,7 +160,7 @@ export type PutRequest = Message<"norikv.v1.PutRequest"> & {
  * Use `create(PutRequestSchema)` to create a new message.
  */
 export const PutRequestSchema: GenMessage<PutRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 0);
+  messageDesc(file_norikv_v1_kv, 5);
 
 /**
  * @generated from message norikv.v1.PutResponse
@@ -81,7 +177,7 @@ export type PutResponse = Message<"norikv.v1.PutResponse"> & {
  * Use `create(PutResponseSchema)` to create a new message.
  */
 export const PutResponseSchema: GenMessage<PutResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 1);
+  messageDesc(file_norikv_v1_kv, 6);
 
 /**
  * @generated from message norikv.v1.GetRequest
@@ -111,7 +207,7 @@ export type GetRequest = Message<"norikv.v1.GetRequest"> & {
  * Use `create(GetRequestSchema)` to create a new message.
  */
 export const GetRequestSchema: GenMessage<GetRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 2);
+  messageDesc(file_norikv_v1_kv, 7);
 
 /**
  * @generated from message norikv.v1.GetResponse
@@ -147,7 +243,7 @@ export type GetResponse = Message<"norikv.v1.GetResponse"> & {
  * Use `create(GetResponseSchema)` to create a new message.
  */
 export const GetResponseSchema: GenMessage<GetResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 3);
+  messageDesc(file_norikv_v1_kv, 8);
 
 /**
  * @generated from message norikv.v1.DeleteRequest
@@ -176,7 +272,7 @@ export type DeleteRequest = Message<"norikv.v1.DeleteRequest"> & {
  * Use `create(DeleteRequestSchema)` to create a new message.
  */
 export const DeleteRequestSchema: GenMessage<DeleteRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 4);
+  messageDesc(file_norikv_v1_kv, 9);
 
 /**
  * @generated from message norikv.v1.DeleteResponse
@@ -202,7 +298,7 @@ export type DeleteResponse = Message<"norikv.v1.DeleteResponse"> & {
  * Use `create(DeleteResponseSchema)` to create a new message.
  */
 export const DeleteResponseSchema: GenMessage<DeleteResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 5);
+  messageDesc(file_norikv_v1_kv, 10);
 
 /**
  * @generated from message norikv.v1.ScanRequest
@@ -306,6 +402,14 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
    * @generated from field: bool for_delete = 14;
    */
   forDelete: boolean;
+
+  /**
+   * Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed, and neither
+   * is `with_expiry` in a transaction view.
+   *
+   * @generated from field: bytes view = 15;
+   */
+  view: Uint8Array;
 };
 
 /**
@@ -313,7 +417,7 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
  * Use `create(ScanRequestSchema)` to create a new message.
  */
 export const ScanRequestSchema: GenMessage<ScanRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 6);
+  messageDesc(file_norikv_v1_kv, 11);
 
 /**
  * @generated from message norikv.v1.ScanEntry
@@ -348,7 +452,7 @@ export type ScanEntry = Message<"norikv.v1.ScanEntry"> & {
  * Use `create(ScanEntrySchema)` to create a new message.
  */
 export const ScanEntrySchema: GenMessage<ScanEntry> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 7);
+  messageDesc(file_norikv_v1_kv, 12);
 
 /**
  * @generated from message norikv.v1.ScanResponse
@@ -372,6 +476,14 @@ export type ScanResponse = Message<"norikv.v1.ScanResponse"> & {
    * @generated from field: uint64 count = 3;
    */
   count: bigint;
+
+  /**
+   * The range that this page has examined, including the gaps between its keys. The ranges of consecutive pages adjoin.
+   * Present exactly if the page was read in a view.
+   *
+   * @generated from field: norikv.v1.KeyRange covered = 4;
+   */
+  covered?: KeyRange | undefined;
 };
 
 /**
@@ -379,11 +491,11 @@ export type ScanResponse = Message<"norikv.v1.ScanResponse"> & {
  * Use `create(ScanResponseSchema)` to create a new message.
  */
 export const ScanResponseSchema: GenMessage<ScanResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 8);
+  messageDesc(file_norikv_v1_kv, 13);
 
 /**
  * Checks and reads see the state before the writes. The writes are applied together, and only if all checks hold.
- * A transaction has up to 1,000 checks, reads and writes in all, and at most one write per key.
+ * A transaction has up to 1,000 checks, reads, writes and unchanged ranges in all, and at most one write per key.
  *
  * @generated from message norikv.v1.TxnRequest
  */
@@ -419,6 +531,48 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
    * @generated from field: norikv.v1.LockWait lock = 5;
    */
   lock?: LockWait | undefined;
+
+  /**
+   * With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
+   * Reads in a transaction view return no expiry. A snapshot allows nothing else, and an empty request renews it.
+   *
+   * With checks or writes: the transaction view that `unchanged` refers to. `reads` is then not allowed. The node does
+   * not remember earlier reads, so a commit needs a check for each get, and a range for each page.
+   *
+   * @generated from field: bytes view = 6;
+   */
+  view: Uint8Array;
+
+  /**
+   * Conditions: no key in these ranges was written, was deleted or has expired since `view` was opened. They need a
+   * transaction view, at least one check or write, and a read grant for each range.
+   *
+   * @generated from field: repeated norikv.v1.KeyRange unchanged = 7;
+   */
+  unchanged: KeyRange[];
+
+  /**
+   * Opens a view, gets `reads` in it, and returns it as `TxnResponse.view`. `reads` may be empty, and checks and writes
+   * must be. Unlike OpenView, this also works in an OperationFrame.
+   *
+   * @generated from field: norikv.v1.ViewKind open_view = 8;
+   */
+  openView: ViewKind;
+
+  /**
+   * Closes `view`, like CloseView. Nothing else is allowed beside it.
+   *
+   * @generated from field: bool close_view = 9;
+   */
+  closeView: boolean;
+
+  /**
+   * With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
+   * competing transactions take turns.
+   *
+   * @generated from field: bytes scan_prefix = 10;
+   */
+  scanPrefix: Uint8Array;
 };
 
 /**
@@ -426,7 +580,7 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
  * Use `create(TxnRequestSchema)` to create a new message.
  */
 export const TxnRequestSchema: GenMessage<TxnRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 9);
+  messageDesc(file_norikv_v1_kv, 14);
 
 /**
  * One poll of a lock's queue. docs/locks.md has the protocol.
@@ -468,7 +622,7 @@ export type LockWait = Message<"norikv.v1.LockWait"> & {
  * Use `create(LockWaitSchema)` to create a new message.
  */
 export const LockWaitSchema: GenMessage<LockWait> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 10);
+  messageDesc(file_norikv_v1_kv, 15);
 
 /**
  * @generated from message norikv.v1.TxnCheck
@@ -495,7 +649,7 @@ export type TxnCheck = Message<"norikv.v1.TxnCheck"> & {
  * Use `create(TxnCheckSchema)` to create a new message.
  */
 export const TxnCheckSchema: GenMessage<TxnCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 11);
+  messageDesc(file_norikv_v1_kv, 16);
 
 /**
  * @generated from enum norikv.v1.TxnCheck.Kind
@@ -528,7 +682,7 @@ export enum TxnCheck_Kind {
  * Describes the enum norikv.v1.TxnCheck.Kind.
  */
 export const TxnCheck_KindSchema: GenEnum<TxnCheck_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 11, 0);
+  enumDesc(file_norikv_v1_kv, 16, 0);
 
 /**
  * A field that does not belong to the kind must be absent.
@@ -584,7 +738,7 @@ export type TxnWrite = Message<"norikv.v1.TxnWrite"> & {
  * Use `create(TxnWriteSchema)` to create a new message.
  */
 export const TxnWriteSchema: GenMessage<TxnWrite> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 12);
+  messageDesc(file_norikv_v1_kv, 17);
 
 /**
  * @generated from enum norikv.v1.TxnWrite.Kind
@@ -632,7 +786,7 @@ export enum TxnWrite_Kind {
  * Describes the enum norikv.v1.TxnWrite.Kind.
  */
 export const TxnWrite_KindSchema: GenEnum<TxnWrite_Kind> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 12, 0);
+  enumDesc(file_norikv_v1_kv, 17, 0);
 
 /**
  * @generated from message norikv.v1.TxnResponse
@@ -658,6 +812,14 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
    * @generated from field: repeated norikv.v1.TxnWriteResult writes = 3;
    */
   writes: TxnWriteResult[];
+
+  /**
+   * The view that `open_view` has opened. If it is empty, an older node has ignored that field, and the caller must
+   * fail with UNIMPLEMENTED.
+   *
+   * @generated from field: bytes view = 4;
+   */
+  view: Uint8Array;
 };
 
 /**
@@ -665,7 +827,7 @@ export type TxnResponse = Message<"norikv.v1.TxnResponse"> & {
  * Use `create(TxnResponseSchema)` to create a new message.
  */
 export const TxnResponseSchema: GenMessage<TxnResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 13);
+  messageDesc(file_norikv_v1_kv, 18);
 
 /**
  * The first condition that did not hold. Checks are evaluated before writes.
@@ -696,6 +858,13 @@ export type TxnFailure = Message<"norikv.v1.TxnFailure"> & {
    * @generated from field: uint64 ticket = 4;
    */
   ticket: bigint;
+
+  /**
+   * For REASON_BOUNDS: when the key expires, in Unix milliseconds of cluster time. 0 means never, or unknown.
+   *
+   * @generated from field: uint64 expires_at_ms = 5;
+   */
+  expiresAtMs: bigint;
 };
 
 /**
@@ -703,7 +872,7 @@ export type TxnFailure = Message<"norikv.v1.TxnFailure"> & {
  * Use `create(TxnFailureSchema)` to create a new message.
  */
 export const TxnFailureSchema: GenMessage<TxnFailure> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 14);
+  messageDesc(file_norikv_v1_kv, 19);
 
 /**
  * @generated from enum norikv.v1.TxnFailure.Reason
@@ -734,13 +903,20 @@ export enum TxnFailure_Reason {
    * @generated from enum value: REASON_ABSENT = 3;
    */
   ABSENT = 3,
+
+  /**
+   * A range has changed, or the view can no longer show that it has not. `index` is a position in `unchanged`.
+   *
+   * @generated from enum value: REASON_CHANGED = 4;
+   */
+  CHANGED = 4,
 }
 
 /**
  * Describes the enum norikv.v1.TxnFailure.Reason.
  */
 export const TxnFailure_ReasonSchema: GenEnum<TxnFailure_Reason> = /*@__PURE__*/
-  enumDesc(file_norikv_v1_kv, 14, 0);
+  enumDesc(file_norikv_v1_kv, 19, 0);
 
 /**
  * @generated from message norikv.v1.TxnWriteResult
@@ -780,7 +956,7 @@ export type TxnWriteResult = Message<"norikv.v1.TxnWriteResult"> & {
  * Use `create(TxnWriteResultSchema)` to create a new message.
  */
 export const TxnWriteResultSchema: GenMessage<TxnWriteResult> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 15);
+  messageDesc(file_norikv_v1_kv, 20);
 
 /**
  * Names 1 to 1,024 keys and prefixes in all. They may overlap; a change is still sent once.
@@ -834,7 +1010,7 @@ export type WatchRequest = Message<"norikv.v1.WatchRequest"> & {
  * Use `create(WatchRequestSchema)` to create a new message.
  */
 export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 16);
+  messageDesc(file_norikv_v1_kv, 21);
 
 /**
  * Changes, encoded as columns with one element per change. A response may have none. The changes of one transaction or
@@ -925,7 +1101,7 @@ export type WatchResponse = Message<"norikv.v1.WatchResponse"> & {
  * Use `create(WatchResponseSchema)` to create a new message.
  */
 export const WatchResponseSchema: GenMessage<WatchResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 17);
+  messageDesc(file_norikv_v1_kv, 22);
 
 /**
  * Many operations, encoded as columns. Row i is operation `first_id + i`. An empty column means the default in every
@@ -953,7 +1129,8 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
   kinds: Uint8Array;
 
   /**
-   * One per row. Empty for a scan. For a transaction, any one of its keys; it does not affect the result.
+   * One per row. Empty for a scan. For a transaction, any one of its keys, or any byte if it has none; it does not
+   * affect the result.
    *
    * @generated from field: repeated bytes keys = 3;
    */
@@ -1103,7 +1280,7 @@ export type OperationFrame = Message<"norikv.v1.OperationFrame"> & {
  * Use `create(OperationFrameSchema)` to create a new message.
  */
 export const OperationFrameSchema: GenMessage<OperationFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 18);
+  messageDesc(file_norikv_v1_kv, 23);
 
 /**
  * Results in any order, encoded as columns. Row i is the result of operation `ids[i]`.
@@ -1173,7 +1350,39 @@ export type ResultFrame = Message<"norikv.v1.ResultFrame"> & {
  * Use `create(ResultFrameSchema)` to create a new message.
  */
 export const ResultFrameSchema: GenMessage<ResultFrame> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_kv, 19);
+  messageDesc(file_norikv_v1_kv, 24);
+
+/**
+ * @generated from enum norikv.v1.ViewKind
+ */
+export enum ViewKind {
+  /**
+   * @generated from enum value: VIEW_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * All keys at one instant during the call, whatever is written later. Keys do not expire in it. It lasts until it
+   * is closed, or has not been read for 60 seconds. A read fails with COMPACTED once it has ended or is lost.
+   *
+   * @generated from enum value: VIEW_KIND_SNAPSHOT = 1;
+   */
+  SNAPSHOT = 1,
+
+  /**
+   * Reads return current data, or fail with CONFLICT if that may have changed since the view was opened. It locks
+   * nothing, and can be used for 10 seconds.
+   *
+   * @generated from enum value: VIEW_KIND_TRANSACTION = 2;
+   */
+  TRANSACTION = 2,
+}
+
+/**
+ * Describes the enum norikv.v1.ViewKind.
+ */
+export const ViewKindSchema: GenEnum<ViewKind> = /*@__PURE__*/
+  enumDesc(file_norikv_v1_kv, 0);
 
 /**
  * The key-value service. Keys are 1 to 1024 bytes, values up to 1 MiB, requests up to 2 MiB.
@@ -1254,6 +1463,27 @@ export const Kv: GenService<{
     methodKind: "bidi_streaming";
     input: typeof OperationFrameSchema;
     output: typeof ResultFrameSchema;
+  },
+  /**
+   * Opens a view, in which any number of scans and gets see one state. It fails with UNIMPLEMENTED while a node of the
+   * cluster is too old or holds the feature level, so no node can ignore a view that this call has returned.
+   *
+   * @generated from rpc norikv.v1.Kv.OpenView
+   */
+  openView: {
+    methodKind: "unary";
+    input: typeof OpenViewRequestSchema;
+    output: typeof OpenViewResponseSchema;
+  },
+  /**
+   * Ends a snapshot, which frees its disk space. It is idempotent. A transaction view needs no closing.
+   *
+   * @generated from rpc norikv.v1.Kv.CloseView
+   */
+  closeView: {
+    methodKind: "unary";
+    input: typeof CloseViewRequestSchema;
+    output: typeof CloseViewResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_norikv_v1_kv, 0);

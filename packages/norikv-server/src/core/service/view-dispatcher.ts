@@ -1,0 +1,152 @@
+import { isViewRead, type Txn, type TxnResult, type TxnSuccess } from '../../domain/kv/txn.js';
+import type { View, ViewKind } from '../../domain/kv/view.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { FeatureGate } from '../../ports/feature-gate.js';
+import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
+import type { SnapshotViews, TransactionViews } from '../../ports/views.js';
+import { freshnessProblem, invalid } from '../requests/validation.js';
+import { decodeView, encodeView } from '../requests/view-envelope.js';
+import { coveredRange } from '../scan/covered-range.js';
+
+export interface ViewBackend {
+  readonly features: FeatureGate;
+  readonly snapshots?: SnapshotViews;
+  readonly transactionViews?: TransactionViews;
+  /** Takes a transaction over several groups to the leader of its home, which may be this node. */
+  readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
+}
+
+/** The same request without its view, which the caller may still cancel. */
+class PlainTxn implements TxnRequest {
+  readonly txn: Txn;
+  readonly identity: TxnRequest['identity'];
+  readonly deadlineMs: number;
+  readonly trace: TxnRequest['trace'];
+  followsRedirects: boolean;
+  onCancel: (() => void) | undefined;
+  readonly #request: TxnRequest;
+
+  constructor(request: TxnRequest) {
+    const { checks, reads, writes, scanPrefix } = request.txn;
+    this.txn = { checks, reads, writes, scanPrefix };
+    this.identity = request.identity;
+    this.deadlineMs = request.deadlineMs;
+    this.trace = request.trace;
+    this.followsRedirects = request.followsRedirects === true;
+    this.#request = request;
+    request.onCancel = () => this.onCancel?.();
+  }
+
+  get cancelled(): boolean {
+    return this.#request.cancelled;
+  }
+}
+
+/** For a request that a client does not route by its key. It would take a redirect for news about that key's shard. */
+export const withoutRedirect = (cause: unknown): never => {
+  const error = asNodeError(cause);
+  throw error.code === 'NOT_LEADER' ? new NodeError('UNAVAILABLE', error.message, { cause }) : error;
+};
+
+const unsupported = (name: string): never => {
+  throw new NodeError('UNIMPLEMENTED', `This node does not support ${name}.`);
+};
+
+/**
+ * Hands each request that uses a view to the subsystem of its kind. It wraps new views in their envelope, and refuses
+ * those that are malformed, or belong to another cluster or user.
+ *
+ * Opening raises the feature level, so every node understands a view that exists. Using one waits for that level too,
+ * because this node's meta state may be behind. A request with an invalid view does not raise it.
+ */
+export class ViewDispatcher {
+  readonly #backend: ViewBackend;
+  readonly #readClusterId: () => Uint8Array;
+  #knownClusterId: Uint8Array | undefined;
+
+  constructor(backend: ViewBackend, clusterId: () => Uint8Array) {
+    this.#backend = backend;
+    this.#readClusterId = clusterId;
+  }
+
+  async scan(bytes: Uint8Array, query: ScanQuery): Promise<ScanPage> {
+    if (query.consistency === 'stale_ok') {
+      throw invalid('A scan in a snapshot or transaction cannot have the consistency stale_ok. Remove that option.');
+    }
+    const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
+    if (problem !== undefined) throw problem;
+    const view = await this.#admit(bytes, query.user);
+    if (view.kind === 'transaction' && query.withExpiry) {
+      throw invalid('A scan in a transaction cannot return expiries. Use a snapshot or an ordinary scan.');
+    }
+    const page = await this.#readerOf(view.kind)
+      .scan(view, { ...query, view: undefined })
+      .catch(withoutRedirect);
+    return { ...page, covered: coveredRange(query, page.nextToken) };
+  }
+
+  /** The transaction must be valid, and use a view. */
+  async txn(request: TxnRequest): Promise<TxnResult> {
+    const { txn, user } = request;
+    if (txn.openView !== undefined) return this.#open(txn.openView, request);
+    const view = await this.#admit(txn.view!, user);
+    if (txn.closeView) {
+      if (view.kind === 'snapshot') await this.#snapshots.close(view, request.deadlineMs).catch(withoutRedirect);
+      return { ok: true, reads: [], writes: [] };
+    }
+    if (isViewRead(txn)) return this.#readerOf(view.kind).read(view, new PlainTxn(request)).catch(withoutRedirect);
+    if (view.kind === 'snapshot') {
+      throw invalid('A snapshot allows only reads, so nothing was written. Use a transaction view to check or write.');
+    }
+    if (!request.followsRedirects) return this.#backend.forwardTxn(request).catch(withoutRedirect);
+    return this.#transactions.commit(view, request);
+  }
+
+  async #open(kind: ViewKind, request: TxnRequest): Promise<TxnResult> {
+    await this.#backend.features.requireViews();
+    const { user = '' } = request;
+    const plain = new PlainTxn(request);
+    const opening = kind === 'snapshot' ? this.#openSnapshot(user, plain) : this.#transactions.openAndRead(plain);
+    const { reads, view: state } = await opening.catch(withoutRedirect);
+    return { ok: true, reads, writes: [], view: encodeView({ kind, user, state }, this.#clusterId) };
+  }
+
+  /** Closes the snapshot again if the caller will not receive it. */
+  async #openSnapshot(user: string, request: TxnRequest): Promise<Pick<TxnSuccess, 'reads'> & { view: Uint8Array }> {
+    const snapshots = this.#snapshots;
+    const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs) };
+    try {
+      const reads = request.txn.reads.length === 0 ? [] : (await snapshots.read(view, request)).reads;
+      if (request.cancelled) throw new NodeError('CANCELLED', 'The caller cancelled before the snapshot was open.');
+      return { reads, view: view.state };
+    } catch (error) {
+      snapshots.close(view, Number.POSITIVE_INFINITY).catch(() => {});
+      throw error;
+    }
+  }
+
+  #admit(bytes: Uint8Array, user: string | undefined): View | Promise<View> {
+    const view = decodeView(bytes, this.#clusterId);
+    if (user !== undefined && user !== view.user) {
+      throw new NodeError('PERMISSION_DENIED', `The user ${user} may not use a view that another user has opened.`);
+    }
+    return this.#backend.features.requireViews()?.then(() => view) ?? view;
+  }
+
+  #readerOf(kind: ViewKind): SnapshotViews | TransactionViews {
+    return kind === 'snapshot' ? this.#snapshots : this.#transactions;
+  }
+
+  get #snapshots(): SnapshotViews {
+    return this.#backend.snapshots ?? unsupported('snapshots');
+  }
+
+  get #transactions(): TransactionViews {
+    return this.#backend.transactionViews ?? unsupported('callback transactions');
+  }
+
+  get #clusterId(): Uint8Array {
+    this.#knownClusterId ??= this.#readClusterId();
+    return this.#knownClusterId;
+  }
+}

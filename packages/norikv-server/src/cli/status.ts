@@ -4,9 +4,9 @@ import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-pr
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
-import { distinctHosts } from '../domain/cluster/hosts.js';
+import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import type { Problem } from '../ports/monitoring.js';
-import { callAdmin } from './admin.js';
+import { callAdmin, readView } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { formatTable, writeJson, writeOut } from './output.js';
 import { checkSafeToStop } from './safe-to-stop.js';
@@ -16,10 +16,11 @@ import { formatBytes, formatDuration } from './units.js';
 /** A node's status, or the error of the request. */
 type NodeResult = { readonly endpoint: string } & (
   | { readonly status: StatusResponse }
-  | { readonly code: string; readonly message: string }
+  | { readonly code: string; readonly message: string; readonly nodeId?: string }
 );
 
 interface StatusFlags {
+  readonly cluster?: true;
   readonly failOnCritical?: true;
   readonly safeToStop?: string;
 }
@@ -33,6 +34,7 @@ const onlyOnce = (nodeId: string, previous: string | undefined): string => {
 export const statusCommand = (): Command =>
   new Command('status')
     .description('Show node status and health problems (exit code 1 if a node is unreachable or not ready)')
+    .option('--cluster', 'show all nodes of the cluster, not only those in --endpoints')
     .option('--fail-on-critical', 'also exit with 1 if a node reports a critical problem')
     .addOption(
       new Option(
@@ -45,7 +47,7 @@ export const statusCommand = (): Command =>
     .action(async (flags: StatusFlags, command: Command) => {
       const session = sessionOptions(command);
       if (flags.safeToStop !== undefined) return reportSafeToStop(session, trimmed(flags.safeToStop));
-      const results = await queryAll(session);
+      const results = await (flags.cluster ? queryCluster(session) : queryAll(session));
       if (session.output === 'json') await writeJson(results.map(resultObject));
       else {
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
@@ -81,6 +83,25 @@ const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
     }
   };
   return Promise.all(endpoints.map(query));
+};
+
+/** One result for each node. It prefers a given endpoint, because an advertised address may be out of reach. */
+const queryCluster = async (session: SessionOptions): Promise<NodeResult[]> => {
+  const [view, given] = await Promise.all([readView(session), queryAll(session)]);
+  const query = async (nodeId: string): Promise<NodeResult> => {
+    const isOwn = (result: NodeResult): boolean =>
+      'status' in result &&
+      result.status.nodeId === nodeId &&
+      Buffer.compare(result.status.clusterId, view.clusterId) === 0;
+    // Any worker responds for its node.
+    const endpoints = view.stores.flatMap((store) => (hostOf(store.nodeId) === nodeId && store.address) || []);
+    const results = given.some(isOwn) ? given : await queryAll({ ...session, endpoints });
+    const message = `node ${nodeId} is not at an address that the cluster knows.`;
+    const failure = results.find((result) => 'code' in result) ?? { code: 'UNAVAILABLE', message };
+    return results.find(isOwn) ?? { endpoint: endpoints[0] ?? '-', ...failure, nodeId };
+  };
+  const nodeIds = distinctHosts(view.nodes.map(({ nodeId }) => nodeId));
+  return nodeIds.length === 0 ? given : Promise.all(nodeIds.map(query));
 };
 
 /** The problems of all nodes, critical ones first. */
@@ -125,7 +146,7 @@ const stateOf = ({ ready, leaving }: StatusResponse): string =>
   `${ready ? 'ready' : 'not ready'}${leaving ? ', leaving' : ''}`;
 
 const resultRow = (result: NodeResult): string[] => {
-  if ('code' in result) return [result.endpoint, '-', result.code, '-', '-', '-', '-', '-'];
+  if ('code' in result) return [result.endpoint, result.nodeId ?? '-', result.code, '-', '-', '-', '-', '-'];
   const { status } = result;
   return [
     result.endpoint,
@@ -142,6 +163,7 @@ const resultRow = (result: NodeResult): string[] => {
 const resultText = (result: NodeResult): string => {
   if ('code' in result) {
     return formatTable([
+      ...(result.nodeId === undefined ? [] : [['node', result.nodeId]]),
       ['endpoint', result.endpoint],
       ['state', `${result.code}: ${result.message}`],
     ]);

@@ -8,7 +8,7 @@ import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js'
 import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
-import { pathProblem, shown, trimmed } from './text.js';
+import { nearestName, pathProblem, shown, trimmed } from './text.js';
 import { autoWorkers, checkWorkers, defaultGroups, initialHosts, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
@@ -100,7 +100,11 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   const checked = Object.freeze(config) as unknown as NodeConfig;
   checkAddresses(checked);
   checkJoin(checked);
-  checkWorkers(checked, machine);
+  const named = (key: string): string => {
+    const { name } = resolved.find(({ setting }) => setting.key === key)!.source;
+    return name === '' || name === `--${key}` ? key : `${key} (${name})`;
+  };
+  checkWorkers(checked, machine, named);
   return { config: checked, resolved, file: file?.path, givenSizes };
 };
 
@@ -209,8 +213,12 @@ const checkLayer = (
 
 const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => SettingSource): string[] => {
   if (issue.code === 'unrecognized_keys') {
-    const allowed = SETTINGS.map((setting) => setting.key).join(', ');
-    return issue.keys.map((key) => `${key} (${sourceOf(key).name}): unknown setting; allowed: ${allowed}`);
+    const names = SETTINGS.map((setting) => setting.key);
+    return issue.keys.map((key) => {
+      const nearest = nearestName(key, names);
+      const advice = nearest === undefined ? `allowed: ${names.join(', ')}` : `did you mean ${nearest}?`;
+      return `${key} (${sourceOf(key).name}): unknown setting; ${advice}`;
+    });
   }
   const key = String(issue.path[0]);
   return [`${key} (${sourceOf(key).name}): ${issue.message}`];

@@ -48,3 +48,25 @@ const encodingOf = ([first, second]: Uint8Array): string => {
   if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
   return 'utf-8';
 };
+
+/** The name that was probably meant: one that is a few edits away, or else that begins with the same words. */
+export const nearestName = (given: string, names: readonly string[]): string | undefined => {
+  const bare = (name: string): string => name.toLowerCase().replace(/^norikv_|[^a-z0-9]/g, '');
+  const text = bare(given.slice(0, SHOWN_CHARS_MAX));
+  const distances = names.map((name) => editDistance(text, bare(name)));
+  const least = Math.min(...distances);
+  if (least <= Math.min(3, text.length / 3)) return names[distances.indexOf(least)];
+  return names.find((name) => text.length >= 4 && (bare(name).startsWith(text) || text.startsWith(bare(name))));
+};
+
+const editDistance = (from: string, to: string): number => {
+  let row = [...new Array(to.length + 1).keys()];
+  for (const letter of from) {
+    const next = [row[0]! + 1];
+    for (let at = 0; at < to.length; at++) {
+      next.push(Math.min(next[at]! + 1, row[at + 1]! + 1, row[at]! + Number(letter !== to[at])));
+    }
+    row = next;
+  }
+  return row[to.length]!;
+};

@@ -91,8 +91,11 @@ export const workerAddresses = (
     : { rpcAddr: at(rpcAddr, 0), peerAddr: at(peerAddr, 1), gossipAddr: at(gossipAddr, 2) };
 };
 
-/** @throws ConfigError if the workers do not fit in the ports, the memory or the cluster */
-export const checkWorkers = (config: NodeConfig, machine: MachineMemory): void => {
+/**
+ * @param named adds to a setting's name the variable, or the file and line, that has set it
+ * @throws ConfigError if the workers do not fit in the ports, the memory or the cluster
+ */
+export const checkWorkers = (config: NodeConfig, machine: MachineMemory, named: (key: string) => string): void => {
   const { workers = 1, memoryBudgetBytes = 0 } = config;
   if (workers === 1) return;
   const problems = [...portProblems(config, workers), ...advertisedPortProblems(config, workers)];
@@ -103,16 +106,17 @@ export const checkWorkers = (config: NodeConfig, machine: MachineMemory): void =
     const isMachineShort = neededMib * MIB > machine.usableBytes;
     const [limit, remedy] = isMachineShort
       ? [`${machine.isLimited ? 'the memory limit is' : 'the machine has'} ${mib(machine.usableBytes)}`, 'add memory']
-      : [`memory-budget is ${mib(memoryBudgetBytes)}`, `set --memory-budget ${neededMib}MiB or more`];
+      : [`${named('memory-budget')} is ${mib(memoryBudgetBytes)}`, `set --memory-budget ${neededMib}MiB or more`];
     problems.push(
-      `workers: ${workers} workers need at least ${neededMib} MiB, but ${limit}; ${remedy}, or --workers ${fitting}`,
+      `${named('workers')}: ${workers} workers need at least ${neededMib} MiB, but ${limit}; ` +
+        `${remedy}, or --workers ${fitting}`,
     );
   }
   const hosts = initialHosts(config);
   if (hosts * workers > MEMBERS_MAX) {
     problems.push(
-      `workers: ${hosts} nodes with ${workers} workers each exceed the limit of ${MEMBERS_MAX} in a cluster; ` +
-        `set --workers ${Math.max(1, Math.floor(MEMBERS_MAX / hosts))} or less`,
+      `${named('workers')}: ${hosts} nodes with ${workers} workers each exceed the limit of ${MEMBERS_MAX} ` +
+        `in a cluster; set --workers ${Math.max(1, Math.floor(MEMBERS_MAX / hosts))} or less`,
     );
   }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);

@@ -67,9 +67,11 @@ export const asStartupError = (dataDir: string, error: unknown): unknown => {
   const code = (error as { readonly code?: unknown }).code;
   if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
   const { diagnosis = error.message } = error as { readonly diagnosis?: string };
-  if (code.includes('UNSUPPORTED_VERSION')) {
+  // nori-raft reports a foreign file among its segments as an unsupported format too.
+  const isForeign = (error.cause as { readonly code?: unknown } | undefined)?.code === 'WAL_NOT_A_LOG';
+  if (code.includes('UNSUPPORTED_') && !isForeign) {
     return new StartupError('DATA_DIR_NEWER_FORMAT', diagnosis, { cause: error });
   }
-  if (/CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(asClause(diagnosis), error);
+  if (isForeign || /CORRUPT|MISSING|NOT_A_/.test(code)) return dataCorrupt(asClause(diagnosis), error);
   return new StartupError('DATA_DIR_NOT_WRITABLE', `${dataDir} cannot be used: ${diagnosis}`, { cause: error });
 };

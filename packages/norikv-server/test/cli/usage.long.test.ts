@@ -158,7 +158,7 @@ describe('norikv config print', () => {
       await writeFile(file, 'node-id: a\ndata_dir: /tmp\n');
       const { code, stderr } = await norikv(['start'], { env: { NORIKV_CONFIG: file } });
       expect(code).toBe(2);
-      expect(stderr).toContain(`data_dir (${file}:2): unknown setting; allowed: node-id, data-dir,`);
+      expect(stderr).toContain(`data_dir (${file}:2): unknown setting; did you mean data-dir?`);
     });
   });
 });

@@ -191,8 +191,8 @@ describe('rejects', () => {
   const cases: [what: string, given: Given, message: RegExp][] = [
     [
       'an unknown setting, listing the known ones',
-      { yaml: 'node-id: a\nrpc-adr: 1\n' },
-      /^rpc-adr \(norikv\.yaml:2\): unknown setting; allowed: node-id, data-dir, rpc-addr, .*log-format$/,
+      { yaml: 'node-id: a\ncolour: 1\n' },
+      /^colour \(norikv\.yaml:2\): unknown setting; allowed: node-id, data-dir, rpc-addr, .*log-format$/,
     ],
     ['a port out of range', { flags: { 'rpc-addr': '127.0.0.1:70000' } }, /^rpc-addr \(--rpc-addr\): .*0 to 65535/],
     ['an address without port', { env: { NORIKV_HTTP_ADDR: '127.0.0.1' } }, /^http-addr \(NORIKV_HTTP_ADDR\): "127/],
@@ -409,4 +409,22 @@ describe('limits of the YAML file', () => {
     const { config } = await load({ yaml });
     expect([config.zone, config.allowedHosts[0], config.allowedHosts.length]).toEqual(['db1', 'db1', 3001]);
   });
+});
+
+const fromYaml = (text: string) => loadConfig({ flags: { config: 'n.yaml' }, env: {}, readText: async () => text });
+
+test.each([
+  ['rpc-adr', 'rpc-addr'],
+  ['dataDir', 'data-dir'],
+  ['NORIKV_NODE_ID', 'node-id'],
+  ['wokrers', 'workers'],
+  ['memory', 'memory-budget'],
+])('the unknown setting %s gets the suggestion %s', async (given, meant) => {
+  await expect(fromYaml(`${given}: 1`)).rejects.toThrow(`(n.yaml:1): unknown setting; did you mean ${meant}?`);
+});
+
+test("the workers' memory error names the lines of both settings", async () => {
+  await expect(fromYaml('workers: 2\nmemory-budget: 512MiB')).rejects.toThrow(
+    'workers (n.yaml:1): 2 workers need at least 768 MiB, but memory-budget (n.yaml:2) is 512 MiB',
+  );
 });

@@ -7,6 +7,7 @@ import { noopMeter } from 'nori-observe';
 import { RaftError } from 'nori-raft';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { SSTableError } from 'nori-sstable';
+import { Wal } from 'nori-wal';
 import { describe, expect, test } from 'vitest';
 import { asStartupError, dataCorrupt } from '../../src/domain/startup-error.js';
 
@@ -83,4 +84,15 @@ test.each([
   const refusal = asStartupError('/data', error);
   expect(refusal).toMatchObject({ code: 'DATA_CORRUPT', message: expect.stringContaining(path) });
   expect((refusal as Error).message).not.toMatch(/from a backup|\.\./);
+});
+
+test('a log record of a newer release is reported as a newer format', async () => {
+  const fs = new MemoryFileSystem();
+  await fs.mkdir('/data');
+  await openLog(fs);
+  const wal = await Wal.open({ dir: '/data', fs });
+  await wal.append(Uint8Array.of(99));
+  await wal.close();
+  const error = await openLog(fs).catch((thrown: unknown) => thrown);
+  expect(asStartupError('/data', error)).toMatchObject({ code: 'DATA_DIR_NEWER_FORMAT' });
 });

@@ -206,8 +206,10 @@ type StatusResponse struct {
 	// The members to which the node, or one of its ready workers, has no working peer link at this moment. They include
 	// those that are down. Empty from older nodes.
 	UnlinkedMembers []string `protobuf:"bytes,20,rep,name=unlinked_members,json=unlinkedMembers,proto3" json:"unlinked_members,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Encryption at rest. Absent from older nodes.
+	Encryption    *EncryptionStatus `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -380,6 +382,210 @@ func (x *StatusResponse) GetUnlinkedMembers() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetEncryption() *EncryptionStatus {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+// Keys appear as their IDs, in hex. The ID "plaintext" stands for no key.
+type EncryptionStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node encrypts the files that it writes.
+	Enabled bool `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	// The key of those files.
+	CurrentKeyId string `protobuf:"bytes,2,opt,name=current_key_id,json=currentKeyId,proto3" json:"current_key_id,omitempty"`
+	// Empty if the node was started without keys.
+	Keys []*EncryptionKeyUsage `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The node's keys other than the current one.
+	OldKeys       []*OldEncryptionKey `protobuf:"bytes,4,rep,name=old_keys,json=oldKeys,proto3" json:"old_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptionStatus) Reset() {
+	*x = EncryptionStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptionStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptionStatus) ProtoMessage() {}
+
+func (x *EncryptionStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptionStatus.ProtoReflect.Descriptor instead.
+func (*EncryptionStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *EncryptionStatus) GetEnabled() bool {
+	if x != nil {
+		return x.Enabled
+	}
+	return false
+}
+
+func (x *EncryptionStatus) GetCurrentKeyId() string {
+	if x != nil {
+		return x.CurrentKeyId
+	}
+	return ""
+}
+
+func (x *EncryptionStatus) GetKeys() []*EncryptionKeyUsage {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *EncryptionStatus) GetOldKeys() []*OldEncryptionKey {
+	if x != nil {
+		return x.OldKeys
+	}
+	return nil
+}
+
+// The files of the node's data directory under one key.
+type EncryptionKeyUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeyId         string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncryptionKeyUsage) Reset() {
+	*x = EncryptionKeyUsage{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncryptionKeyUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncryptionKeyUsage) ProtoMessage() {}
+
+func (x *EncryptionKeyUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncryptionKeyUsage.ProtoReflect.Descriptor instead.
+func (*EncryptionKeyUsage) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EncryptionKeyUsage) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *EncryptionKeyUsage) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type OldEncryptionKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	KeyId string                 `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	// No data directory of a member needs the key: both lists are empty. Copies and backups may still need it.
+	Released bool `protobuf:"varint,2,opt,name=released,proto3" json:"released,omitempty"`
+	// The nodes whose data directories need it.
+	NeededBy []string `protobuf:"bytes,3,rep,name=needed_by,json=neededBy,proto3" json:"needed_by,omitempty"`
+	// The nodes that might need it: they or one of their workers are down, silent or run an older release.
+	Unknown       []string `protobuf:"bytes,4,rep,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OldEncryptionKey) Reset() {
+	*x = OldEncryptionKey{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OldEncryptionKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OldEncryptionKey) ProtoMessage() {}
+
+func (x *OldEncryptionKey) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OldEncryptionKey.ProtoReflect.Descriptor instead.
+func (*OldEncryptionKey) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *OldEncryptionKey) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *OldEncryptionKey) GetReleased() bool {
+	if x != nil {
+		return x.Released
+	}
+	return false
+}
+
+func (x *OldEncryptionKey) GetNeededBy() []string {
+	if x != nil {
+		return x.NeededBy
+	}
+	return nil
+}
+
+func (x *OldEncryptionKey) GetUnknown() []string {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
 // The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
 type VotingShards struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -392,7 +598,7 @@ type VotingShards struct {
 
 func (x *VotingShards) Reset() {
 	*x = VotingShards{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +610,7 @@ func (x *VotingShards) String() string {
 func (*VotingShards) ProtoMessage() {}
 
 func (x *VotingShards) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +623,7 @@ func (x *VotingShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VotingShards.ProtoReflect.Descriptor instead.
 func (*VotingShards) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VotingShards) GetWorker() uint32 {
@@ -458,7 +664,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +676,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +689,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WorkerStatus) GetNumber() uint32 {
@@ -574,7 +780,7 @@ type FeatureLevelStatus struct {
 
 func (x *FeatureLevelStatus) Reset() {
 	*x = FeatureLevelStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +792,7 @@ func (x *FeatureLevelStatus) String() string {
 func (*FeatureLevelStatus) ProtoMessage() {}
 
 func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +805,7 @@ func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
 func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FeatureLevelStatus) GetCurrent() uint32 {
@@ -653,7 +859,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +871,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +884,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Problem) GetCode() string {
@@ -737,7 +943,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +955,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +968,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -838,7 +1044,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +1056,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +1069,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -888,7 +1094,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1106,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1119,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 type FlushResponse struct {
@@ -924,7 +1130,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1142,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1155,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 type DecommissionRequest struct {
@@ -963,7 +1169,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1181,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1194,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -1017,7 +1223,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1235,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1248,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -1073,7 +1279,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1291,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1304,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -1136,7 +1342,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1354,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1367,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -1230,7 +1436,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1448,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1461,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -1278,7 +1484,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1496,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1509,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1340,7 +1546,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1558,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1571,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1415,7 +1621,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1633,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1646,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1497,7 +1703,7 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xa1\x06\n" +
+	"\rStatusRequest\"\xde\x06\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1522,9 +1728,25 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x06worker\x18\x11 \x01(\rH\x01R\x06worker\x88\x01\x01\x121\n" +
 	"\aworkers\x18\x12 \x03(\v2\x17.norikv.v1.WorkerStatusR\aworkers\x12<\n" +
 	"\rvoting_shards\x18\x13 \x03(\v2\x17.norikv.v1.VotingShardsR\fvotingShards\x12)\n" +
-	"\x10unlinked_members\x18\x14 \x03(\tR\x0funlinkedMembersB\x11\n" +
+	"\x10unlinked_members\x18\x14 \x03(\tR\x0funlinkedMembers\x12;\n" +
+	"\n" +
+	"encryption\x18\x15 \x01(\v2\x1b.norikv.v1.EncryptionStatusR\n" +
+	"encryptionB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
-	"\a_worker\">\n" +
+	"\a_worker\"\xbd\x01\n" +
+	"\x10EncryptionStatus\x12\x18\n" +
+	"\aenabled\x18\x01 \x01(\bR\aenabled\x12$\n" +
+	"\x0ecurrent_key_id\x18\x02 \x01(\tR\fcurrentKeyId\x121\n" +
+	"\x04keys\x18\x03 \x03(\v2\x1d.norikv.v1.EncryptionKeyUsageR\x04keys\x126\n" +
+	"\bold_keys\x18\x04 \x03(\v2\x1b.norikv.v1.OldEncryptionKeyR\aoldKeys\"A\n" +
+	"\x12EncryptionKeyUsage\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"|\n" +
+	"\x10OldEncryptionKey\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1a\n" +
+	"\breleased\x18\x02 \x01(\bR\breleased\x12\x1b\n" +
+	"\tneeded_by\x18\x03 \x03(\tR\bneededBy\x12\x18\n" +
+	"\aunknown\x18\x04 \x03(\tR\aunknown\">\n" +
 	"\fVotingShards\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\rR\x06worker\x12\x16\n" +
 	"\x06bounds\x18\x02 \x03(\rR\x06bounds\"\x90\x02\n" +
@@ -1640,55 +1862,61 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
 	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*VotingShards)(nil),         // 4: norikv.v1.VotingShards
-	(*WorkerStatus)(nil),         // 5: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 6: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 7: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 8: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 9: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 10: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 11: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 12: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 13: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 14: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 15: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 16: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 17: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 18: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 19: norikv.v1.ReplicaCheck
+	(*EncryptionStatus)(nil),     // 4: norikv.v1.EncryptionStatus
+	(*EncryptionKeyUsage)(nil),   // 5: norikv.v1.EncryptionKeyUsage
+	(*OldEncryptionKey)(nil),     // 6: norikv.v1.OldEncryptionKey
+	(*VotingShards)(nil),         // 7: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),         // 8: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 9: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 10: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 11: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 12: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 13: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 14: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 15: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 16: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 17: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 18: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 19: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 20: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 21: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 22: norikv.v1.ReplicaCheck
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	8,  // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	9,  // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	7,  // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	6,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	5,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	4,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
-	16, // 6: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	17, // 7: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	18, // 8: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 9: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	19, // 10: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 11: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 12: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	10, // 13: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	12, // 14: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	14, // 15: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 16: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	11, // 17: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	13, // 18: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	15, // 19: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	12, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	10, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	9,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	8,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	7,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	4,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
+	5,  // 7: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
+	6,  // 8: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
+	19, // 9: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	20, // 10: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	21, // 11: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 12: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	22, // 13: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 14: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	2,  // 15: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	13, // 16: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	15, // 17: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	17, // 18: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	3,  // 19: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	14, // 20: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	16, // 21: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	18, // 22: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	19, // [19:23] is the sub-list for method output_type
+	15, // [15:19] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -1697,8 +1925,8 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[6].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[13].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[9].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[16].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
@@ -1709,7 +1937,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

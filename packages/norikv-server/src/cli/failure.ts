@@ -1,6 +1,7 @@
 // Exit codes and the one-line error on stderr. Service managers rely on the codes: `deploy/norikv.service` restarts a
 // node after 1, but not after 2 or 4.
 import { ConfigError } from '../config/config-error.js';
+import { withoutKeys } from '../config/text.js';
 import { CommandFailure, EXIT, type ExitCode, exitOfCode } from '../domain/command-failure.js';
 import { StartupError, type StartupErrorCode } from '../domain/startup-error.js';
 
@@ -18,6 +19,8 @@ export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   DATA_DIR_LOST: EXIT.needsHelp,
   DATA_DIR_NEWER_FORMAT: EXIT.needsHelp,
   DATA_CORRUPT: EXIT.needsHelp,
+  KEY_MISSING: EXIT.needsHelp,
+  KEY_COMMAND_FAILED: EXIT.failed,
   DATA_OUTDATED: EXIT.needsHelp,
   NODE_REMOVED: EXIT.needsHelp,
   NODE_ID_KNOWN: EXIT.needsHelp,
@@ -50,7 +53,9 @@ export const describeFailure = (error: unknown): { exitCode: ExitCode; line: str
   const code = codeOf(error);
   // Messages quote arguments, and a token is easily pasted in the wrong place.
   const message = (error instanceof Error ? error.message : String(error)).replace(TOKEN, '$1...');
-  return { exitCode: exitCodeOf(error), line: `norikv: ${code}: ${message.trim().replace(/\s*[\r\n]+\s*/g, ' ')}` };
+  const exitCode = exitCodeOf(error);
+  const line = `norikv: ${code}: ${message.trim().replace(/\s*[\r\n]+\s*/g, ' ')}`;
+  return { exitCode, line: exitCode === EXIT.usage ? withoutKeys(line) : line };
 };
 
 const codeOf = (error: unknown): string => {

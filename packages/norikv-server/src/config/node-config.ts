@@ -78,6 +78,10 @@ export interface NodeConfig {
   readonly tls?: TlsMode;
   /** Default: `require` if `tls` is `require`, otherwise `off`. */
   readonly auth?: AuthMode;
+  /** The file with the keys that encrypt the data directory. Default, or empty: none. */
+  readonly encryptionKeyFile?: string;
+  /** A command that prints the text of such a file instead. Default, or empty: none. */
+  readonly encryptionKeyCommand?: string;
   /** Allows listening on non-loopback addresses without requiring TLS and authentication. It disables neither. */
   readonly insecure: boolean;
   /** Operations that take at least this long are logged. Default: 0, which disables the slow log. */

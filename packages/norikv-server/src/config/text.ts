@@ -20,9 +20,12 @@ export const trimmed = (text: string): string => {
 /** Normalizes a case-insensitive keyword. */
 export const asWord = (text: string): string => trimmed(text).toLowerCase();
 
+/** Hides what has the form of an encryption key, which is easily pasted in the wrong place. */
+export const withoutKeys = (text: string): string => text.replace(/[\w+/-]{43}=(?![\w=/])/g, '(hidden)');
+
 /** Formats a value for a message: quoted, truncated, and with invisible characters escaped. */
 export const shown = (value: unknown): string => {
-  const text = (JSON.stringify(value) ?? String(value)).replace(
+  const text = withoutKeys(JSON.stringify(value) ?? String(value)).replace(
     /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu,
     (invisible) => `\\u${invisible.codePointAt(0)!.toString(16).padStart(4, '0')}`,
   );

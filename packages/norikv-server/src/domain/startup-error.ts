@@ -10,6 +10,10 @@ export type StartupErrorCode =
   /** The directory was deleted, moved or replaced while the node ran. */
   | 'DATA_DIR_LOST'
   | 'DATA_CORRUPT'
+  /** The directory needs an encryption key that the node was not given. */
+  | 'KEY_MISSING'
+  /** The program of `encryption-key-command` has failed, or printed no keys. */
+  | 'KEY_COMMAND_FAILED'
   /** The directory and the nodes in `--join` belong to different clusters. */
   | 'CLUSTER_MISMATCH'
   | 'SHARD_COUNT_MISMATCH'
@@ -67,6 +71,7 @@ export const asStartupError = (dataDir: string, error: unknown): unknown => {
   const code = (error as { readonly code?: unknown }).code;
   if (!(error instanceof Error) || error instanceof StartupError || typeof code !== 'string') return error;
   const { diagnosis = error.message } = error as { readonly diagnosis?: string };
+  if (code.endsWith('KEY_MISSING')) return new StartupError('KEY_MISSING', error.message, { cause: error });
   // nori-raft reports a foreign file among its segments as an unsupported format too.
   const isForeign = (error.cause as { readonly code?: unknown } | undefined)?.code === 'WAL_NOT_A_LOG';
   if (code.includes('UNSUPPORTED_') && !isForeign) {

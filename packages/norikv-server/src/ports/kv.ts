@@ -8,6 +8,7 @@ import type { Txn, TxnResult } from '../domain/kv/txn.js';
 import type { NodeError } from '../domain/node-error.js';
 import type { ChangeFeed, WatchQuery } from './change-feed.js';
 import type { CheckEvent, CheckRequest } from './check.js';
+import type { EncryptionStatus } from './encryption.js';
 import type { FeatureLevelStatus } from './feature-gate.js';
 import type { ClusterMember, Problem } from './monitoring.js';
 import type { StorageStats } from './storage.js';
@@ -123,6 +124,7 @@ export interface NodeStatus {
   readonly log: { readonly segments: number; readonly bytes: number };
   /** The time of the last backup that was reported to this node. */
   readonly lastBackupMs?: number | undefined;
+  readonly encryption?: EncryptionStatus | undefined;
   /** Undefined until the node has a meta state. */
   readonly featureLevel?: FeatureLevelStatus | undefined;
   /** The number of the worker that this status is from. Undefined unless the node has a supervisor. */

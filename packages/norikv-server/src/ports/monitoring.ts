@@ -1,5 +1,7 @@
 // The reports that a node sends to the dashboard, `norikv top` and other nodes. They are serialized unchanged, as
 // JSON or MessagePack, so the property names are part of the wire format. No property may be null.
+
+import type { EncryptionStatus } from './encryption.js';
 import type { IntegrityStatus } from './integrity.js';
 import type { StorageStats } from './storage.js';
 
@@ -148,6 +150,8 @@ export interface NodeReport {
   readonly certificateExpiry?: CertificateExpiry | undefined;
   /** Older nodes do not send it. */
   readonly featureLevel?: ReportedLevel | undefined;
+  /** Older nodes do not send it. */
+  readonly encryption?: EncryptionStatus | undefined;
 }
 
 /** A member of the cluster. */

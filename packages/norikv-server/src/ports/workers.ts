@@ -19,6 +19,7 @@ export interface WorkerStatus
     NodeReport,
     'uptimeMs' | 'ready' | 'reasons' | 'problems' | 'storage' | 'log' | 'votingShards' | 'unlinkedMembers'
   > {
+  readonly encryption?: NodeReport['encryption'];
   readonly activeShards: number;
   readonly activeGroups: number;
   readonly lastBackupMs?: number | undefined;

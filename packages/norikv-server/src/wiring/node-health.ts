@@ -11,6 +11,7 @@ import {
 import { machineMemory } from '../config/machine-memory.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
+import { type EncryptionMonitor, NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
 import { JoinMonitor } from '../core/monitoring/join-monitor.js';
 import { cutOffReason } from '../core/monitoring/network-checks.js';
@@ -52,6 +53,8 @@ const LOGGED_PROBLEMS: readonly string[] = [
 export interface StartedParts {
   /** Stays undefined with `tls=off`. */
   security?: NodeSecurity | undefined;
+  /** Stays undefined without encryption keys. */
+  encryption?: EncryptionMonitor;
   cluster?: ClusterRuntime;
   opened?: OpenedStore;
   backups?: ServedBackups;
@@ -164,6 +167,7 @@ export class NodeHealth {
       isFenced: cluster?.fence.isActive ?? false,
       measures,
       security: security?.sample(view, cluster?.calls),
+      encryption: this.#deps.parts.encryption?.sample(),
       integrity: integrity?.status(),
       backup: this.#backupStatus(),
       groupCount: this.#deps.parts.router?.groupCount,
@@ -205,6 +209,7 @@ export class NodeHealth {
       backup: this.#backupStatus(),
       certificateExpiry: certificate && { nodeMs: certificate.expiresMs, caMs: certificate.caExpiresMs },
       featureLevel: readFeatureLevel(registry),
+      encryption: status.encryption,
     };
   }
 
@@ -254,6 +259,7 @@ export class NodeHealth {
       storage: opened?.store.storage.stats() ?? NO_STORAGE,
       log: opened?.log.stats() ?? { segments: 0, bytes: 0 },
       lastBackupMs: backups?.lastBackup.timeMs,
+      encryption: this.#deps.parts.encryption?.status() ?? NOT_ENCRYPTED,
       ...(workers !== undefined && { worker: workerNumberOf(config.nodeId), workers }),
     };
   }

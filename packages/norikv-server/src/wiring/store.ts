@@ -1,6 +1,6 @@
 // Assembles a node's store from the WAL, the Raft log and the LSM tree.
 
-import type { Clock, FileSystem } from 'nori-io';
+import { baseFileSystem, type Clock, type FileSystem } from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import type { Meter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
@@ -112,7 +112,12 @@ export const openStore = async (
     durability: settings.fsync === 'os' ? 'os' : 'sync',
     lock: false,
   });
-  const ballast = await Ballast.open({ path: settings.ballastPath, bytes: settings.ballastBytes, fs, clock });
+  const ballast = await Ballast.open({
+    path: settings.ballastPath,
+    bytes: settings.ballastBytes,
+    fs: baseFileSystem(fs),
+    clock,
+  });
   const storage = new BallastedStorage(wal, ballast);
   const log = new RaftLog({
     nodeId,

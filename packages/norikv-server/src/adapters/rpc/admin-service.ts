@@ -5,14 +5,17 @@ import {
   type Admin,
   type CheckRequest as CheckRequestMessage,
   type CheckResponseSchema,
+  type EncryptionStatusSchema,
   GroupVerdict,
   ReplicaVerdict,
 } from 'norikv-protocol';
 import { hostStatus, isWorkerReady, workerSummaries } from '../../core/monitoring/host-status.js';
+import { isReleased } from '../../core/monitoring/old-keys.js';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { isMainWorker } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
+import { type EncryptionStatus, NO_KEY } from '../../ports/encryption.js';
 import type { KvNode, NodeStatus } from '../../ports/kv.js';
 import type { Readiness } from '../requests/readiness.js';
 import { toInteger } from './request-fields.js';
@@ -74,6 +77,7 @@ export const adminService = (
       log: { segments: log.segments, bytes: BigInt(log.bytes) },
       ...(status.lastBackupMs !== undefined && { lastBackupMs: BigInt(status.lastBackupMs) }),
       ...(featureLevel && { featureLevel: { ...featureLevel, heldBy: [...featureLevel.heldBy] } }),
+      ...(status.encryption && { encryption: encryptionOf(status.encryption) }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({
@@ -134,6 +138,22 @@ const checkResponseOf = (event: CheckEvent): MessageInitShape<typeof CheckRespon
   const value = { group, verdict: GROUP_VERDICTS[event.verdict], index: BigInt(event.index), replicas };
   return { event: { case: 'result', value } };
 };
+
+const encryptionOf = ({
+  currentKeyId,
+  keys,
+  oldKeys,
+}: EncryptionStatus): MessageInitShape<typeof EncryptionStatusSchema> => ({
+  enabled: currentKeyId !== NO_KEY,
+  currentKeyId,
+  keys: keys.map(({ keyId, bytes }) => ({ keyId, bytes: BigInt(bytes) })),
+  oldKeys: oldKeys.map((key) => ({
+    keyId: key.keyId,
+    released: isReleased(key),
+    neededBy: [...key.neededBy],
+    unknown: [...key.unknown],
+  })),
+});
 
 const unlinkedMembersOf = (own: Pick<NodeStatus, 'workers' | 'unlinkedMembers'>): string[] => {
   const ofWorkers = own.workers?.filter(isWorkerReady).flatMap(({ report }) => report?.status.unlinkedMembers ?? []);

@@ -48,7 +48,11 @@ export class AtomicFile implements MetaFile, FenceFile {
 
   async load(): Promise<Uint8Array | undefined> {
     if ((await this.#fs.stat(this.#path)) === undefined) return undefined;
-    const file = await this.#fs.open(this.#path, 'read');
+    const file = await this.#fs.open(this.#path, 'read').catch((cause: unknown) => {
+      throw cause instanceof IoError && cause.code === 'IO_CORRUPT'
+        ? dataCorrupt(`${this.#path} is damaged`, cause)
+        : cause;
+    });
     try {
       // The meta state has no size limit. So a large file must pass its checksum before it gets any memory.
       if (file.sizeSync() > CHUNK_BYTES && !(await isIntact(file))) throw dataCorrupt(`${this.#path} is damaged`);

@@ -1,7 +1,7 @@
 // Opens a node's data directory and maintains its identity file (layout: docs/formats/data-directory.md). All checks
 // precede the first write, so a directory that is refused is left unchanged.
 
-import { type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
+import { baseFileSystem, type DirectoryLock, type FileSystem, IoError, parentOf, syncParents } from 'nori-io';
 import { trimmed } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { IDENTITY_FILE } from '../../domain/cluster/identity-file.js';
@@ -10,9 +10,12 @@ import { dataCorrupt, StartupError } from '../../domain/startup-error.js';
 import type { Identity, IdentityPhase, IdentityStore } from '../../ports/identity.js';
 import { replaceFile } from './atomic-file.js';
 import { releaseForStart } from './ballast.js';
+import { KEY_ID, rekeySmallFiles, requireKeyIds, storeBytesByKey, withCurrentKey } from './data-keys.js';
+import { storedWorkers, workerDir } from './worker-dirs.js';
 
-/** The newest format this version writes and reads. */
-export const DATA_FORMAT = 2;
+/** The newest format this version writes and reads. A directory has it while it needs an encryption key. */
+export const DATA_FORMAT = 3;
+const DATA_FORMAT_WITHOUT_KEYS = 2;
 /** The format for one group per shard, which releases without shared groups can read. */
 const DATA_FORMAT_WITHOUT_GROUPS = 1;
 
@@ -26,7 +29,7 @@ export const STORE_DIR = 'store-0';
 const BLANK_NAMES = new Set([IDENTITY_TEMPORARY, LOCK_FILE]);
 /** Files of operating systems and tools, which a blank directory may also contain. */
 const HARMLESS = /^(\..*|lost\+found|thumbs\.db|desktop\.ini|\$recycle\.bin|system volume information|@eadir)$/i;
-/** Values are stored unencrypted, so other local users must not be able to read the files. */
+/** Values may be stored unencrypted, so other local users must not be able to read the files. */
 export const OWNER_ONLY = 0o700;
 /** Allows for 1,024 initial members with ids of 63 characters. */
 const IDENTITY_BYTES_MAX = 128 * 1024;
@@ -43,6 +46,8 @@ export interface DataIdentity extends Identity {
   readonly ignoredAddresses?: readonly string[];
   /** The latest start derived its gossip address from `peer-advertise` (adapters/membership/gossip-address.ts). */
   readonly gossipsAtPeerHost?: boolean;
+  /** An ID is durable here before the first file under its key, and leaves after the last. Absent if there are none. */
+  readonly encryptionKeyIds?: readonly string[];
 }
 
 type IdentityChange = Identity & { readonly phase: IdentityPhase };
@@ -57,6 +62,8 @@ export interface DataDir extends IdentityStore {
   recordStart(start: NodeStart, gossipsAtPeerHost?: boolean): Promise<void>;
   /** Makes {@link DataIdentity.ignoredAddresses} durable, unless the disk is full. */
   ignoreAddresses(addresses: readonly string[]): Promise<void>;
+  /** Makes {@link DataIdentity.encryptionKeyIds} durable, unless the disk is full. */
+  keepKeys(ids: readonly string[]): Promise<void>;
   readonly lock: DirectoryLock;
   /**
    * Resolves when the directory, or a subdirectory that the node writes to, is deleted or moved. Open files would keep
@@ -88,6 +95,7 @@ export interface StoreDirs {
 }
 
 export interface DataDirOptions {
+  /** With the node's encryption keys, if it has any. */
   readonly fs: FileSystem;
   readonly dir: string;
   readonly nodeId: string;
@@ -121,7 +129,7 @@ const lockDir = async (fs: FileSystem, dir: string): Promise<DirectoryLock> => {
       return await fs.lock(`${dir}/${LOCK_FILE}`);
     } catch (error) {
       const isFull = error instanceof IoError && error.code === 'IO_NO_SPACE';
-      if (!isFull || !(await releaseForStart(fs, ballastOf(dir)).catch(() => false))) throw error;
+      if (!isFull || !(await releaseForStart(baseFileSystem(fs), ballastOf(dir)).catch(() => false))) throw error;
     }
   }
 };
@@ -131,11 +139,14 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
   const { fs, dir } = options;
   try {
     await inspect(options);
+    // Files that were put back by hand may need a key that the identity file does not list.
+    if (fs.encryption) requireKeyIds(fs, dir, Object.keys(await storeBytesByKey(fs, `${dir}/${STORE_DIR}`)));
     await fs.mkdir(dir, OWNER_ONLY);
     const lock = await lockDir(fs, dir);
     try {
       let identity = await inspect(options);
       await syncParents(fs, dir);
+      if (fs.encryption && identity !== undefined) identity = await adoptCurrentKey(options, identity);
       const update = async (change: Partial<IdentityFields>): Promise<void> => {
         try {
           identity = await write(options, { ...identity!, ...change });
@@ -167,6 +178,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
         },
         recordStart: (start, gossipsAtPeerHost = false) => update({ start, gossipsAtPeerHost }),
         ignoreAddresses: (ignoredAddresses) => update({ ignoredAddresses }),
+        keepKeys: (encryptionKeyIds) => update({ encryptionKeyIds }),
         lock,
         lost: new Promise((resolve) => lock.watch?.lost.then((error) => resolve(lostError(dir, error)))),
         assertNotLost: async () => {
@@ -187,6 +199,29 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
   } catch (error) {
     throw asStartupError(dir, error);
   }
+};
+
+/** Lists the key of new files durably, and only then moves the small files to it. */
+const adoptCurrentKey = async (options: DataDirOptions, found: DataIdentity): Promise<DataIdentity> => {
+  const { fs, dir } = options;
+  const { encryptionKeyIds: listed = [] } = found;
+  const identity = withCurrentKey(fs, listed) === listed ? found : await write(options, found);
+  // A process that was killed may have renamed the identity file without syncing it.
+  await fs.syncDir(dir);
+  const { meta, fence, lastBackup, lastCheck, timeAnchors } = storePaths(dir);
+  await rekeySmallFiles(fs, [meta, fence, lastBackup, lastCheck, timeAnchors]);
+  return identity;
+};
+
+/** The keys that the directories of a node's further workers need, whether those run or not. */
+export const workerKeyIds = async (fs: FileSystem, dir: string): Promise<string[]> => {
+  const ids = new Set<string>();
+  for (const worker of await storedWorkers(fs, dir)) {
+    // A worker reports the damage of its own directory.
+    const identity = await readIdentity(fs, workerDir(dir, worker)).catch(() => undefined);
+    for (const id of identity?.encryptionKeyIds ?? []) ids.add(id);
+  }
+  return [...ids];
 };
 
 /** The identity in a directory of any node. Undefined if it has none. @throws StartupError */
@@ -236,6 +271,8 @@ const inspect = async (options: DataDirOptions): Promise<DataIdentity | undefine
         `Start with --node-id ${identity.nodeId}, or use another --data-dir.`,
     );
   }
+  const ofWorkers = names.some((name) => name.startsWith('worker-')) ? await workerKeyIds(fs, dir) : [];
+  requireKeyIds(fs, dir, [...new Set([...(identity.encryptionKeyIds ?? []), ...ofWorkers])]);
   return identity;
 };
 
@@ -256,8 +293,9 @@ const parse = (dir: string, text: string): DataIdentity => {
         'Start the version that wrote it, or a newer one.',
     );
   }
-  const { memberNumber = 1 } = value ?? {};
-  const isKnown = format === DATA_FORMAT || format === DATA_FORMAT_WITHOUT_GROUPS;
+  const { memberNumber = 1, encryptionKeyIds = [] } = value ?? {};
+  const isKnown =
+    format === DATA_FORMAT || format === DATA_FORMAT_WITHOUT_KEYS || format === DATA_FORMAT_WITHOUT_GROUPS;
   if (isKnown && typeof shardCount === 'number' && shardCount !== SHARD_COUNT) {
     throw new StartupError(
       'SHARD_COUNT_MISMATCH',
@@ -273,7 +311,9 @@ const parse = (dir: string, text: string): DataIdentity => {
     shardCount === SHARD_COUNT &&
     (phase === undefined || ['accepted', 'formed', 'joining'].includes(phase)) &&
     [members, ignoredAddresses].every((list) => list === undefined || isTextList(list)) &&
-    (groups === undefined) === (format === DATA_FORMAT_WITHOUT_GROUPS) &&
+    isTextList(encryptionKeyIds) &&
+    encryptionKeyIds.every((id) => KEY_ID.test(id)) &&
+    format === formatOf(groups, encryptionKeyIds) &&
     (groups === undefined || (Number.isInteger(groups) && groups >= 1 && groups <= SHARD_COUNT)) &&
     Number.isSafeInteger(memberNumber) &&
     memberNumber > 0 &&
@@ -284,18 +324,25 @@ const parse = (dir: string, text: string): DataIdentity => {
   return value as DataIdentity;
 };
 
-type IdentityFields = Identity & Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost'>;
+const formatOf = (groups: number | undefined, keyIds: readonly string[]): number => {
+  if (keyIds.length > 0) return DATA_FORMAT;
+  return groups === undefined ? DATA_FORMAT_WITHOUT_GROUPS : DATA_FORMAT_WITHOUT_KEYS;
+};
+
+type IdentityFields = Identity &
+  Pick<DataIdentity, 'createdAtMs' | 'start' | 'ignoredAddresses' | 'gossipsAtPeerHost' | 'encryptionKeyIds'>;
 
 const write = async ({ fs, dir, nodeId }: DataDirOptions, fields: IdentityFields): Promise<DataIdentity> => {
-  const identity = identityOf(nodeId, fields);
-  await replaceFile(fs, `${dir}/${IDENTITY_FILE}`, [encodeIdentity(identity)]);
+  const identity = identityOf(nodeId, { ...fields, encryptionKeyIds: withCurrentKey(fs, fields.encryptionKeyIds) });
+  await replaceFile(baseFileSystem(fs), `${dir}/${IDENTITY_FILE}`, [encodeIdentity(identity)]);
   return identity;
 };
 
 export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity => {
   const { clusterId, createdAtMs, phase, members, groups, memberNumber, start, ignoredAddresses = [] } = fields;
+  const { encryptionKeyIds = [] } = fields;
   return {
-    format: groups === undefined ? DATA_FORMAT_WITHOUT_GROUPS : DATA_FORMAT,
+    format: formatOf(groups, encryptionKeyIds),
     clusterId,
     nodeId,
     shardCount: SHARD_COUNT,
@@ -307,16 +354,16 @@ export const identityOf = (nodeId: string, fields: IdentityFields): DataIdentity
     ...(start === undefined ? {} : { start }),
     ...(ignoredAddresses.length === 0 ? {} : { ignoredAddresses }),
     ...(fields.gossipsAtPeerHost === true && { gossipsAtPeerHost: true }),
+    ...(encryptionKeyIds.length > 0 && { encryptionKeyIds }),
   };
 };
 
 export const encodeIdentity = (identity: DataIdentity): Uint8Array =>
   new TextEncoder().encode(`${JSON.stringify(identity)}\n`);
 
-/** Durably creates the directories of a store. */
-export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs> => {
+const storePaths = (dir: string): StoreDirs => {
   const store = `${dir}/${STORE_DIR}`;
-  const dirs = {
+  return {
     raft: `${store}/raft`,
     tables: `${store}/tables`,
     meta: `${store}/meta`,
@@ -327,6 +374,12 @@ export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs>
     lastCheck: `${store}/last-check`,
     timeAnchors: `${store}/time-anchors`,
   };
+};
+
+/** Durably creates the directories of a store. */
+export const storeDirs = async (fs: FileSystem, dir: string): Promise<StoreDirs> => {
+  const store = `${dir}/${STORE_DIR}`;
+  const dirs = storePaths(dir);
   const oldLog = `${store}/log`;
   if ((await fs.readdir(oldLog).catch(() => [])).length > 0) {
     throw new StartupError(
@@ -362,6 +415,8 @@ const lostError = (dir: string, cause: IoError): StartupError => {
 /** Converts a file system error into a {@link StartupError}. */
 const asStartupError = (dir: string, error: unknown): unknown => {
   if (!(error instanceof IoError)) return error;
+  if (error.code === 'IO_UNSUPPORTED')
+    return new StartupError('DATA_DIR_NEWER_FORMAT', error.message, { cause: error });
   if (error.code === 'IO_LOCKED') {
     const message = `${error.message}. Stop that process, or use another --data-dir.`;
     return new StartupError('DATA_DIR_LOCKED', message, { cause: error });

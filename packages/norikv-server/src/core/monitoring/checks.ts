@@ -362,6 +362,7 @@ const CHECKS: readonly Check[] = [
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
   leadershipConditions,
   connectionConditions,
+  ({ encryption }) => encryption ?? NONE,
 ];
 
 /** Runs every check. */

@@ -38,6 +38,9 @@ export type ProblemCode =
   | 'REQUESTS_FAIL'
   | 'CERTIFICATE_EXPIRES'
   | 'RELOAD_FAILED'
+  | 'PLAINTEXT_REMAINS'
+  | 'OLD_KEY_IN_USE'
+  | 'ENCRYPTION_DIFFERS'
   | 'SECURITY_MODES_DIFFER';
 
 /** A condition that a check detects in one sample. It is reported as a `Problem` once it persists. */

@@ -9,6 +9,7 @@ import type { PeerLag, TroubledCopy } from '../../ports/replicated-log.js';
 import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { ClockStatus } from '../time/cluster-clock.js';
+import type { Condition } from './condition.js';
 import type { ConnectionHealth } from './connection-checks.js';
 import type { ReplicationHealth } from './replication.js';
 
@@ -97,6 +98,8 @@ export interface HealthInput {
   readonly integrity?: IntegrityStatus | undefined;
   /** Undefined while the node starts. */
   readonly backup?: BackupStatus | undefined;
+  /** What `EncryptionMonitor` has found. Undefined without encryption keys. */
+  readonly encryption?: readonly Condition[] | undefined;
   /** The number of data groups. */
   readonly groupCount?: number | undefined;
   /** Undefined unless the node has a supervisor. */

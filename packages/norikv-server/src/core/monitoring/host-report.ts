@@ -3,6 +3,7 @@ import { MEMBERS_MAX } from '../../domain/cluster/hosts.js';
 import type { IntegrityStatus } from '../../ports/integrity.js';
 import { type NodeReport, SAMPLE_FIELDS, type Sample } from '../../ports/monitoring.js';
 import { combineProblems, combineStorage, sumOf } from './host-status.js';
+import { combineEncryption } from './old-keys.js';
 
 /** A row stands for its worker for this long, which is twice the distance between rows. */
 const ROW_MS = 30_000;
@@ -78,6 +79,7 @@ export const combineReports = (workers: readonly WorkerHistory[], silent: readon
   return {
     ...first.report,
     ...combineStorage(reports),
+    encryption: combineEncryption(reports),
     ...(integrity.length > 0 && { integrity: combineIntegrity(integrity) }),
     uptimeMs: Math.max(...reports.map(({ uptimeMs }) => uptimeMs)),
     ready: silent.length === 0 && reports.every(({ ready }) => ready),

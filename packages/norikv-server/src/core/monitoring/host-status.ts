@@ -5,6 +5,7 @@ import type { NodeStatus } from '../../ports/kv.js';
 import type { ClusterMember, Problem } from '../../ports/monitoring.js';
 import type { StorageStats } from '../../ports/storage.js';
 import type { WorkerInfo } from '../../ports/workers.js';
+import { combineEncryption } from './old-keys.js';
 
 export const sumOf = <T>(items: readonly T[], numberOf: (item: T) => number): number =>
   items.reduce((sum, item) => sum + numberOf(item), 0);
@@ -86,6 +87,7 @@ export const hostStatus = (own: NodeStatus): NodeStatus => {
   return {
     ...own,
     ...combineStorage(all),
+    encryption: combineEncryption(all),
     nodeId: mainWorkerOf(hostOf(own.nodeId)),
     uptimeMs: Math.max(...all.map(({ uptimeMs }) => uptimeMs)),
     problems: combineProblems(new Map(Array.from(statuses, ([number, { problems }]) => [number, problems]))),

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0Is0ECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXMSLgoNdm90aW5nX3NoYXJkcxgTIAMoCzIXLm5vcmlrdi52MS5Wb3RpbmdTaGFyZHMSGAoQdW5saW5rZWRfbWVtYmVycxgUIAMoCUIRCg9fbGFzdF9iYWNrdXBfbXNCCQoHX3dvcmtlciIuCgxWb3RpbmdTaGFyZHMSDgoGd29ya2VyGAEgASgNEg4KBmJvdW5kcxgCIAMoDSK4AQoMV29ya2VyU3RhdHVzEg4KBm51bWJlchgBIAEoDRINCgVzdGF0ZRgCIAEoCRINCgVyZWFkeRgDIAEoCBIPCgdzdXJwbHVzGAQgASgIEg4KBmRldGFpbBgFIAEoCRILCgNwaWQYBiABKA0SEAoIcmVzdGFydHMYByABKA0SDwoHYWRkcmVzcxgIIAEoCRIVCg1hY3RpdmVfZ3JvdXBzGAkgASgNEhIKCmxlZF9ncm91cHMYCiABKA0icwoSRmVhdHVyZUxldmVsU3RhdHVzEg8KB2N1cnJlbnQYASABKA0SEQoJc3VwcG9ydGVkGAIgASgNEg8KB2hlbGRfYXQYAyABKA0SDwoHaGVsZF9ieRgEIAMoCRIXCg9jb25maWd1cmVkX2hvbGQYBSABKA0iXAoHUHJvYmxlbRIMCgRjb2RlGAEgASgJEhAKCGNyaXRpY2FsGAIgASgIEhAKCHNpbmNlX21zGAMgASgEEg8KB21lc3NhZ2UYBCABKAkSDgoGYWR2aWNlGAUgASgJIvIBCg1TdG9yYWdlU3RhdHVzEhYKDm1lbXRhYmxlX2J5dGVzGAEgASgEEhEKCW1lbXRhYmxlcxgCIAEoDRITCgt0YWJsZV9ieXRlcxgDIAEoBBIUCgxsZXZlbF90YWJsZXMYBCADKA0SEwoLbGV2ZWxfYnl0ZXMYBSADKAESGQoRYmxvY2tfY2FjaGVfYnl0ZXMYBiABKAQSFgoJa2V5X2ZpbGVzGAcgASgNSACIAQESFgoOa2V5X2ZpbGVfYnl0ZXMYCCABKAQSHQoVa2V5X2ZpbGVfbWVtb3J5X2J5dGVzGAkgASgEQgwKCl9rZXlfZmlsZXMiLAoJTG9nU3RhdHVzEhAKCHNlZ21lbnRzGAEgASgNEg0KBWJ5dGVzGAIgASgEIg4KDEZsdXNoUmVxdWVzdCIPCg1GbHVzaFJlc3BvbnNlIjYKE0RlY29tbWlzc2lvblJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIOCgZjYW5jZWwYAiABKAgiOQoURGVjb21taXNzaW9uUmVzcG9uc2USEAoIcmVwbGljYXMYASABKA0SDwoHcmVtb3ZlZBgCIAEoCCJICgxDaGVja1JlcXVlc3QSDgoGZ3JvdXBzGAEgAygNEhgKEGJ5dGVzX3Blcl9zZWNvbmQYAiABKAQSDgoGcmVwYWlyGAMgASgIIpUBCg1DaGVja1Jlc3BvbnNlEiQKBHBsYW4YASABKAsyFC5ub3Jpa3YudjEuQ2hlY2tQbGFuSAASLAoIcHJvZ3Jlc3MYAiABKAsyGC5ub3Jpa3YudjEuQ2hlY2tQcm9ncmVzc0gAEicKBnJlc3VsdBgDIAEoCzIVLm5vcmlrdi52MS5Hcm91cENoZWNrSABCBwoFZXZlbnQiGwoJQ2hlY2tQbGFuEg4KBmdyb3VwcxgBIAMoDSJBCg1DaGVja1Byb2dyZXNzEg0KBWdyb3VwGAEgASgNEg0KBWJ5dGVzGAIgASgEEhIKCnJlYnVpbGRpbmcYAyABKAkifwoKR3JvdXBDaGVjaxINCgVncm91cBgBIAEoDRIoCgd2ZXJkaWN0GAIgASgOMhcubm9yaWt2LnYxLkdyb3VwVmVyZGljdBINCgVpbmRleBgDIAEoBBIpCghyZXBsaWNhcxgEIAMoCzIXLm5vcmlrdi52MS5SZXBsaWNhQ2hlY2silwEKDFJlcGxpY2FDaGVjaxIPCgdub2RlX2lkGAEgASgJEioKB3ZlcmRpY3QYAiABKA4yGS5ub3Jpa3YudjEuUmVwbGljYVZlcmRpY3QSDAoEaGFzaBgDIAEoCRIMCgRrZXlzGAQgASgEEg0KBWJ5dGVzGAUgASgEEg4KBnJlYXNvbhgGIAEoCRIPCgdyZWJ1aWx0GAcgASgIKoABCgxHcm91cFZlcmRpY3QSHQoZR1JPVVBfVkVSRElDVF9VTlNQRUNJRklFRBAAEhcKE0dST1VQX1ZFUkRJQ1RfRVFVQUwQARIaChZHUk9VUF9WRVJESUNUX0RJVkVSR0VEEAISHAoYR1JPVVBfVkVSRElDVF9JTkNPTVBMRVRFEAMqqAEKDlJlcGxpY2FWZXJkaWN0Eh8KG1JFUExJQ0FfVkVSRElDVF9VTlNQRUNJRklFRBAAEhoKFlJFUExJQ0FfVkVSRElDVF9BR1JFRVMQARIcChhSRVBMSUNBX1ZFUkRJQ1RfTUlOT1JJVFkQAhIcChhSRVBMSUNBX1ZFUkRJQ1RfRElTUFVURUQQAxIdChlSRVBMSUNBX1ZFUkRJQ1RfVU5DSEVDS0VEEAQykQIKBUFkbWluEj0KBlN0YXR1cxIYLm5vcmlrdi52MS5TdGF0dXNSZXF1ZXN0Ghkubm9yaWt2LnYxLlN0YXR1c1Jlc3BvbnNlEjoKBUZsdXNoEhcubm9yaWt2LnYxLkZsdXNoUmVxdWVzdBoYLm5vcmlrdi52MS5GbHVzaFJlc3BvbnNlEk8KDERlY29tbWlzc2lvbhIeLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXF1ZXN0Gh8ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlc3BvbnNlEjwKBUNoZWNrEhcubm9yaWt2LnYxLkNoZWNrUmVxdWVzdBoYLm5vcmlrdi52MS5DaGVja1Jlc3BvbnNlMAFCWgoTaW8uZ2l0aHViLm5vcmlrdi52MVABWjVnaXRodWIuY29tL25vcmlrdi9ub3Jpa3YvY2xpZW50cy9nby9ub3Jpa3ZwYjtub3Jpa3ZwYqoCCU5vcmlLVi5WMWIGcHJvdG8z");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0Iv4ECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXMSLgoNdm90aW5nX3NoYXJkcxgTIAMoCzIXLm5vcmlrdi52MS5Wb3RpbmdTaGFyZHMSGAoQdW5saW5rZWRfbWVtYmVycxgUIAMoCRIvCgplbmNyeXB0aW9uGBUgASgLMhsubm9yaWt2LnYxLkVuY3J5cHRpb25TdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIilwEKEEVuY3J5cHRpb25TdGF0dXMSDwoHZW5hYmxlZBgBIAEoCBIWCg5jdXJyZW50X2tleV9pZBgCIAEoCRIrCgRrZXlzGAMgAygLMh0ubm9yaWt2LnYxLkVuY3J5cHRpb25LZXlVc2FnZRItCghvbGRfa2V5cxgEIAMoCzIbLm5vcmlrdi52MS5PbGRFbmNyeXB0aW9uS2V5IjMKEkVuY3J5cHRpb25LZXlVc2FnZRIOCgZrZXlfaWQYASABKAkSDQoFYnl0ZXMYAiABKAQiWAoQT2xkRW5jcnlwdGlvbktleRIOCgZrZXlfaWQYASABKAkSEAoIcmVsZWFzZWQYAiABKAgSEQoJbmVlZGVkX2J5GAMgAygJEg8KB3Vua25vd24YBCADKAkiLgoMVm90aW5nU2hhcmRzEg4KBndvcmtlchgBIAEoDRIOCgZib3VuZHMYAiADKA0iuAEKDFdvcmtlclN0YXR1cxIOCgZudW1iZXIYASABKA0SDQoFc3RhdGUYAiABKAkSDQoFcmVhZHkYAyABKAgSDwoHc3VycGx1cxgEIAEoCBIOCgZkZXRhaWwYBSABKAkSCwoDcGlkGAYgASgNEhAKCHJlc3RhcnRzGAcgASgNEg8KB2FkZHJlc3MYCCABKAkSFQoNYWN0aXZlX2dyb3VwcxgJIAEoDRISCgpsZWRfZ3JvdXBzGAogASgNInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
 
 /**
  * @generated from message norikv.v1.StatusRequest
@@ -156,6 +156,13 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: repeated string unlinked_members = 20;
    */
   unlinkedMembers: string[];
+
+  /**
+   * Encryption at rest. Absent from older nodes.
+   *
+   * @generated from field: norikv.v1.EncryptionStatus encryption = 21;
+   */
+  encryption?: EncryptionStatus | undefined;
 };
 
 /**
@@ -164,6 +171,110 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 1);
+
+/**
+ * Keys appear as their IDs, in hex. The ID "plaintext" stands for no key.
+ *
+ * @generated from message norikv.v1.EncryptionStatus
+ */
+export type EncryptionStatus = Message<"norikv.v1.EncryptionStatus"> & {
+  /**
+   * The node encrypts the files that it writes.
+   *
+   * @generated from field: bool enabled = 1;
+   */
+  enabled: boolean;
+
+  /**
+   * The key of those files.
+   *
+   * @generated from field: string current_key_id = 2;
+   */
+  currentKeyId: string;
+
+  /**
+   * Empty if the node was started without keys.
+   *
+   * @generated from field: repeated norikv.v1.EncryptionKeyUsage keys = 3;
+   */
+  keys: EncryptionKeyUsage[];
+
+  /**
+   * The node's keys other than the current one.
+   *
+   * @generated from field: repeated norikv.v1.OldEncryptionKey old_keys = 4;
+   */
+  oldKeys: OldEncryptionKey[];
+};
+
+/**
+ * Describes the message norikv.v1.EncryptionStatus.
+ * Use `create(EncryptionStatusSchema)` to create a new message.
+ */
+export const EncryptionStatusSchema: GenMessage<EncryptionStatus> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 2);
+
+/**
+ * The files of the node's data directory under one key.
+ *
+ * @generated from message norikv.v1.EncryptionKeyUsage
+ */
+export type EncryptionKeyUsage = Message<"norikv.v1.EncryptionKeyUsage"> & {
+  /**
+   * @generated from field: string key_id = 1;
+   */
+  keyId: string;
+
+  /**
+   * @generated from field: uint64 bytes = 2;
+   */
+  bytes: bigint;
+};
+
+/**
+ * Describes the message norikv.v1.EncryptionKeyUsage.
+ * Use `create(EncryptionKeyUsageSchema)` to create a new message.
+ */
+export const EncryptionKeyUsageSchema: GenMessage<EncryptionKeyUsage> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 3);
+
+/**
+ * @generated from message norikv.v1.OldEncryptionKey
+ */
+export type OldEncryptionKey = Message<"norikv.v1.OldEncryptionKey"> & {
+  /**
+   * @generated from field: string key_id = 1;
+   */
+  keyId: string;
+
+  /**
+   * No data directory of a member needs the key: both lists are empty. Copies and backups may still need it.
+   *
+   * @generated from field: bool released = 2;
+   */
+  released: boolean;
+
+  /**
+   * The nodes whose data directories need it.
+   *
+   * @generated from field: repeated string needed_by = 3;
+   */
+  neededBy: string[];
+
+  /**
+   * The nodes that might need it: they or one of their workers are down, silent or run an older release.
+   *
+   * @generated from field: repeated string unknown = 4;
+   */
+  unknown: string[];
+};
+
+/**
+ * Describes the message norikv.v1.OldEncryptionKey.
+ * Use `create(OldEncryptionKeySchema)` to create a new message.
+ */
+export const OldEncryptionKeySchema: GenMessage<OldEncryptionKey> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 4);
 
 /**
  * The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
@@ -189,7 +300,7 @@ export type VotingShards = Message<"norikv.v1.VotingShards"> & {
  * Use `create(VotingShardsSchema)` to create a new message.
  */
 export const VotingShardsSchema: GenMessage<VotingShards> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 2);
+  messageDesc(file_norikv_v1_admin, 5);
 
 /**
  * One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
@@ -263,7 +374,7 @@ export type WorkerStatus = Message<"norikv.v1.WorkerStatus"> & {
  * Use `create(WorkerStatusSchema)` to create a new message.
  */
 export const WorkerStatusSchema: GenMessage<WorkerStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 3);
+  messageDesc(file_norikv_v1_admin, 6);
 
 /**
  * @generated from message norikv.v1.FeatureLevelStatus
@@ -310,7 +421,7 @@ export type FeatureLevelStatus = Message<"norikv.v1.FeatureLevelStatus"> & {
  * Use `create(FeatureLevelStatusSchema)` to create a new message.
  */
 export const FeatureLevelStatusSchema: GenMessage<FeatureLevelStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 4);
+  messageDesc(file_norikv_v1_admin, 7);
 
 /**
  * @generated from message norikv.v1.Problem
@@ -353,7 +464,7 @@ export type Problem = Message<"norikv.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 5);
+  messageDesc(file_norikv_v1_admin, 8);
 
 /**
  * @generated from message norikv.v1.StorageStatus
@@ -418,7 +529,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
  * Use `create(StorageStatusSchema)` to create a new message.
  */
 export const StorageStatusSchema: GenMessage<StorageStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 6);
+  messageDesc(file_norikv_v1_admin, 9);
 
 /**
  * @generated from message norikv.v1.LogStatus
@@ -440,7 +551,7 @@ export type LogStatus = Message<"norikv.v1.LogStatus"> & {
  * Use `create(LogStatusSchema)` to create a new message.
  */
 export const LogStatusSchema: GenMessage<LogStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 7);
+  messageDesc(file_norikv_v1_admin, 10);
 
 /**
  * @generated from message norikv.v1.FlushRequest
@@ -453,7 +564,7 @@ export type FlushRequest = Message<"norikv.v1.FlushRequest"> & {
  * Use `create(FlushRequestSchema)` to create a new message.
  */
 export const FlushRequestSchema: GenMessage<FlushRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 8);
+  messageDesc(file_norikv_v1_admin, 11);
 
 /**
  * @generated from message norikv.v1.FlushResponse
@@ -466,7 +577,7 @@ export type FlushResponse = Message<"norikv.v1.FlushResponse"> & {
  * Use `create(FlushResponseSchema)` to create a new message.
  */
 export const FlushResponseSchema: GenMessage<FlushResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 9);
+  messageDesc(file_norikv_v1_admin, 12);
 
 /**
  * @generated from message norikv.v1.DecommissionRequest
@@ -490,7 +601,7 @@ export type DecommissionRequest = Message<"norikv.v1.DecommissionRequest"> & {
  * Use `create(DecommissionRequestSchema)` to create a new message.
  */
 export const DecommissionRequestSchema: GenMessage<DecommissionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 10);
+  messageDesc(file_norikv_v1_admin, 13);
 
 /**
  * @generated from message norikv.v1.DecommissionResponse
@@ -516,7 +627,7 @@ export type DecommissionResponse = Message<"norikv.v1.DecommissionResponse"> & {
  * Use `create(DecommissionResponseSchema)` to create a new message.
  */
 export const DecommissionResponseSchema: GenMessage<DecommissionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 11);
+  messageDesc(file_norikv_v1_admin, 14);
 
 /**
  * @generated from message norikv.v1.CheckRequest
@@ -549,7 +660,7 @@ export type CheckRequest = Message<"norikv.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 12);
+  messageDesc(file_norikv_v1_admin, 15);
 
 /**
  * @generated from message norikv.v1.CheckResponse
@@ -584,7 +695,7 @@ export type CheckResponse = Message<"norikv.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 13);
+  messageDesc(file_norikv_v1_admin, 16);
 
 /**
  * @generated from message norikv.v1.CheckPlan
@@ -603,7 +714,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
  * Use `create(CheckPlanSchema)` to create a new message.
  */
 export const CheckPlanSchema: GenMessage<CheckPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 14);
+  messageDesc(file_norikv_v1_admin, 17);
 
 /**
  * @generated from message norikv.v1.CheckProgress
@@ -634,7 +745,7 @@ export type CheckProgress = Message<"norikv.v1.CheckProgress"> & {
  * Use `create(CheckProgressSchema)` to create a new message.
  */
 export const CheckProgressSchema: GenMessage<CheckProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 15);
+  messageDesc(file_norikv_v1_admin, 18);
 
 /**
  * @generated from message norikv.v1.GroupCheck
@@ -668,7 +779,7 @@ export type GroupCheck = Message<"norikv.v1.GroupCheck"> & {
  * Use `create(GroupCheckSchema)` to create a new message.
  */
 export const GroupCheckSchema: GenMessage<GroupCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 16);
+  messageDesc(file_norikv_v1_admin, 19);
 
 /**
  * @generated from message norikv.v1.ReplicaCheck
@@ -723,7 +834,7 @@ export type ReplicaCheck = Message<"norikv.v1.ReplicaCheck"> & {
  * Use `create(ReplicaCheckSchema)` to create a new message.
  */
 export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 17);
+  messageDesc(file_norikv_v1_admin, 20);
 
 /**
  * @generated from enum norikv.v1.GroupVerdict

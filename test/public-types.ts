@@ -1,6 +1,16 @@
 // Assertions about the types that users of the Node.js and web clients see. This file is never run: tsconfig.json
 // includes it, so `npm run check` fails if one is false. Test files are not type-checked, and cannot assert types.
-import type { NoriClient, ScanEntry, ScanKey } from 'norikv-client';
+import {
+  DELETE,
+  type GetResult,
+  type JsonResult,
+  KEEP,
+  type LiveMap,
+  type NoriClient,
+  type Page,
+  type ScanEntry,
+  type ScanKey,
+} from 'norikv-client';
 import type { NoriClient as WebClient } from 'norikv-client/web';
 
 /** Unlike mutual assignability, this also tells `any` from other types. */
@@ -50,3 +60,44 @@ for await (const { changes } of db.watch({ key: 'key', expiries: true })) {
 typeOf(await db.getString('key')).is<string | undefined>();
 typeOf(await db.getJson('key')).is<unknown>();
 typeOf(await db.getJson<number>('key')).is<number | undefined>();
+
+// `as` selects the types of keys and values.
+interface User {
+  readonly name: string;
+}
+typeOf(await db.get('key')).is<GetResult | undefined>();
+typeOf(await db.get('key', JSON.parse('{}'))).is<GetResult | undefined>();
+typeOf({} as Awaited<ReturnType<typeof db.get>>).is<GetResult | undefined>();
+typeOf(await db.get('key', { as: 'text' })).is<GetResult<string> | undefined>();
+typeOf(await db.get('key', { as: 'json' })).is<GetResult<unknown> | undefined>();
+typeOf(await db.getMany<User>(['key'], { as: 'json' })).is<(GetResult<User> | undefined)[]>();
+const asText = { prefix: 'user:', as: 'text' } as const;
+typeOf(db.scan(asText)).is<Scan<ScanEntry<string, string>>>();
+typeOf(db.scan<User>({ as: 'json', snapshot: true })).is<Scan<ScanEntry<User, string>>>();
+typeOf(db.scan({ as: 'text', keysOnly: true })).is<Scan<ScanKey<string>>>();
+typeOf(await db.page({ cursor: new URLSearchParams().get('cursor') })).is<Page>();
+typeOf(await db.page<User>({ as: 'json' })).is<Page<ScanEntry<User, string>>>();
+typeOf(await db.liveMap(asText)).is<LiveMap<string>>();
+typeOf(await db.liveMap<User>({ prefix: '', as: 'json' })).is<LiveMap<User>>();
+for await (const { changes } of db.watch<User>({ prefix: '', as: 'json', expiries: true })) {
+  typeOf(changes[0]!.key).is<string>();
+  typeOf(changes[0]!.value).is<User | undefined>();
+}
+// @ts-expect-error bytes have no other type
+await db.get<User>('key');
+// @ts-expect-error not a User
+await db.putJson<User>('key', { name: 1 });
+
+await using snapshot = await db.snapshot();
+typeOf(snapshot.scan(asText)).is<Scan<ScanEntry<string, string>>>();
+typeOf((await snapshot.get<User>('key', { as: 'json', timeoutMs: 1 }))?.value).is<User | undefined>();
+typeOf(await db.transact((tx) => tx.getJson<User>('key'))).is<User | undefined>();
+typeOf(await db.transact(async (tx) => (await tx.get('key'))?.value)).is<Uint8Array | undefined>();
+typeOf(await db.transact((tx) => tx.page<User>({ prefix: '', as: 'json' }))).is<Page<ScanEntry<User, string>>>();
+
+// An update has a result unless it may delete or keep.
+typeOf(await db.update('key', () => 'value')).is<GetResult>();
+typeOf(await db.update('key', async (entry) => (entry ? DELETE : 'value'))).is<GetResult | undefined>();
+typeOf(await db.updateJson<number>('key', (n = 0) => n + 1)).is<JsonResult<number>>();
+typeOf(await db.updateJson<number>('key', (n) => (n ? n - 1 : KEEP))).is<JsonResult<number> | undefined>();
+typeOf(await db.increment('key', { withExpiry: true })).is<GetResult<number>>();

@@ -1,8 +1,8 @@
 // The public API. Methods validate their arguments and submit operations to the dispatcher.
 import { type KeyHasher, loadKeyHasher, type TxnResultFields } from 'norikv-protocol';
 import { ClusterWatch } from './cluster-watch.js';
-import { BaseClient, NO_OPTIONS } from './common/base-client.js';
-import { BATCH, DELETE, GET, PUT, WATCH_CLUSTER } from './common/call-options.js';
+import { BaseClient } from './common/base-client.js';
+import { BATCH, DELETE, GET, NO_OPTIONS, PUT, WATCH_CLUSTER } from './common/call-options.js';
 import { ChangeFeed } from './common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from './common/checks.js';
 import { ClientScope, type Clock } from './common/client-scope.js';
@@ -11,7 +11,9 @@ import { errorText, invalidArgument, NoriError } from './common/errors.js';
 import { putKeepingTtl } from './common/keep-ttl.js';
 import { LockSession } from './common/lock-session.js';
 import type { WriteRow } from './common/rows.js';
+import { NO_KEY } from './common/transactions.js';
 import type {
+  AnyFormat,
   BatchOperation,
   BatchOptions,
   BatchResult,
@@ -29,7 +31,7 @@ import type {
 import type { UpdateHost } from './common/update.js';
 import { Dispatcher } from './dispatcher.js';
 import { LockDispatcher } from './lock-dispatcher.js';
-import { Operation } from './operation.js';
+import { ALL_SHARDS, Operation } from './operation.js';
 import { type NoriClientOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { batchRows, checkAtomic, deleteRow, getRow, pooledRows, putRow, txnRow } from './requests.js';
 import { WatchRoutes } from './routing/watch-routes.js';
@@ -67,8 +69,12 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
       sendTxn: (...args) => this.#sendTxn(...args),
       shardOf: (key) => this.#shardOf(key),
       watch: (...args) => new ChangeFeed(scope, watchRoutes.open, ...args),
+      get: (key, options, extra) => this.#read(key, options, extra),
+      checkRoom: (count) => checkKeyCount(count, dispatcher.options.pendingOperationsMax),
+      traceparent: () => dispatcher.options.traceparent(),
       updateHost: () => this.#updateHost(),
-      scanSource: (range, timeoutMs) => new Scanner(dispatcher, range, timeoutMs, (key) => this.#shardOf(key)),
+      scanSource: (range, timeoutMs, traceparent) =>
+        new Scanner(dispatcher, range, timeoutMs, (key) => this.#shardOf(key), traceparent),
       deleter: (options) => {
         const traceparent = dispatcher.options.traceparent();
         return (key) => this.#write(() => deleteRow(key, undefined), options, traceparent) as Promise<DeleteResult>;
@@ -104,22 +110,6 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
 
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS, extra?: never): Promise<PutResult> {
     return this.#write(() => putRow(key, value, checkCall(options, PUT, extra)), options) as Promise<PutResult>;
-  }
-
-  get(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<GetResult | undefined> {
-    return this.#read(key, options, extra);
-  }
-
-  /** Reads many values, in the order of `keys`. The reads are independent, and the first failure rejects the call. */
-  async getMany(
-    keys: readonly Bytes[],
-    options: GetOptions = NO_OPTIONS,
-    extra?: never,
-  ): Promise<(GetResult | undefined)[]> {
-    if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
-    checkCall(options, GET, extra);
-    checkKeyCount(keys.length, this.#dispatcher.options.pendingOperationsMax);
-    return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options)));
   }
 
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
@@ -192,6 +182,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
   async close(): Promise<void> {
     this.#scope.close();
     this.#watchRoutes.close();
+    const { cleanups } = this.#scope;
+    if (cleanups !== undefined) await cleanups;
     await this.#locks.close(this.#scope.clock);
   }
 
@@ -199,7 +191,12 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     await this.close();
   }
 
-  #read(key: Bytes, options: GetOptions, extra: unknown, traceparent?: string): Promise<GetResult | undefined> {
+  #read(
+    key: Bytes,
+    options: AnyFormat<GetOptions>,
+    extra: unknown,
+    traceparent?: string,
+  ): Promise<GetResult | undefined> {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const operation = new Operation(getRow(key), false, toConsistency(checkCall(options, GET, extra).consistency));
@@ -227,6 +224,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     const traceparent = this.#dispatcher.options.traceparent();
     return {
       get: (bytes, limits) => this.#read(bytes, limits, undefined, traceparent),
+      delete: (bytes, options) => this.#write(() => deleteRow(bytes, options.ifVersion), options, traceparent),
       put: (bytes, value, put) => this.#write(() => putRow(bytes, value, put), put, traceparent) as Promise<PutResult>,
     };
   }
@@ -239,7 +237,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     traceparent?: string,
   ): Promise<TxnResultFields> {
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
-    return this.#submit(operation, this.#shardOf(key), options, traceparent) as Promise<TxnResultFields>;
+    const shard = key === NO_KEY ? ALL_SHARDS : this.#shardOf(key);
+    return this.#submit(operation, shard, options, traceparent) as Promise<TxnResultFields>;
   }
 
   #submit(
@@ -263,8 +262,8 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
 const scopeClock = ({ clock, random }: ResolvedOptions): Clock => ({
   now: () => clock.monotonic(),
   wallNow: () => clock.now(),
-  after: (delayMs, callback) => {
-    const timer = clock.setTimer(delayMs, callback);
+  after: (delayMs, callback, options) => {
+    const timer = clock.setTimer(delayMs, callback, options);
     return () => timer.cancel();
   },
   random,

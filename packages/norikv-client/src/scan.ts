@@ -22,6 +22,7 @@ export class Scanner implements ScanSource {
     range: ScanRange,
     timeoutMs: number | undefined,
     shardOf: (key: Uint8Array) => number,
+    traceparent: string = dispatcher.options.traceparent(),
   ) {
     this.#dispatcher = dispatcher;
     this.#range = range;
@@ -29,7 +30,7 @@ export class Scanner implements ScanSource {
     const untagged = range.consistency === Consistency.STALE_OK ? ANY_SHARD : ALL_SHARDS;
     // A prefix that contains a complete hash tag selects one shard.
     this.#shard = hashTagOf(range.prefix) === range.prefix ? untagged : shardOf(range.prefix);
-    this.#traceparent = dispatcher.options.traceparent();
+    this.#traceparent = traceparent;
   }
 
   stop(reason: unknown): void {

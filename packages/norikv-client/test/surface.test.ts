@@ -4,6 +4,8 @@ import * as surface from '../src/index.js';
 test('the package exports these values and no others', () => {
   expect(Object.keys(surface).sort()).toEqual([
     'Credentials',
+    'DELETE',
+    'KEEP',
     'NoriClient',
     'NoriError',
     'compareVersions',

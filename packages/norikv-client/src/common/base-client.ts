@@ -1,30 +1,61 @@
 import { LIMITS } from 'norikv-protocol';
-import { type CallChecker, COUNT, DELETE_PREFIX, LIVE_MAP, LOCK, SCAN, UPDATE, WATCH } from './call-options.js';
-import { checkInteger, checkSignal, checkTimeout } from './checks.js';
+import {
+  type CallChecker,
+  CLIENT_READS,
+  DELETE_PREFIX,
+  GET,
+  LIVE_MAP,
+  LOCK,
+  NO_OPTIONS,
+  SNAPSHOT,
+  TRANSACT,
+  UPDATE,
+  WATCH,
+} from './call-options.js';
+import { checkFlag, checkSignal, checkTimeout, toConsistency } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { checkDeletePrefix, deleteKeys } from './delete-prefix.js';
+import { invalidArgument } from './errors.js';
 import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
+import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
 import { iterateScan } from './scan-iterator.js';
-import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
+import { type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
+import { SnapshotPages, SnapshotReader, SnapshotView } from './snapshot.js';
+import { runTransact } from './transact.js';
 import { type ShardOf, Transactions, type TxnSender } from './transactions.js';
-import type { Counter, IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite } from './txn-types.js';
 import type {
+  Counter,
+  ExpiryIncrementOptions,
+  IncrementOptions,
+  TouchOptions,
+  Txn,
+  TxnResult,
+  TxnWrite,
+} from './txn-types.js';
+import type {
+  ActionUpdater,
+  AnyFormat,
+  As,
   Bytes,
   CountOptions,
+  Decoded,
   DeleteOptions,
   DeletePrefixOptions,
   DeleteResult,
+  Format,
   GetOptions,
   GetResult,
   JsonResult,
   JsonUpdater,
   KeyScanOptions,
   OperationOptions,
+  Page,
+  Paged,
   PutOptions,
   PutResult,
   ScanEntry,
@@ -34,10 +65,10 @@ import type {
   Updater,
 } from './types.js';
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
-import { toJson, toText } from './values.js';
-import type { ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
-
-export const NO_OPTIONS = Object.freeze({});
+import { decodeValue, encodeJson, toFormat } from './values.js';
+import type { ViewHost } from './view-reader.js';
+import type { Snapshot, Transaction } from './view-types.js';
+import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
 
 /** What the shared methods need from the transport of a client. */
 interface ClientBackend {
@@ -49,25 +80,44 @@ interface ClientBackend {
   readonly shardOf?: ShardOf;
   readonly locks: LockSession;
   readonly watch: RecipeClient['watch'];
+  /** Checks the options, and reads the key as bytes. */
+  get(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<GetResult | undefined>;
+  /** @throws NoriError `RESOURCE_EXHAUSTED` if that many gets would not fit in the queue */
+  checkRoom(count: number): void;
+  /** The active trace context. */
+  traceparent(): string;
   /** Returns the operations for one update. They all join the trace that is active at this call. */
   updateHost(): UpdateHost;
   /** The same for the pages of one scan. `timeoutMs` defaults to the client's. */
-  scanSource(range: ScanRange, timeoutMs: number | undefined): ScanSource;
+  scanSource(range: ScanRange, timeoutMs: number | undefined, traceparent?: string): ScanSource;
   /** The same for the deletes of one `deletePrefix`. */
   deleter(options: OperationOptions): (key: Uint8Array) => Promise<DeleteResult>;
   /** How many of those may be in flight. */
   readonly deleteBatchSize: number;
 }
 
-/** The methods that the Node.js and web clients have in common. */
+/**
+ * The methods that the Node.js and web clients have in common.
+ *
+ * Overloaded methods repeat their plain form, because an argument of type `any` selects the first overload, and
+ * `ReturnType` the last.
+ */
 export abstract class BaseClient {
   readonly #backend: ClientBackend;
   readonly #recipes: RecipeClient;
   readonly #transactions: Transactions;
+  readonly #ranges: RangeReader;
 
   protected constructor(backend: ClientBackend) {
     this.#backend = backend;
-    this.#transactions = new Transactions(backend.sendTxn, backend.rows, backend.checkCall, backend.shardOf);
+    this.#transactions = new Transactions(
+      backend.sendTxn,
+      backend.rows,
+      backend.checkCall,
+      backend.scope.clock,
+      backend.shardOf,
+    );
+    this.#ranges = new RangeReader(backend, CLIENT_READS, (range, options) => this.#scanSource(range, options));
     this.#recipes = {
       scope: backend.scope,
       get: (...args) => this.get(...args),
@@ -85,8 +135,51 @@ export abstract class BaseClient {
    */
   abstract put(key: Bytes, value: Bytes, options?: PutOptions, extra?: never): Promise<PutResult>;
 
+  /**
+   * Like {@link put}, but stores the value as JSON.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the value has no JSON form, such as undefined or a bigint
+   */
+  async putJson<T>(key: Bytes, value: T, options?: PutOptions, extra?: never): Promise<PutResult> {
+    return this.put(key, encodeJson(key, value), options, extra);
+  }
+
   /** Reads a value, or undefined if the key does not exist. The client caches nothing. */
-  abstract get(key: Bytes, options?: GetOptions, extra?: never): Promise<GetResult | undefined>;
+  get(key: Bytes, options?: GetOptions, extra?: never): Promise<GetResult | undefined>;
+  /** With `as`, the value is parsed JSON or a string. An invalid one is `INVALID_ARGUMENT`. */
+  get<T = unknown, F extends Format = 'json'>(
+    key: Bytes,
+    options: As<GetOptions, F>,
+    extra?: never,
+  ): Promise<GetResult<Decoded<F, T>> | undefined>;
+  get(key: Bytes, options?: GetOptions, extra?: never): Promise<GetResult | undefined>;
+  get(key: Bytes, options: AnyFormat<GetOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
+    return options?.as === undefined ? this.#backend.get(key, options, extra) : this.#getAs(key, options, extra);
+  }
+
+  async #getAs(key: Bytes, options: AnyFormat<GetOptions>, extra: unknown): Promise<unknown> {
+    const format = toFormat(options.as);
+    const found = await this.#backend.get(key, options, extra);
+    return found && { ...found, value: decodeValue(key, found.value, format) };
+  }
+
+  /**
+   * Reads many values, in the order of `keys`. The first failure rejects the call. The reads are not atomic: for one
+   * instant, use {@link transact} or {@link snapshot}.
+   */
+  getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
+  getMany<T = unknown, F extends Format = 'json'>(
+    keys: readonly Bytes[],
+    options: As<GetOptions, F>,
+    extra?: never,
+  ): Promise<(GetResult<Decoded<F, T>> | undefined)[]>;
+  getMany(keys: readonly Bytes[], options?: GetOptions, extra?: never): Promise<(GetResult | undefined)[]>;
+  async getMany(keys: readonly Bytes[], options: AnyFormat<GetOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
+    if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
+    toFormat(this.#backend.checkCall(options, GET, extra).as);
+    this.#backend.checkRoom(keys.length);
+    return Promise.all(Array.from(keys, (key: Bytes) => this.get(key, options as GetOptions)));
+  }
 
   /**
    * Reads a value as a string, or undefined if the key does not exist.
@@ -94,8 +187,8 @@ export abstract class BaseClient {
    * @throws NoriError `INVALID_ARGUMENT` if the value is not valid UTF-8
    */
   async getString(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<string | undefined> {
-    const found = await this.get(key, options, extra);
-    return found === undefined ? undefined : toText(found.value);
+    const found = await this.#backend.get(key, options, extra);
+    return found === undefined ? undefined : (decodeValue(key, found.value, 'text') as string);
   }
 
   /**
@@ -104,8 +197,8 @@ export abstract class BaseClient {
    * @throws NoriError `INVALID_ARGUMENT` if the value is not valid JSON
    */
   async getJson<T = unknown>(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<T | undefined> {
-    const found = await this.get(key, options, extra);
-    return found === undefined ? undefined : (toJson(found.value) as T);
+    const found = await this.#backend.get(key, options, extra);
+    return found === undefined ? undefined : (decodeValue(key, found.value, 'json') as T);
   }
 
   /**
@@ -121,20 +214,92 @@ export abstract class BaseClient {
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the update was not applied in time, `OUTCOME_UNKNOWN` as for {@link put}
    */
-  async update(key: Bytes, updater: Updater, options: UpdateOptions = NO_OPTIONS, extra?: never): Promise<GetResult> {
+  update(key: Bytes, updater: Updater, options?: UpdateOptions, extra?: never): Promise<GetResult>;
+  /** `updater` may also return `DELETE` or `KEEP`. The result is undefined if the key is then absent. */
+  update(
+    key: Bytes,
+    updater: ActionUpdater<GetResult, Bytes>,
+    options?: UpdateOptions,
+    extra?: never,
+  ): Promise<GetResult | undefined>;
+  update(key: Bytes, updater: Updater, options?: UpdateOptions, extra?: never): Promise<GetResult>;
+  async update(
+    key: Bytes,
+    updater: ActionUpdater<GetResult, Bytes>,
+    options: UpdateOptions = NO_OPTIONS,
+    extra?: never,
+  ): Promise<GetResult | undefined> {
     const host = this.#backend.updateHost();
     return runUpdate(this.#backend.scope, host, key, updater, this.#backend.checkCall(options, UPDATE, extra));
   }
 
   /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */
-  async updateJson<T = unknown>(
+  updateJson<T = unknown>(
     key: Bytes,
     updater: JsonUpdater<T>,
-    options: UpdateOptions = NO_OPTIONS,
+    options?: UpdateOptions,
     extra?: never,
-  ): Promise<JsonResult<T>> {
-    const { value, version } = await this.update(key, jsonUpdater(updater), options, extra);
-    return { value: toJson(value) as T, version };
+  ): Promise<JsonResult<T>>;
+  updateJson<T = unknown>(
+    key: Bytes,
+    updater: ActionUpdater<T, T>,
+    options?: UpdateOptions,
+    extra?: never,
+  ): Promise<JsonResult<T> | undefined>;
+  updateJson<T = unknown>(
+    key: Bytes,
+    updater: JsonUpdater<T>,
+    options?: UpdateOptions,
+    extra?: never,
+  ): Promise<JsonResult<T>>;
+  async updateJson<T>(
+    key: Bytes,
+    updater: ActionUpdater<T, T>,
+    options?: UpdateOptions,
+    extra?: never,
+  ): Promise<unknown> {
+    const entry = await this.update(key, jsonUpdater(key, updater), options, extra);
+    return entry && { value: decodeValue(key, entry.value, 'json'), version: entry.version };
+  }
+
+  /**
+   * Runs `work` as one strictly serializable transaction, and resolves to its result. `work` runs again if something
+   * that it has read changes before the commit, so it should have no other effects. If it throws, nothing is written.
+   *
+   * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
+   *   `tx.check` fails, `OUTCOME_UNKNOWN` as for {@link put}
+   */
+  async transact<Result>(
+    work: (tx: Transaction) => Result | PromiseLike<Result>,
+    options: OperationOptions = NO_OPTIONS,
+    extra?: never,
+  ): Promise<Result> {
+    return runTransact(this.#viewHost(), work, this.#backend.checkCall(options, TRANSACT, extra));
+  }
+
+  /**
+   * Opens a snapshot of all keys, which has every write acknowledged before this call. Close it soon, because the
+   * nodes keep overwritten values for it. The options apply only to opening it.
+   *
+   * @throws NoriError `RESOURCE_EXHAUSTED` if too many are open, `UNIMPLEMENTED` if a node is too old
+   */
+  async snapshot(options: OperationOptions = NO_OPTIONS, extra?: never): Promise<Snapshot> {
+    const host = this.#viewHost();
+    const view = await SnapshotView.open(host, host.checkCall(options, SNAPSHOT, extra));
+    return new SnapshotReader(host, view) as unknown as Snapshot;
+  }
+
+  #viewHost(): ViewHost {
+    const { scope, checkCall, rows } = this.#backend;
+    const traceparent = this.#backend.traceparent();
+    return {
+      scope,
+      checkCall,
+      rows,
+      convert: this.#transactions.convert,
+      send: async (fields, options) => this.#transactions.run(fields, options, traceparent),
+      scanSource: (range, timeoutMs) => this.#backend.scanSource(range, timeoutMs, traceparent),
+    };
   }
 
   /**
@@ -159,10 +324,26 @@ export abstract class BaseClient {
    */
   increment<By extends number | bigint = number>(
     key: Bytes,
-    options: IncrementOptions<By> = NO_OPTIONS,
+    options?: IncrementOptions<By>,
     extra?: never,
-  ): Promise<Counter<By>> {
-    return this.#transactions.increment(key, options, extra) as Promise<Counter<By>>;
+  ): Promise<Counter<By>>;
+  /** With `withExpiry: true`, resolves to the counter's entry, which has its expiry. */
+  increment<By extends number | bigint = number>(
+    key: Bytes,
+    options: ExpiryIncrementOptions<By>,
+    extra?: never,
+  ): Promise<GetResult<Counter<By>>>;
+  increment<By extends number | bigint = number>(
+    key: Bytes,
+    options?: IncrementOptions<By>,
+    extra?: never,
+  ): Promise<Counter<By>>;
+  increment(
+    key: Bytes,
+    options: IncrementOptions | ExpiryIncrementOptions = NO_OPTIONS,
+    extra?: never,
+  ): Promise<unknown> {
+    return this.#transactions.increment(key, options, extra);
   }
 
   /**
@@ -175,28 +356,44 @@ export abstract class BaseClient {
   }
 
   /**
-   * Iterates over keys in byte order. By default each key is read linearizably with its page, but a scan is not a
-   * snapshot. Leaving the loop ends the scan. The iterator can be consumed once.
+   * Iterates over keys in byte order. By default each key is read linearizably with its page; `snapshot: true` reads
+   * all at one instant. Leaving the loop ends the scan. The iterator can be consumed once.
    */
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
   /** With `keysOnly: true`, the entries are `{ key }`, and the nodes read no values. */
   scan(options: KeyScanOptions, extra?: never): AsyncGenerator<ScanKey, void, undefined>;
-  // Repeated, because an argument of type `any` selects the first overload, and `ReturnType` the last.
+  /** With `as`, keys are strings, and values are parsed JSON or strings. */
+  scan<T = unknown, F extends Format = 'json'>(
+    options: As<ScanOptions, F>,
+    extra?: never,
+  ): AsyncGenerator<ScanEntry<Decoded<F, T>, string>, void, undefined>;
+  scan(options: As<KeyScanOptions>, extra?: never): AsyncGenerator<ScanKey<string>, void, undefined>;
   scan(options?: ScanOptions, extra?: never): AsyncGenerator<ScanEntry, void, undefined>;
-  scan(options: KeyScanOptions = NO_OPTIONS, extra?: never): AsyncGenerator<ScanKey, void, undefined> {
-    const range = scanRange(this.#backend.checkCall(options, SCAN, extra), this.#backend.rows.toBytes);
-    const { limit } = options;
-    return iterateScan(this.#scanSource(range, options), range, {
-      total: limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax),
-      page: range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault,
-      signal: checkSignal(options.signal),
-    });
+  scan(options: AnyScanOptions = NO_OPTIONS, extra?: never): AnyScan {
+    return this.#ranges.scan(options, extra);
+  }
+
+  /**
+   * Reads up to `limit` entries of a scan, and returns a cursor for the next ones. A cursor does not expire, and cannot
+   * select keys outside the prefix and bounds, so it may come from an untrusted caller.
+   *
+   * @throws NoriError `INVALID_ARGUMENT` if the cursor is damaged, or from another prefix or direction
+   */
+  page(options?: Paged, extra?: never): Promise<Page>;
+  page(options: Paged<KeyScanOptions>, extra?: never): Promise<Page<ScanKey>>;
+  page<T = unknown, F extends Format = 'json'>(
+    options: Paged<As<ScanOptions, F>>,
+    extra?: never,
+  ): Promise<Page<ScanEntry<Decoded<F, T>, string>>>;
+  page(options: Paged<As<KeyScanOptions>>, extra?: never): Promise<Page<ScanKey<string>>>;
+  page(options?: Paged, extra?: never): Promise<Page>;
+  page(options: Paged<AnyScanOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
+    return this.#ranges.page(options, extra);
   }
 
   /** Counts the keys that a scan with these options would yield, without transferring them or reading their values. */
-  async count(options: CountOptions = NO_OPTIONS, extra?: never): Promise<number> {
-    const range = scanRange(this.#backend.checkCall(options, COUNT, extra), this.#backend.rows.toBytes);
-    return countKeys(this.#scanSource({ ...range, countOnly: true }, options), checkSignal(options.signal));
+  count(options: CountOptions = NO_OPTIONS, extra?: never): Promise<number> {
+    return this.#ranges.count(options, extra);
   }
 
   /**
@@ -213,11 +410,16 @@ export abstract class BaseClient {
     checkDeletePrefix(bytes, all);
     const range = { ...scanRange({ prefix: bytes, keysOnly: true }, rows.toBytes), forDelete: true };
     const limits = { total: Number.POSITIVE_INFINITY, page: LIMITS.scanLimitDefault, signal: checkSignal(signal) };
-    const keys = iterateScan(this.#scanSource(range, options), range, limits);
+    const keys = iterateScan(this.#scanSource(range, options), range, limits) as AsyncIterable<ScanKey>;
     return deleteKeys(keys, this.#backend.deleter({ timeoutMs, signal }), deleteBatchSize, signal);
   }
 
-  #scanSource(range: ScanRange, { timeoutMs }: OperationOptions): ScanSource {
+  #scanSource(range: ScanRange, { timeoutMs, snapshot }: CountOptions): ScanSource {
+    if (checkFlag('snapshot', snapshot)) {
+      if (range.consistency === toConsistency('stale'))
+        throw invalidArgument('A snapshot is never stale; omit consistency');
+      return new SnapshotPages(this.#viewHost(), { ...range, consistency: toConsistency(undefined) }, timeoutMs);
+    }
     return this.#backend.scanSource(range, timeoutMs === undefined ? undefined : checkTimeout(timeoutMs));
   }
 
@@ -227,6 +429,15 @@ export abstract class BaseClient {
    * The iterator throws `UNIMPLEMENTED` if a node is too old for that, or holds the feature level.
    */
   watch(options: ExpiryWatchOptions, extra?: never): Watch<ChangeOrExpiry>;
+  /** With `as`, keys are strings, and values are parsed JSON or strings. An invalid one ends the watch. */
+  watch<T = unknown, F extends Format = 'json'>(
+    options: As<ExpiryWatchOptions, F>,
+    extra?: never,
+  ): Watch<ChangeOrExpiry<Decoded<F, T>, string>>;
+  watch<T = unknown, F extends Format = 'json'>(
+    options: As<WatchOptions, F>,
+    extra?: never,
+  ): Watch<Change<Decoded<F, T>, string>>;
   /**
    * Iterates over the changes of keys and prefixes, in batches and in order per shard. The watch starts with the first
    * `next()`, and reconnects by itself. Leaving the loop or closing the client ends it. For expiry events, pass
@@ -235,8 +446,8 @@ export abstract class BaseClient {
    * The iterator throws `COMPACTED` if the changes after its cursor are no longer available.
    */
   watch(options: WatchOptions, extra?: never): Watch;
-  watch(options: WatchOptions, extra?: never): Watch<ChangeOrExpiry> {
-    return this.#recipes.watch(this.#backend.checkCall(options, WATCH, extra), {});
+  watch(options: AnyFormat<WatchOptions>, extra?: never): Watch<ChangeOrExpiry<unknown, Bytes>> {
+    return this.#recipes.watch(this.#backend.checkCall(options as WatchOptions, WATCH, extra), {});
   }
 
   /**
@@ -245,7 +456,13 @@ export abstract class BaseClient {
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if the load makes no progress for the client's timeout
    */
-  async liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap> {
+  liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap>;
+  liveMap<T = unknown, F extends Format = 'json'>(
+    options: As<LiveMapOptions, F>,
+    extra?: never,
+  ): Promise<LiveMap<Decoded<F, T>>>;
+  liveMap(options: LiveMapOptions, extra?: never): Promise<LiveMap>;
+  async liveMap(options: AnyFormat<LiveMapOptions>, extra?: never): Promise<LiveMap<unknown>> {
     return WatchedMap.open(this.#recipes, this.#backend.checkCall(options, LIVE_MAP, extra));
   }
 

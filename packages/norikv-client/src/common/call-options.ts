@@ -3,6 +3,8 @@
 // Strict calls reject every unknown property, because each of their options changes the result.
 import { invalidArgument, valueText } from './errors.js';
 
+export const NO_OPTIONS = Object.freeze({});
+
 /** Matches a whole name that has one of these forms. */
 const anyOf = (...forms: string[]): RegExp => new RegExp(`^(${forms.join('|')})$`);
 
@@ -32,6 +34,7 @@ const NAMES = {
   reverse: /^(rev|desc(ending)?|backwards?|(sort)?order|sort|direction)$/,
   withExpiry: /^(with|include)(ttl|expir.*)$/,
   maxStalenessMs: /^(max)?staleness/,
+  snapshot: /^(use|with)?snapshot$/,
 };
 
 /** An option whose loss changes a result. NoriKV has no `ifExists`, but other stores do. */
@@ -88,7 +91,7 @@ const shape = (
   tolerated?: RegExp,
 ): CallShape => ({
   form,
-  names: new Set(names.split(' ')),
+  names: new Set(names.match(/\w+/g)),
   refused,
   tolerated,
   advice,
@@ -103,8 +106,8 @@ export const PUT = shape(
 );
 export const GET = shape(
   "get(key, { consistency: 'stale' })",
-  'consistency maxStalenessMs timeoutMs signal',
-  ['maxStalenessMs', ...WRITE, ...RANGE],
+  'consistency maxStalenessMs as timeoutMs signal',
+  ['maxStalenessMs', 'snapshot', ...WRITE, ...RANGE],
   'Conditions and TTLs belong to put, and ranges to scan',
   // Programs pass one object to get and put. Common words such as `from` mean a range only in a scan or delete.
   /^(ttlMs|keepTtl|ifAbsent|ifVersion|from|to|min|max)$/,
@@ -121,15 +124,36 @@ export const UPDATE = shape(
   WRITE,
   'It sets its own condition; check the entry in the function',
 );
-export const SCAN = shape(
-  "scan({ prefix: 'user:' })",
-  'prefix gte gt lte lt limit reverse keysOnly withExpiry consistency maxStalenessMs timeoutMs signal',
-  [...RANGE, 'limit', 'reverse', 'withExpiry', 'maxStalenessMs'],
-);
-export const COUNT = strict(
-  "count({ prefix: 'user:' })",
-  'prefix gte gt lte lt consistency maxStalenessMs timeoutMs signal',
-);
+
+export type RangeShapes = Readonly<Record<'scan' | 'page' | 'count', CallShape>>;
+export type ViewShapes = RangeShapes & { readonly get: CallShape };
+
+/** The reads of `owner`. All of them take the options in `common`, and scans also those in `more`. */
+const readShapes = (owner: string, common: string, more: string): ViewShapes => {
+  const bounds = 'prefix gte gt lte lt';
+  const scan = `${bounds} limit reverse keysOnly ${more} as ${common}`;
+  return {
+    get: strict(`${owner}get(key, { as: 'json' })`, `as ${common}`),
+    scan: strict(`${owner}scan({ prefix: 'user:' })`, scan),
+    page: strict(`${owner}page({ prefix: 'user:', limit: 20, cursor })`, `cursor ${scan}`),
+    count: strict(`${owner}count({ prefix: 'user:' })`, `${bounds} ${common}`),
+  };
+};
+const READS = readShapes('', 'snapshot consistency maxStalenessMs timeoutMs signal', 'withExpiry');
+export const SCAN: CallShape = {
+  ...READS.scan,
+  isStrict: false,
+  refused: [...RANGE, 'limit', 'reverse', 'withExpiry', 'maxStalenessMs', 'snapshot'],
+};
+export const CLIENT_READS: RangeShapes = { ...READS, scan: SCAN };
+export const SNAPSHOT = strict('snapshot({ timeoutMs })', 'timeoutMs signal');
+export const SNAPSHOT_READS = readShapes('snapshot.', 'timeoutMs signal', 'withExpiry');
+export const TRANSACT = strict('transact(async (tx) => { … }, { timeoutMs })', 'timeoutMs signal');
+export const TX_READS = readShapes('tx.', '', '');
+export const TX_PUT = strict('tx.put(key, value, { ttlMs: 60_000 })', 'ttlMs keepTtl');
+export const TX_DELETE = strict('tx.delete(key)', '');
+export const TX_INCREMENT = strict('tx.increment(key, { by: 1 })', 'by min max ttlMs');
+export const TX_TOUCH = strict('tx.touch(key, { ttlMs: 60_000 })', 'ttlMs');
 export const DELETE_PREFIX = strict("deletePrefix('user:', { timeoutMs })", 'all timeoutMs signal');
 export const BATCH = /* @__PURE__ */ shape(
   'batch(operations, { atomic: false })',
@@ -163,15 +187,15 @@ export const TXN_PUT = shape(
 export const TXN_DELETE = shape("txn({ writes: [{ type: 'delete', key }] })", 'type key', DELETE.refused, USE_CHECKS);
 export const TXN_INCREMENT = strict("txn({ writes: [{ type: 'increment', key, by }] })", 'type key by min max ttlMs');
 export const TXN_TOUCH = strict("txn({ writes: [{ type: 'touch', key, ttlMs }] })", 'type key ttlMs');
-export const INCREMENT = strict('increment(key, { by: 1 })', 'by min max ttlMs timeoutMs signal');
+export const INCREMENT = strict('increment(key, { by: 1 })', 'by min max ttlMs withExpiry timeoutMs signal');
 export const WATCH = strict(
   "watch({ prefix: 'user:' })",
-  'key keys prefix prefixes initial expiries cursor progressIntervalMs signal',
+  'key keys prefix prefixes initial expiries cursor progressIntervalMs as signal',
 );
 export const LOCK = strict('lock(key, { ttlMs: 10_000 })', 'ttlMs value timeoutMs signal');
 export const LIVE_MAP = strict(
   "liveMap({ prefix: 'user:', onChange })",
-  'key keys prefix prefixes onChange onError signal',
+  'key keys prefix prefixes onChange onError as signal',
 );
 export const TOUCH = strict('touch(key, { ttlMs: 60_000 })', 'ttlMs ifVersion timeoutMs signal');
 
@@ -207,6 +231,7 @@ const isHarmless = (options: Properties, name: string, meaning: Meaning, { names
 
 const adviceFor = (meaning: Meaning, { names, advice }: CallShape): string => {
   if (names.has(meaning)) return `Use ${RIGHT_FORMS[meaning] ?? `{ ${meaning}: true }`}`;
+  if (meaning === 'snapshot') return 'Open one with snapshot(), and call its get or getMany';
   return advice || 'Read the key and pass { ifVersion: version }, or use update';
 };
 
@@ -240,7 +265,7 @@ export const optionChecker = (warn: (message: string) => void): CallChecker => {
     for (const name in options) {
       const value = call.names.has(name) || name in Object.prototype ? undefined : options[name];
       if (value === undefined) continue;
-      if (call.isStrict) refuse(name, `It takes ${[...call.names].join(', ')}, as in ${call.form}`);
+      if (call.isStrict) refuse(name, `It takes ${[...call.names].join(', ') || 'none'}, as in ${call.form}`);
       const meaning = cachedMeaning(name, call);
       if (meaning !== undefined && !isHarmless(options, name, meaning, call)) refuse(name, adviceFor(meaning, call));
       if (/^opt(ion)?s$/.test(name) && Object.keys(value ?? {}).some((inner) => cachedMeaning(inner, call))) {

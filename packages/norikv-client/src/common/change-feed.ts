@@ -4,6 +4,8 @@ import type { ClientScope } from './client-scope.js';
 import { ConsumerLag } from './consumer-lag.js';
 import { errorText, NoriError } from './errors.js';
 import { backoffMs, isTransient } from './retry.js';
+import type { Format } from './types.js';
+import { decodeKeyed, toFormat } from './values.js';
 import { Wait } from './wait.js';
 import { toWatchRequest, type WatchRequest } from './watch-request.js';
 import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchBatch } from './watch-types.js';
@@ -109,6 +111,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
   readonly #policy: FeedPolicy;
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal | undefined;
+  readonly #format: Format | undefined;
   readonly #wait: Wait;
   readonly #lag: ConsumerLag;
   #leave: (() => void) | undefined;
@@ -148,6 +151,7 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
     this.#policy = policy;
     this.#request = toWatchRequest(options);
     this.#signal = checkSignal(options.signal);
+    this.#format = toFormat(options.as);
     this.#cursor = this.#request.cursor;
     this.#wait = new Wait(scope.clock);
     this.#lag = new ConsumerLag(scope.clock);
@@ -184,7 +188,10 @@ export class ChangeFeed<Stream extends WatchStream = WatchStream> implements Wat
       const { cursor, synced, unreachableGroups } = batch;
       this.#status = { cursor, synced, unreachableGroups };
       if (cursor !== undefined || batch.reset) this.#cursor = cursor ?? '';
-      return { done: false, value: batch };
+      if (this.#format === undefined) return { done: false, value: batch };
+      // The overloads of `watch` give these changes their type.
+      const changes = batch.changes.map((change) => decodeKeyed(change, this.#format) as ChangeOrExpiry);
+      return { done: false, value: { ...batch, changes } };
     } catch (error) {
       if (this.#isDone) return DONE;
       this.#isDone = true;

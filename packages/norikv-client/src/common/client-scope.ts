@@ -7,8 +7,8 @@ export interface Clock {
   now(): number;
   /** Unix milliseconds. */
   wallNow(): number;
-  /** Starts a timer that keeps the process alive, and returns a function that stops it. */
-  after(delayMs: number, callback: () => void): () => void;
+  /** Starts a timer that keeps the process alive unless `unref` is set, and returns a function that stops it. */
+  after(delayMs: number, callback: () => void, options?: { readonly unref: boolean }): () => void;
   /** Returns a number in [0, 1), for jitter. */
   readonly random: () => number;
 }
@@ -28,6 +28,7 @@ export class ClientScope {
   readonly warn: (message: string) => void;
   readonly #members = new Set<Stop>();
   readonly #aborts = new AbortRegistry<(reason: unknown) => void>((abort, reason) => abort(reason));
+  readonly #cleanups = new Set<Promise<void>>();
   #isClosed = false;
 
   constructor(clock: Clock, timeoutMs: number, warn: (message: string) => void) {
@@ -57,6 +58,17 @@ export class ClientScope {
       this.#members.delete(stop);
       if (signal !== undefined) this.#aborts.remove(signal, abort);
     };
+  }
+
+  /** Keeps the client's connections open for a brief request that frees something on the nodes. */
+  finishBeforeClose(cleanup: Promise<void>): Promise<void> {
+    this.#cleanups.add(cleanup);
+    return cleanup.finally(() => this.#cleanups.delete(cleanup));
+  }
+
+  /** Resolves when those requests have ended. Undefined if there are none. */
+  get cleanups(): Promise<unknown> | undefined {
+    return this.#cleanups.size > 0 ? Promise.all(this.#cleanups) : undefined;
   }
 
   close(): void {

@@ -32,8 +32,10 @@ export interface NoriErrorDetails {
   readonly current?: Version | undefined;
   /** Failed attempts, oldest first. Beyond 32, only the first and the last 31 are kept. */
   readonly attempts: readonly Attempt[];
-  /** The retry delay that the node requested. */
+  /** The retry delay that the node requested. For `OUT_OF_RANGE`: the time until `expiresAtMs`. */
   readonly retryAfterMs?: number | undefined;
+  /** For `OUT_OF_RANGE`: when the counter expires, in Unix milliseconds. Absent if it does not. */
+  readonly expiresAtMs?: number | undefined;
   /** For `batch` with `atomic: false`: the result or error of each operation. */
   readonly results?: readonly (BatchResult | NoriError)[] | undefined;
   /** For `deletePrefix`: the number of keys that it deleted. A lower bound after `OUTCOME_UNKNOWN` and `CANCELLED`. */

@@ -7,6 +7,7 @@ export type { Lock, LockOptions } from './lock-types.js';
 export type { Token } from './token.js';
 export type {
   Counter,
+  ExpiryIncrementOptions,
   Increment,
   IncrementOptions,
   TouchOptions,
@@ -18,12 +19,16 @@ export type {
   TxnWriteResult,
 } from './txn-types.js';
 export type {
+  ActionUpdater,
+  As,
   Bytes,
   Consistency,
   CountOptions,
+  Decoded,
   DeleteOptions,
   DeletePrefixOptions,
   DeleteResult,
+  Format,
   FreshnessOptions,
   GetOptions,
   GetResult,
@@ -31,16 +36,21 @@ export type {
   JsonUpdater,
   KeyScanOptions,
   OperationOptions,
+  Page,
+  Paged,
   PutOptions,
   PutResult,
   ScanEntry,
   ScanKey,
   ScanOptions,
+  UpdateAction,
   UpdateOptions,
   Updater,
   Version,
 } from './types.js';
+export { DELETE, KEEP } from './update.js';
 export { compareVersions, formatVersion, parseVersion } from './version.js';
+export type { Snapshot, Transaction } from './view-types.js';
 export type {
   Change,
   ChangeOrExpiry,

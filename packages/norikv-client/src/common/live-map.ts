@@ -4,13 +4,15 @@ import { probeExpiries } from './expiry-probe.js';
 import { ExpiryTracker } from './expiry-tracker.js';
 import { LoadDeadline } from './load-deadline.js';
 import { RECIPE_PROGRESS_MS, type RecipeClient } from './recipe-client.js';
-import type { GetResult } from './types.js';
-import { toEntry, toText } from './values.js';
+import type { AnyFormat, Format, GetResult } from './types.js';
+import { decodeValue, toEntry, toFormat, toText } from './values.js';
 import { toWatchRequest } from './watch-request.js';
 import type { ChangeOrExpiry, Watch, WatchBatch, WatchOptions, WatchRanges } from './watch-types.js';
 
 /** Options of `liveMap`. */
 export interface LiveMapOptions extends WatchRanges {
+  /** `json` or `text` decodes the values. A key with an invalid value is left out, and reported to `onError`. */
+  readonly as?: 'bytes' | undefined;
   /** Called after the contents or `stale` have changed, but not for the initial state. */
   readonly onChange?: (() => unknown) | undefined;
   /** Receives the error that ends the updates, and what `onChange` throws. Default: a warning. */
@@ -20,7 +22,7 @@ export interface LiveMapOptions extends WatchRanges {
 }
 
 /** A copy of the watched keys in memory, by their whole key. Keys that are not UTF-8 are left out. */
-export interface LiveMap extends ReadonlyMap<string, GetResult> {
+export interface LiveMap<Value = Uint8Array> extends ReadonlyMap<string, GetResult<Value>> {
   /** The contents may be out of date: the watch is not synced or has ended, or expired keys have yet to be dropped. */
   readonly stale: boolean;
   /** The error that ended the updates, such as a revoked token. */
@@ -29,7 +31,7 @@ export interface LiveMap extends ReadonlyMap<string, GetResult> {
   close(): void;
 }
 
-type Entries = Map<string, GetResult>;
+type Entries = Map<string, GetResult<unknown>>;
 type Batch = WatchBatch<ChangeOrExpiry>;
 
 /** What a map needs while its cluster has no expiry events. */
@@ -48,10 +50,13 @@ interface Fallback {
  *
  * The watch asks for expiry events. While the cluster has none, an {@link ExpiryTracker} finds the expired keys.
  */
-export class WatchedMap implements LiveMap {
+export class WatchedMap implements LiveMap<unknown> {
   readonly #client: RecipeClient;
   readonly #options: LiveMapOptions;
   readonly #watched: WatchOptions;
+  readonly #format: Format | undefined;
+  /** Errors of invalid values. They are reported between batches, and not before the caller has the map. */
+  readonly #invalid: unknown[] = [];
   readonly #leave: () => void;
   #feed: Watch<ChangeOrExpiry>;
   #fallback: Fallback | undefined;
@@ -66,7 +71,7 @@ export class WatchedMap implements LiveMap {
   #hasWarned = false;
 
   /** Resolves when the map has the initial state. */
-  static async open(client: RecipeClient, options: LiveMapOptions): Promise<LiveMap> {
+  static async open(client: RecipeClient, options: AnyFormat<LiveMapOptions>): Promise<LiveMap<unknown>> {
     const map = new WatchedMap(client, options);
     const deadline = new LoadDeadline(client.scope, (error) => map.#abort(error));
     try {
@@ -88,12 +93,13 @@ export class WatchedMap implements LiveMap {
     return map;
   }
 
-  private constructor(client: RecipeClient, options: LiveMapOptions) {
+  private constructor(client: RecipeClient, options: AnyFormat<LiveMapOptions>) {
     const { key, keys, prefix, prefixes, onChange, onError, signal } = options;
     if ([onChange, onError].some((callback) => callback !== undefined && typeof callback !== 'function')) {
       throw invalidArgument('onChange and onError must be functions');
     }
     this.#client = client;
+    this.#format = toFormat(options.as);
     this.#options = { onChange, onError };
     // The caller may reuse its arrays, and later watches need the same ranges.
     const request = toWatchRequest({ key, keys, prefix, prefixes });
@@ -119,7 +125,7 @@ export class WatchedMap implements LiveMap {
     return this.#entries.size;
   }
 
-  get(key: string): GetResult | undefined {
+  get(key: string): GetResult<unknown> | undefined {
     return this.#entries.get(key);
   }
 
@@ -143,7 +149,7 @@ export class WatchedMap implements LiveMap {
     return this.entries();
   }
 
-  forEach(callback: (entry: GetResult, key: string, map: LiveMap) => void, thisArg?: unknown): void {
+  forEach(callback: (entry: GetResult<unknown>, key: string, map: LiveMap<unknown>) => void, thisArg?: unknown): void {
     for (const [key, entry] of this.#entries) callback.call(thisArg, entry, key, this);
   }
 
@@ -210,7 +216,10 @@ export class WatchedMap implements LiveMap {
 
   async #follow(): Promise<void> {
     try {
-      while (this.#closed === undefined) await this.#read((batch) => this.#apply(batch) && this.#notify());
+      while (this.#closed === undefined) {
+        for (const error of this.#invalid.splice(0)) this.#report('A live map leaves out a key', error);
+        await this.#read((batch) => this.#apply(batch) && this.#notify());
+      }
     } catch (error) {
       const wasStale = this.stale;
       this.#error = error as NoriError;
@@ -263,23 +272,32 @@ export class WatchedMap implements LiveMap {
   #applyChange(change: ChangeOrExpiry): boolean {
     const entries = this.#loading ?? this.#entries;
     const key = this.#toName(change.key);
+    if (key === undefined) return false;
+    const kept = change.kind === 'touch' ? entries.get(key)?.value : undefined;
+    const value = change.kind === 'put' ? this.#decode(key, change.value) : kept;
     // The key may have been dropped as expired, or left out of the initial state.
-    const value = key === undefined ? undefined : (change.value ?? entries.get(key)?.value);
-    if (key === undefined || value === undefined) return false;
-    if (change.kind === 'delete' || change.kind === 'expire') entries.delete(key);
+    if (value === undefined && !entries.has(key)) return false;
+    if (value === undefined) entries.delete(key);
     else entries.set(key, toEntry(value, change.version, change.expiresAtMs ?? 0));
     if (this.#loading === undefined) this.#fallback?.tracker.set(key, entries.get(key)?.expiresAtMs);
     return true;
   }
 
-  #toName(key: Uint8Array): string | undefined {
+  #decode(key: string, value: Uint8Array): unknown {
     try {
-      return toText(key);
-    } catch {
-      if (!this.#hasWarned) this.#client.scope.warn('NoriKV: a live map leaves out keys that are not UTF-8; use watch');
-      this.#hasWarned = true;
+      return decodeValue(key, value, this.#format);
+    } catch (error) {
+      this.#invalid.push(error);
       return undefined;
     }
+  }
+
+  #toName(key: Uint8Array): string | undefined {
+    const name = toText(key);
+    if (name !== undefined || this.#hasWarned) return name;
+    this.#client.scope.warn('NoriKV: a live map leaves out keys that are not UTF-8; use watch');
+    this.#hasWarned = true;
+    return undefined;
   }
 
   #notify(): void {

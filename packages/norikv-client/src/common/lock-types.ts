@@ -14,7 +14,7 @@ export interface LockOptions {
 }
 
 /** `AsyncDisposable`, in programs whose libraries declare it. */
-type AsyncDisposal = SymbolConstructor extends { readonly asyncDispose: infer Key extends symbol }
+export type AsyncDisposal = SymbolConstructor extends { readonly asyncDispose: infer Key extends symbol }
   ? { [Method in Key]: () => Promise<void> }
   : object;
 

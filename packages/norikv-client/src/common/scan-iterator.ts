@@ -1,7 +1,8 @@
 // Iterates over the entries of a scan, prefetching the next page while the caller consumes the current one.
 import { errorText, NoriError } from './errors.js';
 import { FIRST_PAGE, type ScanPage, type ScanRange, type ScanSource } from './scan-pages.js';
-import type { ScanEntry, ScanKey } from './types.js';
+import type { Bytes, Format, ScanEntry, ScanKey } from './types.js';
+import { decodeKeyed } from './values.js';
 
 /** An older node ignores the request for expiry, and its entries must not pass for keys that never expire. */
 const checkExpiry = ({ entries }: ScanPage): void => {
@@ -29,6 +30,7 @@ interface ScanLimits {
   readonly total: number;
   readonly page: number;
   readonly signal: AbortSignal | undefined;
+  readonly format?: Format | undefined;
 }
 
 async function* run(
@@ -36,7 +38,7 @@ async function* run(
   { keysOnly, withExpiry }: ScanRange,
   limits: ScanLimits,
   position: Position,
-): AsyncGenerator<ScanKey, void, undefined> {
+): AsyncGenerator<ScanKey<Bytes>, void, undefined> {
   const { signal } = limits;
   const unsubscribe = signal && source.stopWith(signal);
   try {
@@ -46,7 +48,8 @@ async function* run(
       const page: ScanPage = await next;
       left -= page.entries.length;
       next = undefined;
-      if (page.nextToken.length > 0 && left > 0) {
+      const hasMore = page.nextToken.length > 0 && left > 0;
+      if (hasMore && !source.isOnDemand) {
         next = source.page(page.nextToken, Math.min(left, limits.page));
         // Avoid an unhandled rejection if the caller stops before it needs this page.
         next.catch(() => {});
@@ -57,8 +60,10 @@ async function* run(
       while (position.at < page.entries.length) {
         if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
         position.queued--;
-        yield toResult(page.entries[position.at++]!, keysOnly);
+        source.onEntry?.();
+        yield decodeKeyed(toResult(page.entries[position.at++]!, keysOnly), limits.format);
       }
+      if (hasMore) next ??= source.page(page.nextToken, Math.min(left, limits.page));
     }
   } catch (error) {
     if (error instanceof NoriError) throw error;
@@ -66,7 +71,7 @@ async function* run(
   } finally {
     position.entries = [];
     unsubscribe?.();
-    source.stop(undefined);
+    await source.stop(undefined);
   }
 }
 
@@ -78,13 +83,19 @@ export const iterateScan = (
   source: ScanSource,
   range: ScanRange,
   limits: ScanLimits,
-): AsyncGenerator<ScanKey, void, undefined> => {
+): AsyncGenerator<ScanKey<Bytes>, void, undefined> => {
   const position: Position = { entries: [], at: 0, queued: 0 };
   const generator = run(source, range, limits, position);
   const { next: resume, return: finish } = generator;
   const next: typeof resume = () => {
     if (position.queued === 0 && position.at < position.entries.length && !limits.signal?.aborted) {
-      return Promise.resolve({ value: toResult(position.entries[position.at++]!, range.keysOnly), done: false });
+      try {
+        source.onEntry?.();
+        const value = decodeKeyed(toResult(position.entries[position.at++]!, range.keysOnly), limits.format);
+        return Promise.resolve({ value, done: false });
+      } catch (error) {
+        return generator.throw(error);
+      }
     }
     position.queued++;
     return resume.call(generator);

@@ -1,8 +1,8 @@
 // Converts scan options to a request, and counts the keys of its pages. Each client supplies its own way to fetch one.
-import { LIMITS, type ScanRequestFields } from 'norikv-protocol';
+import { type KeyRangeFields, LIMITS, type ScanRequestFields } from 'norikv-protocol';
 import { checkFlag, toConsistency, toMaxStaleness } from './checks.js';
 import { invalidArgument } from './errors.js';
-import type { Bytes, KeyScanOptions, ScanEntry } from './types.js';
+import type { AnyFormat, Bytes, KeyScanOptions, ScanEntry } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);
 /** The token of the first page. */
@@ -22,14 +22,20 @@ export interface ScanPage {
   /** Empty on the last page. */
   readonly nextToken: Uint8Array;
   readonly count?: number;
+  /** In a view: the range that the page has examined. */
+  readonly covered?: KeyRangeFields;
 }
 
 /** Fetches the pages of one scan. */
 export interface ScanSource {
+  /** Forbids prefetching. */
+  readonly isOnDemand?: boolean;
+  /** Called before the consumer gets an entry. It may throw. */
+  onEntry?(): void;
   /** Fetches the page that follows `token`. */
   page(token: Uint8Array, limit: number): Promise<ScanPage>;
-  /** Cancels the page in flight. */
-  stop(reason: unknown): void;
+  /** Cancels the page in flight, and frees what the scan holds. */
+  stop(reason: unknown): void | Promise<void>;
   /** Calls {@link stop} when `signal` is aborted. Returns a function that unsubscribes. */
   stopWith(signal: AbortSignal): () => void;
 }
@@ -42,7 +48,7 @@ const toBound = (toBytes: ToBytes, name: string, bound: Bytes): Uint8Array => {
 };
 
 /** @throws NoriError `INVALID_ARGUMENT` */
-export const scanRange = (options: KeyScanOptions, toBytes: ToBytes): ScanRange => {
+export const scanRange = (options: AnyFormat<KeyScanOptions>, toBytes: ToBytes): ScanRange => {
   const { prefix, gte, gt, lte, lt } = options;
   if (gte !== undefined && gt !== undefined) throw invalidArgument('gte and gt are mutually exclusive');
   if (lte !== undefined && lt !== undefined) throw invalidArgument('lte and lt are mutually exclusive');
@@ -78,5 +84,6 @@ export const countKeys = async (source: ScanSource, signal: AbortSignal | undefi
     return total;
   } finally {
     unsubscribe?.();
+    await source.stop(undefined);
   }
 };

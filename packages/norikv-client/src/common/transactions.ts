@@ -1,16 +1,28 @@
 import { encodeTxnRequest, LIMITS, type TxnFields, type TxnResultFields, type TxnWriteFields } from 'norikv-protocol';
 import { type CallChecker, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
-import { checkSignal, checkTimeout, toVersion } from './checks.js';
+import { checkFlag, checkSignal, checkTimeout, toVersion } from './checks.js';
+import type { Clock } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { explainOldNode } from './keep-ttl.js';
 import type { RowBuilders } from './rows.js';
 import { txnConverter } from './txn-request.js';
-import type { IncrementOptions, TouchOptions, Txn, TxnResult, TxnWrite, TxnWriteResult } from './txn-types.js';
-import type { Bytes, OperationOptions } from './types.js';
+import type {
+  ExpiryIncrementOptions,
+  IncrementOptions,
+  TouchOptions,
+  Txn,
+  TxnResult,
+  TxnWrite,
+  TxnWriteResult,
+} from './txn-types.js';
+import type { Bytes, OperationOptions, Version } from './types.js';
 import { toEntry } from './values.js';
 
 /** An upper bound on what a frame or request adds to a transaction and its routing key. */
 const OVERHEAD_BYTES = 320;
+
+/** Stands for the routing key of a request that only opens, renews or closes a view. */
+export const NO_KEY: Uint8Array = /* @__PURE__ */ new Uint8Array(1);
 
 /**
  * Sends a transaction, with the retries and the idempotency key of the client's other operations.
@@ -24,15 +36,28 @@ export type TxnSender = (
   request: Uint8Array,
   isWrite: boolean,
   options: OperationOptions,
+  traceparent?: string,
 ) => Promise<TxnResultFields>;
 
 type Committed = Extract<TxnResultFields, { ok: true }>;
 
-/** Copies the values read out of the message that they were decoded from. */
-export const withOwnValues = (response: TxnResultFields): TxnResultFields =>
-  response.ok && response.reads.length > 0
-    ? { ...response, reads: response.reads.map((read) => read && { ...read, value: new Uint8Array(read.value) }) }
-    : response;
+/** Copies the values read and the view out of the message that they were decoded from. */
+export const withOwnValues = (response: TxnResultFields): TxnResultFields => {
+  if (!response.ok || (response.reads.length === 0 && response.view === undefined)) return response;
+  const reads = response.reads.map((read) => read && { ...read, value: new Uint8Array(read.value) });
+  return { ...response, reads, ...(response.view && { view: new Uint8Array(response.view) }) };
+};
+
+/** The error of an increment that would leave its bounds. */
+export const outOfRange = (
+  message: string,
+  current: Version | undefined,
+  expiresAtMs: number | undefined,
+  clock: Clock,
+): NoriError => {
+  const expiry = expiresAtMs ? { expiresAtMs, retryAfterMs: Math.max(1, expiresAtMs - clock.wallNow()) } : {};
+  return new NoriError('OUT_OF_RANGE', message, { ...(current && { current }), ...expiry });
+};
 
 const toWriteResult = (
   { kind }: TxnWriteFields,
@@ -57,33 +82,49 @@ const homeKeyOf = ({ checks, reads, writes }: TxnFields, shardOf: ShardOf): Uint
   return keys[shards.indexOf(Math.max(...shards))]!;
 };
 
+/** Undefined if there is nothing to send. Rivals that open their views on one node take turns there. */
+const routingKeyOf = (fields: TxnFields, shardOf: ShardOf | undefined): Uint8Array | undefined => {
+  const { checks, reads, writes, view, openView, scanPrefix } = fields;
+  if ((view ?? openView) && checks.length + writes.length === 0)
+    return reads[0] ?? (scanPrefix?.length ? scanPrefix : NO_KEY);
+  if (shardOf !== undefined && checks.length + reads.length + writes.length > 1) return homeKeyOf(fields, shardOf);
+  return checks[0]?.key ?? reads[0] ?? writes[0]?.key;
+};
+
 /** Implements `txn`, `increment` and `touch` for both clients. */
 export class Transactions {
   readonly #send: TxnSender;
   readonly #checkCall: CallChecker;
-  readonly #convert: (txn: Txn) => TxnFields;
+  readonly convert: (txn: Txn) => TxnFields;
+  readonly #clock: Clock;
   readonly #shardOf: ShardOf | undefined;
 
-  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, shardOf?: ShardOf) {
+  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, clock: Clock, shardOf?: ShardOf) {
+    this.#clock = clock;
     this.#shardOf = shardOf;
     this.#send = send;
     this.#checkCall = checkCall;
-    this.#convert = txnConverter(rows, checkCall);
+    this.convert = txnConverter(rows, checkCall);
   }
 
   async txn(txn: Txn, options: OperationOptions, extra?: unknown): Promise<TxnResult> {
-    const fields = this.#convert(txn);
+    const fields = this.convert(txn);
     // The caller may reuse its arrays before the response arrives.
     const checkKeys = txn.checks?.map(keyOf);
     const writeKeys = txn.writes?.map(keyOf);
     const isBigint = txn.writes?.map(hasBigint);
-    const response = await this.#run(fields, this.#checkCall(options, TXN_OPTIONS, extra));
+    const response = await this.run(fields, this.#checkCall(options, TXN_OPTIONS, extra));
     if (!response.ok) {
-      const { reason, index, current } = response;
+      const { reason, index, current, expiresAtMs } = response;
       const key = (reason === 'check' ? checkKeys : writeKeys)?.[index];
       if (key === undefined || reason === 'changed')
         throw new NoriError('INTERNAL', `A node rejected the transaction at unknown index ${index}`);
-      return { ok: false, failed: { reason, index, key }, current };
+      return {
+        ok: false,
+        failed: { reason, index, key },
+        current,
+        ...(reason === 'bounds' && expiresAtMs ? { expiresAtMs } : {}),
+      };
     }
     return {
       ok: true,
@@ -92,23 +133,28 @@ export class Transactions {
     };
   }
 
-  async increment(key: Bytes, options: IncrementOptions, extra?: unknown): Promise<number | bigint> {
-    const { by, min, max, ttlMs } = this.#checkCall(options, INCREMENT, extra);
-    const response = await this.#run(
-      this.#convert({ writes: [{ type: 'increment', key, by, min, max, ttlMs }] }),
+  async increment(key: Bytes, options: IncrementOptions | ExpiryIncrementOptions, extra?: unknown): Promise<unknown> {
+    const { by, min, max, ttlMs, withExpiry } = this.#checkCall(options, INCREMENT, extra);
+    checkFlag('withExpiry', withExpiry);
+    const response = await this.run(
+      this.convert({ writes: [{ type: 'increment', key, by, min, max, ttlMs }] }),
       options,
     );
-    if (response.ok) return typeof by === 'bigint' ? response.writes[0]!.value : Number(response.writes[0]!.value);
+    if (response.ok) {
+      const { value, version, expiresAtMs } = response.writes[0]!;
+      const counter = typeof by === 'bigint' ? value : Number(value);
+      return withExpiry ? toEntry(counter, version, expiresAtMs) : counter;
+    }
     const [low, high] = typeof by === 'bigint' ? ['-2^63', '2^63 - 1'] : ['-(2^53 - 1)', '2^53 - 1'];
     const message = `Adding ${by ?? 1} would leave the counter outside ${min ?? low} to ${max ?? high}; it is unchanged`;
-    throw new NoriError('OUT_OF_RANGE', message, response.current && { current: response.current });
+    throw outOfRange(message, response.current, response.expiresAtMs, this.#clock);
   }
 
   async touch(key: Bytes, options: TouchOptions, extra?: unknown): Promise<boolean> {
     const { ttlMs, ifVersion } = this.#checkCall(options, TOUCH, extra);
     const version = toVersion(ifVersion);
     const txn: Txn = { checks: version && [{ key, version }], writes: [{ type: 'touch', key, ttlMs }] };
-    const response = await this.#run(this.#convert(txn), options);
+    const response = await this.run(this.convert(txn), options);
     if (response.ok || response.reason !== 'check') return response.ok;
     const { current } = response;
     const found = current === undefined ? 'does not exist' : `has version ${current.term}.${current.index}`;
@@ -117,12 +163,9 @@ export class Transactions {
   }
 
   /** @throws NoriError `INVALID_ARGUMENT` if the request is too large */
-  #run(fields: TxnFields, options: OperationOptions): Promise<TxnResultFields> | TxnResultFields {
-    const { checks, reads, writes } = fields;
-    const key =
-      this.#shardOf !== undefined && checks.length + reads.length + writes.length > 1
-        ? homeKeyOf(fields, this.#shardOf)
-        : (checks[0]?.key ?? reads[0] ?? writes[0]?.key);
+  run(fields: TxnFields, options: OperationOptions, traceparent?: string): Promise<TxnResultFields> | TxnResultFields {
+    const { writes } = fields;
+    const key = routingKeyOf(fields, this.#shardOf);
     if (key === undefined) {
       checkSignal(options.signal);
       if (options.timeoutMs !== undefined) checkTimeout(options.timeoutMs);
@@ -134,7 +177,7 @@ export class Transactions {
       const limit = LIMITS.requestBytesMax;
       throw invalidArgument(`The transaction has ${bytes} bytes including overhead; the request limit is ${limit}`);
     }
-    const response = this.#send(key, request, writes.length > 0, options);
+    const response = this.#send(key, request, writes.length > 0, options, traceparent);
     return writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
   }
 }

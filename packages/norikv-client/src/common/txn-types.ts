@@ -77,12 +77,23 @@ export type TxnResult<Writes extends readonly TxnWrite[] = readonly TxnWrite[]> 
       readonly failed: TxnFailure;
       /** The version of the key in `failed`, or undefined if it does not exist. */
       readonly current: Version | undefined;
+      /** For the reason `bounds`: when the counter expires, in Unix milliseconds. Absent if it does not. */
+      readonly expiresAtMs?: number;
     };
 
 /** Options of `increment`. */
 export interface IncrementOptions<By extends number | bigint = number | bigint>
   extends Increment<By>,
-    OperationOptions {}
+    OperationOptions {
+  /** With true, the result is `{ value, version, expiresAtMs }` instead of the value. */
+  readonly withExpiry?: false | undefined;
+}
+
+/** Options of an `increment` that also returns the expiry. */
+export type ExpiryIncrementOptions<By extends number | bigint = number | bigint> = Omit<
+  IncrementOptions<By>,
+  'withExpiry'
+> & { readonly withExpiry: true };
 
 /** Options of `touch`. */
 export interface TouchOptions extends OperationOptions {

@@ -21,6 +21,17 @@ export interface Version {
  */
 export type Consistency = 'lease' | 'linearizable' | 'stale' | 'stale_ok';
 
+/** How the option `as` decodes values. Keys become strings. */
+export type Format = 'json' | 'text';
+
+/** `Options` with a format. */
+export type As<Options, F = Format> = Omit<Options, 'as'> & { readonly as: F };
+
+export type AnyFormat<Options> = Omit<Options, 'as'> & { readonly as?: Format | 'bytes' | undefined };
+
+/** A value in a format. The client does not verify that JSON has the type `T`. */
+export type Decoded<F extends Format, T> = F extends 'text' ? string : T;
+
 /** Consistency options of gets and scans. */
 export interface FreshnessOptions {
   /** Default: `lease`. */
@@ -53,7 +64,10 @@ export interface PutOptions extends OperationOptions {
 }
 
 /** Options of `get` and `getMany`. */
-export interface GetOptions extends OperationOptions, FreshnessOptions {}
+export interface GetOptions extends OperationOptions, FreshnessOptions {
+  /** `json` or `text` decodes the value. Default: `bytes`. */
+  readonly as?: 'bytes' | undefined;
+}
 
 /** Options of `delete`. */
 export interface DeleteOptions extends OperationOptions {
@@ -74,6 +88,14 @@ export type Updater = (entry: GetResult | undefined) => Bytes | PromiseLike<Byte
 
 /** Like {@link Updater}, for a value that is stored as JSON. */
 export type JsonUpdater<T> = (value: T | undefined) => T | PromiseLike<T>;
+
+/** `DELETE` or `KEEP`, which the function of an update may return instead of a value. */
+export type UpdateAction = symbol & { readonly isUpdateAction: true };
+
+/** An update function that may also return an {@link UpdateAction}. */
+export type ActionUpdater<Current, Next> = (
+  current: Current | undefined,
+) => Next | UpdateAction | PromiseLike<Next | UpdateAction>;
 
 /** The result of `updateJson`: the stored value and its version. */
 export interface JsonResult<T> {
@@ -112,6 +134,8 @@ export interface CountOptions extends FreshnessOptions {
   readonly gt?: Bytes | undefined;
   readonly lte?: Bytes | undefined;
   readonly lt?: Bytes | undefined;
+  /** Reads all keys at one instant, in a snapshot that ends with the call. */
+  readonly snapshot?: boolean | undefined;
   /** The deadline for each page in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
   /** Aborts the scan or count. */
@@ -128,11 +152,27 @@ export interface KeyScanOptions extends CountOptions {
   readonly withExpiry?: boolean | undefined;
   /** Yields entries without `value` and `version`, which the nodes then do not read. */
   readonly keysOnly?: boolean | undefined;
+  /** `json` or `text` decodes keys and values. Default: `bytes`. */
+  readonly as?: 'bytes' | undefined;
 }
 
 /** Options of a `scan` with values. */
 export interface ScanOptions extends KeyScanOptions {
   readonly keysOnly?: false | undefined;
+}
+
+/** The options of a scan, for `page`. `limit` is from 1 to 10,000, and 100 by default. */
+export type Paged<Options = ScanOptions> = Options & {
+  /** From the previous page. Undefined, null and the empty string select the first page. */
+  readonly cursor?: string | null | undefined;
+};
+
+/** The result of `page`. */
+export interface Page<Entry = ScanEntry> {
+  /** Fewer than `limit` only on the last page. */
+  readonly entries: Entry[];
+  /** Selects the next page, and needs no escaping in a URL. Undefined on the last page. */
+  readonly cursor: string | undefined;
 }
 
 /** Options of `deletePrefix`. */
@@ -151,8 +191,8 @@ export interface PutResult {
 }
 
 /** The result of `get` for an existing key. */
-export interface GetResult {
-  readonly value: Uint8Array;
+export interface GetResult<Value = Uint8Array> {
+  readonly value: Value;
   readonly version: Version;
   /** When the key expires, in Unix milliseconds. Absent if it does not expire, and in the result of `update`. */
   readonly expiresAtMs?: number;
@@ -173,15 +213,15 @@ export interface BatchResult {
 }
 
 /** One entry of a scan with `keysOnly`. */
-export interface ScanKey {
-  readonly key: Uint8Array;
+export interface ScanKey<Key = Uint8Array> {
+  readonly key: Key;
   /** With `withExpiry`: when the key expires, in Unix milliseconds. Absent if it does not expire. */
   readonly expiresAtMs?: number;
 }
 
 /** One entry of a scan. */
-export interface ScanEntry extends ScanKey {
-  readonly value: Uint8Array;
+export interface ScanEntry<Value = Uint8Array, Key = Uint8Array> extends ScanKey<Key> {
+  readonly value: Value;
   readonly version: Version;
 }
 

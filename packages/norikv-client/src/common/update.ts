@@ -6,19 +6,27 @@ import { errorText, invalidArgument, NoriError } from './errors.js';
 import { backoffMs } from './retry.js';
 import { unpooledRows } from './rows.js';
 import type {
+  ActionUpdater,
   Bytes,
+  DeleteOptions,
   GetOptions,
   GetResult,
-  JsonUpdater,
   PutOptions,
   PutResult,
+  UpdateAction,
   UpdateOptions,
-  Updater,
 } from './types.js';
-import { toJson } from './values.js';
+import { decodeValue } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
+
+/** Return it from the function of `update` or `updateJson` to delete the key. */
+export const DELETE = Symbol.for('norikv.delete') as UpdateAction;
+/** Return it from the function of `update` or `updateJson` to write nothing. */
+export const KEEP = Symbol.for('norikv.keep') as UpdateAction;
+
+type Updater = ActionUpdater<GetResult, Bytes>;
 
 const aborts = new AbortRegistry<() => void>((abort) => abort());
 
@@ -26,6 +34,7 @@ const aborts = new AbortRegistry<() => void>((abort) => abort());
 export interface UpdateHost {
   get(key: Uint8Array, options: GetOptions): Promise<GetResult | undefined>;
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<PutResult>;
+  delete(key: Uint8Array, options: DeleteOptions): Promise<unknown>;
 }
 
 /**
@@ -39,7 +48,7 @@ export const runUpdate = async (
   givenKey: Bytes,
   updater: Updater,
   { ttlMs, keepTtl, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
-): Promise<GetResult> => {
+): Promise<GetResult | undefined> => {
   const { key } = unpooledRows.getRow(givenKey);
   if (typeof updater !== 'function') throw invalidArgument('update takes a function: update(key, (entry) => value)');
   toTtl(ttlMs);
@@ -81,11 +90,18 @@ export const runUpdate = async (
     const condition = entry === undefined ? { ifAbsent: true } : { ifVersion: { ...entry.version } };
     const result = await bounded(updater(entry));
     if (result === undefined) {
-      throw invalidArgument('The update function returned nothing, so nothing was written. Return the new value');
+      throw invalidArgument(
+        'The update function returned nothing, so nothing was written. Return the new value, KEEP or DELETE',
+      );
     }
-    const value = unpooledRows.toValue(result);
+    if (result === KEEP || (result === DELETE && entry === undefined)) return entry;
+    const value = result === DELETE ? undefined : unpooledRows.toValue(result as Bytes);
     const sentMs = clock.now();
     try {
+      if (value === undefined) {
+        await host.delete(key, { ifVersion: condition.ifVersion, timeoutMs: timeLeft(), signal });
+        return undefined;
+      }
       const { version } = await host.put(key, value, { ...condition, ttlMs, keepTtl, timeoutMs: timeLeft(), signal });
       return { value, version };
     } catch (error) {
@@ -102,10 +118,11 @@ export const runUpdate = async (
 };
 
 /** Adapts the function of `updateJson`. Anything else is passed on for {@link runUpdate} to reject. */
-export const jsonUpdater = <T>(updater: JsonUpdater<T>): Updater => {
+export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Updater => {
   if (typeof updater !== 'function') return updater;
   return async (entry) => {
-    const value = await updater(entry && (toJson(entry.value) as T));
+    const value = await updater(entry && (decodeValue(key, entry.value, 'json') as T));
+    if (value === KEEP || value === DELETE) return value as UpdateAction;
     try {
       return JSON.stringify(value);
     } catch (cause) {

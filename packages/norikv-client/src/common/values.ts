@@ -1,31 +1,75 @@
-// Builds the results of `get`, `getString` and `getJson`.
-import { errorText, NoriError } from './errors.js';
-import type { GetResult, Version } from './types.js';
+// Converts values and keys to and from text and JSON.
+import { errorText, invalidArgument, NoriError, valueText } from './errors.js';
+import type { Bytes, Format, GetResult, Version } from './types.js';
 
 /** @param expiresAtMs 0 if the key does not expire */
-export const toEntry = (value: Uint8Array, version: Version, expiresAtMs: number): GetResult =>
+export const toEntry = <Value>(value: Value, version: Version, expiresAtMs: number): GetResult<Value> =>
   expiresAtMs === 0 ? { value, version } : { value, version, expiresAtMs };
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-const decodeError = (what: string, cause: unknown): NoriError =>
-  new NoriError('INVALID_ARGUMENT', `The value is not valid ${what} (${errorText(cause)}); use get`, {}, { cause });
-
-/** @throws NoriError `INVALID_ARGUMENT` */
-export const toText = (value: Uint8Array): string => {
+/** Returns undefined if the bytes are not valid UTF-8. */
+export const toText = (bytes: Uint8Array): string | undefined => {
   try {
-    return UTF8.decode(value);
-  } catch (error) {
-    throw decodeError('UTF-8', error);
+    return UTF8.decode(bytes);
+  } catch {
+    return undefined;
   }
 };
 
-/** @throws NoriError `INVALID_ARGUMENT` */
-export const toJson = (value: Uint8Array): unknown => {
-  const text = toText(value);
+/** Quotes a key for a message. One that is not UTF-8 is shown in hex. */
+export const keyText = (key: Bytes): string => {
+  if (!ArrayBuffer.isView(key)) return valueText(key);
+  const text = toText(key);
+  if (text !== undefined) return valueText(text);
+  return `0x${Array.from(key, (byte) => byte.toString(16).padStart(2, '0')).join('')}`;
+};
+
+/** Checks the option `as`. Returns undefined for bytes. */
+export const toFormat = (as: unknown): Format | undefined => {
+  if (as === undefined || as === 'bytes') return undefined;
+  if (as === 'json' || as === 'text') return as;
+  throw invalidArgument(`as is ${valueText(as)}; expected 'json', 'text' or 'bytes'`);
+};
+
+/** Text keeps a byte order mark, and JSON ignores it. @throws NoriError `INVALID_ARGUMENT` */
+export const decodeValue = (key: Bytes, value: Uint8Array, format: Format | undefined): unknown => {
+  if (format === undefined) return value;
+  let text: string | undefined;
   try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw decodeError('JSON', error);
+    text = UTF8.decode(value);
+    return format === 'text' ? text : JSON.parse(text[0] === '\ufeff' ? text.slice(1) : text);
+  } catch (cause) {
+    const what = `The value is not valid ${text === undefined ? 'UTF-8' : 'JSON'} at key ${keyText(key)}`;
+    throw new NoriError('INVALID_ARGUMENT', `${what} (${errorText(cause)}); read it as bytes`, {}, { cause });
+  }
+};
+
+/** An entry of a scan, or a change. */
+interface Keyed {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array | undefined;
+}
+
+/** Decodes the key, and the value if there is one. @throws NoriError `INVALID_ARGUMENT` */
+export const decodeKeyed = (entry: Keyed, format: Format | undefined): { readonly key: Bytes } => {
+  if (format === undefined) return entry;
+  const key = toText(entry.key);
+  if (key === undefined) throw invalidArgument(`The key ${keyText(entry.key)} is not valid UTF-8; read it as bytes`);
+  return { ...entry, key, ...(entry.value && { value: decodeValue(key, entry.value, format) }) };
+};
+
+/** Also rejects values that `JSON.stringify` would store as `{}` or `null`. @throws NoriError `INVALID_ARGUMENT` */
+export const encodeJson = (key: Bytes, value: unknown): string => {
+  try {
+    const text: string | undefined = JSON.stringify(value);
+    const kind = Object.prototype.toString.call(value).slice(8, -1);
+    if (text === '{}' && /^(Promise|Map|Set)$/.test(kind)) throw new TypeError(`it is a ${kind}`);
+    if (text === 'null' && kind === 'Number') throw new TypeError(`it is ${value}`);
+    if (text === undefined) throw new TypeError(`its type is ${typeof value}`);
+    return text;
+  } catch (cause) {
+    const message = `The value for key ${keyText(key)} has no JSON form (${errorText(cause)}); it was not written`;
+    throw new NoriError('INVALID_ARGUMENT', message, {}, { cause });
   }
 };

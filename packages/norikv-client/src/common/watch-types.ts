@@ -17,6 +17,8 @@ export interface WatchOptions extends WatchRanges {
   readonly cursor?: string | undefined;
   /** How often an idle stream proves that it is alive, from 200 to 60,000. Default: 5,000. */
   readonly progressIntervalMs?: number | undefined;
+  /** `json` or `text` decodes keys and values. Default: `bytes`. */
+  readonly as?: 'bytes' | undefined;
   /** Aborts the watch, which then fails with `CANCELLED`. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -28,30 +30,27 @@ export interface ExpiryWatchOptions extends WatchOptions {
 }
 
 /** A change of one key. An increment is a put. A touch changes only the expiry, and keeps the version. */
-export type Change = {
-  readonly key: Uint8Array;
+export type Change<Value = Uint8Array, Key = Uint8Array> = {
+  readonly key: Key;
   readonly version: Version;
   /** When the key expires, in Unix milliseconds. Absent if it does not. */
   readonly expiresAtMs?: number;
-} & (
-  | { readonly kind: 'put'; readonly value: Uint8Array }
-  | { readonly kind: 'delete' | 'touch'; readonly value?: never }
-);
+} & ({ readonly kind: 'put'; readonly value: Value } | { readonly kind: 'delete' | 'touch'; readonly value?: never });
 
 /** A key has expired. Only a watch with `expiries` has these. The version and expiry are those of the expired value. */
-export interface ExpireChange {
+export interface ExpireChange<Key = Uint8Array> {
   readonly kind: 'expire';
-  readonly key: Uint8Array;
+  readonly key: Key;
   readonly version: Version;
   readonly expiresAtMs: number;
   readonly value?: never;
 }
 
 /** A change of a watch with `expiries`. */
-export type ChangeOrExpiry = Change | ExpireChange;
+export type ChangeOrExpiry<Value = Uint8Array, Key = Uint8Array> = Change<Value, Key> | ExpireChange<Key>;
 
 /** One step of a watch. */
-export interface WatchBatch<C extends ChangeOrExpiry = Change> {
+export interface WatchBatch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
   /** Possibly none. What one transaction or atomic batch changes in one shard is always in one batch. */
   readonly changes: C[];
   /** The position after this batch. Undefined until the initial state is complete. */
@@ -65,7 +64,7 @@ export interface WatchBatch<C extends ChangeOrExpiry = Change> {
 }
 
 /** The batches of a watch. It can be consumed once. */
-export interface Watch<C extends ChangeOrExpiry = Change> {
+export interface Watch<C extends ChangeOrExpiry<unknown, Bytes> = Change> {
   next(): Promise<IteratorResult<WatchBatch<C>, void>>;
   /** Ends the watch, and any pending `next()`. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<WatchBatch<C>, void>>;

@@ -2,8 +2,8 @@
 import { decodeTxnResponse, type TxnResultFields } from 'norikv-protocol';
 import { AbortRegistry } from '../common/abort-registry.js';
 import { activeTraceparent } from '../common/active-span.js';
-import { BaseClient, NO_OPTIONS } from '../common/base-client.js';
-import { DELETE, GET, optionChecker, PUT } from '../common/call-options.js';
+import { BaseClient } from '../common/base-client.js';
+import { DELETE, GET, NO_OPTIONS, optionChecker, PUT } from '../common/call-options.js';
 import { ChangeFeed, type StreamOpener } from '../common/change-feed.js';
 import { checkKeyCount, checkSignal, checkTimeout, toConsistency, toMaxStaleness } from '../common/checks.js';
 import { ClientScope, type Clock } from '../common/client-scope.js';
@@ -15,6 +15,7 @@ import { unpooledRows } from '../common/rows.js';
 import type { ScanPage, ScanRange, ScanSource } from '../common/scan-pages.js';
 import { withOwnValues } from '../common/transactions.js';
 import type {
+  AnyFormat,
   Bytes,
   DeleteOptions,
   DeleteResult,
@@ -47,8 +48,10 @@ const { getRow, putRow, deleteRow } = unpooledRows;
 const warn = (message: string): void => console.warn(message);
 const checkCall = optionChecker(warn);
 
-const after = (delayMs: number, callback: () => void): (() => void) => {
+const after: Clock['after'] = (delayMs, callback, options) => {
   const timer = setTimeout(callback, delayMs);
+  // In a browser, a timer is a number.
+  if (options?.unref) timer.unref?.();
   return () => clearTimeout(timer);
 };
 
@@ -88,6 +91,12 @@ export class NoriClient extends BaseClient {
       rows: unpooledRows,
       sendTxn: (...args) => this.#sendTxn(...args),
       watch: (...args) => new ChangeFeed(scope, open, ...args),
+      get: async (key, options, extra) => this.#get(key, checkCall(options, GET, extra), activeTraceparent()),
+      checkRoom: (count) => {
+        checkKeyCount(count, context.options.pendingOperationsMax);
+        context.checkRoom(count, 0);
+      },
+      traceparent: activeTraceparent,
       updateHost: () => this.#updateHost(),
       scanSource: (...args) => this.#pages(...args),
       deleter: (options) => {
@@ -114,24 +123,6 @@ export class NoriClient extends BaseClient {
     return this.#put(key, value, checkCall(options, PUT, extra), activeTraceparent());
   }
 
-  async get(key: Bytes, options: GetOptions = NO_OPTIONS, extra?: never): Promise<GetResult | undefined> {
-    return this.#get(key, checkCall(options, GET, extra), activeTraceparent());
-  }
-
-  /** Reads many values, in the order of `keys`, with one request each. The first failure rejects the call. */
-  async getMany(
-    keys: readonly Bytes[],
-    options: GetOptions = NO_OPTIONS,
-    extra?: never,
-  ): Promise<(GetResult | undefined)[]> {
-    if (!Array.isArray(keys)) throw invalidArgument('getMany takes an array of keys');
-    checkCall(options, GET, extra);
-    checkKeyCount(keys.length, this.#context.options.pendingOperationsMax);
-    this.#context.checkRoom(keys.length, 0);
-    const traceparent = activeTraceparent();
-    return Promise.all(Array.from(keys, (key: Bytes) => this.#get(key, options, traceparent)));
-  }
-
   async delete(key: Bytes, options: DeleteOptions = NO_OPTIONS, extra?: never): Promise<DeleteResult> {
     return this.#delete(key, checkCall(options, DELETE, extra), activeTraceparent());
   }
@@ -142,10 +133,12 @@ export class NoriClient extends BaseClient {
    */
   async close(): Promise<void> {
     this.#scope.close();
+    const { cleanups } = this.#scope;
+    if (cleanups !== undefined) await cleanups;
     await this.#locks.close(CLOCK);
   }
 
-  async #get(given: Bytes, options: GetOptions, traceparent: string): Promise<GetResult | undefined> {
+  async #get(given: Bytes, options: AnyFormat<GetOptions>, traceparent: string): Promise<GetResult | undefined> {
     const { key } = getRow(given);
     const request = getRequest(key, toConsistency(options.consistency), toMaxStaleness(options));
     const decode = (response: Uint8Array) => responses.get(response);
@@ -171,7 +164,11 @@ export class NoriClient extends BaseClient {
   #updateHost(): UpdateHost {
     // Browsers lose the active span at the first `await`.
     const traceparent = activeTraceparent();
-    return { get: (...args) => this.#get(...args, traceparent), put: (...args) => this.#put(...args, traceparent) };
+    return {
+      get: (...args) => this.#get(...args, traceparent),
+      put: (...args) => this.#put(...args, traceparent),
+      delete: (...args) => this.#delete(...args, traceparent),
+    };
   }
 
   #sendTxn(
@@ -187,9 +184,8 @@ export class NoriClient extends BaseClient {
     return this.#call({ method: 'Txn', key, value, request, decode }, options, traceparent, context);
   }
 
-  #pages(range: ScanRange, timeoutMs: number | undefined): ScanSource {
+  #pages(range: ScanRange, timeoutMs: number | undefined, traceparent: string = activeTraceparent()): ScanSource {
     const key = range.prefix.length > 0 ? range.prefix : (range.start ?? range.prefix);
-    const traceparent = activeTraceparent();
     const stopped = new AbortController();
     return {
       page: (token, limit): Promise<ScanPage> => {

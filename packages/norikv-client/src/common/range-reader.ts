@@ -1,0 +1,71 @@
+import { LIMITS } from 'norikv-protocol';
+import type { CallChecker, RangeShapes } from './call-options.js';
+import { checkInteger, checkSignal, checkTimeout } from './checks.js';
+import { encodeCursor, rangeAfter } from './page-cursor.js';
+import type { RowBuilders } from './rows.js';
+import { iterateScan } from './scan-iterator.js';
+import { countKeys, type ScanRange, type ScanSource, scanRange } from './scan-pages.js';
+import type { AnyFormat, Bytes, CountOptions, Format, KeyScanOptions, Page, Paged, ScanKey } from './types.js';
+import { decodeKeyed, toFormat } from './values.js';
+
+const PAGE_LIMIT_DEFAULT = 100;
+
+export type AnyScanOptions = AnyFormat<KeyScanOptions>;
+export type AnyScan = AsyncGenerator<ScanKey<Bytes>, void, undefined>;
+type SourceOpener = (range: ScanRange, options: CountOptions) => ScanSource;
+
+interface Converters {
+  readonly checkCall: CallChecker;
+  readonly rows: RowBuilders;
+}
+
+/** Implements `scan`, `page` and `count` for clients, snapshots and transactions, which differ in their sources. */
+export class RangeReader {
+  readonly #converters: Converters;
+  readonly #shapes: RangeShapes;
+  readonly #open: SourceOpener;
+
+  constructor(converters: Converters, shapes: RangeShapes, open: SourceOpener) {
+    this.#converters = converters;
+    this.#shapes = shapes;
+    this.#open = open;
+  }
+
+  scan(options: AnyScanOptions, extra: unknown): AnyScan {
+    const range = this.#range('scan', options, extra);
+    const { limit } = options;
+    const total = limit === undefined ? Number.POSITIVE_INFINITY : checkInteger('limit', limit, 0, LIMITS.integerMax);
+    return this.#iterate(range, options, total, toFormat(options.as));
+  }
+
+  async page(options: Paged<AnyScanOptions>, extra: unknown): Promise<Page<ScanKey<Bytes>>> {
+    const range = rangeAfter(this.#range('page', options, extra), options.cursor);
+    const limit = checkInteger('limit', options.limit ?? PAGE_LIMIT_DEFAULT, 1, LIMITS.scanLimitMax);
+    const format = toFormat(options.as);
+    const found: ScanKey[] = [];
+    // One more entry shows whether this page is the last.
+    for await (const entry of this.#iterate(range, options, limit + 1, undefined)) found.push(entry as ScanKey);
+    return {
+      entries: found.slice(0, limit).map((entry) => decodeKeyed(entry, format)),
+      cursor: found.length > limit ? encodeCursor(range, found[limit - 1]!.key) : undefined,
+    };
+  }
+
+  async count(options: CountOptions, extra: unknown): Promise<number> {
+    const range = { ...this.#range('count', options, extra), countOnly: true };
+    return countKeys(this.#open(range, options), options.signal);
+  }
+
+  #range(method: keyof RangeShapes, options: AnyScanOptions, extra: unknown): ScanRange {
+    const { checkCall, rows } = this.#converters;
+    const { timeoutMs, signal } = checkCall(options, this.#shapes[method], extra);
+    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
+    checkSignal(signal);
+    return scanRange(options, rows.toBytes);
+  }
+
+  #iterate(range: ScanRange, options: CountOptions, total: number, format: Format | undefined): AnyScan {
+    const page = range.keysOnly ? LIMITS.scanLimitMax : LIMITS.scanLimitDefault;
+    return iterateScan(this.#open(range, options), range, { total, page, signal: options.signal, format });
+  }
+}

@@ -1,0 +1,177 @@
+// Opens, renews and closes snapshots.
+import { LIMITS } from 'norikv-protocol';
+import { SNAPSHOT_READS } from './call-options.js';
+import { checkSignal } from './checks.js';
+import { invalidArgument, type NoriError } from './errors.js';
+import type { ScanPage, ScanRange, ScanSource } from './scan-pages.js';
+import type { OperationOptions } from './types.js';
+import { toEntry } from './values.js';
+import { EMPTY_TXN, type Found, ignore, openedView, readInParts, type ViewHost, ViewReader } from './view-reader.js';
+import { Wait } from './wait.js';
+
+const RENEW_MS = LIMITS.snapshotIdleMsMax / 4;
+/** A scan whose consumer takes no entry during this many renewals, or ten minutes, counts as abandoned. */
+const IDLE_RENEWALS_MAX = 40;
+/** A snapshot that cannot be closed ends by itself, so nobody waits long for that. */
+const CLOSE_TIMEOUT_MS = 1_000;
+
+/** The view of one snapshot, until it or its client is closed. */
+export class SnapshotView {
+  readonly #host: ViewHost;
+  readonly #view: Uint8Array;
+  #leave: (() => void) | undefined;
+  #error: NoriError | undefined;
+  #closing: Promise<void> | undefined;
+
+  /** An abort does not cancel the request, so that the snapshot can be closed when it arrives. */
+  static async open(host: ViewHost, { timeoutMs, signal }: OperationOptions): Promise<SnapshotView> {
+    const wait = new Wait(host.scope.clock);
+    const leave = host.scope.join('snapshot', checkSignal(signal), (error) => wait.stop(error));
+    const opening = host
+      .send({ ...EMPTY_TXN, openView: 'snapshot' }, { timeoutMs })
+      .then((response) => new SnapshotView(host, openedView(response)));
+    try {
+      const view = await wait.for(opening);
+      view.#leave = host.scope.join('snapshot', undefined, (error) => void view.close(error));
+      return view;
+    } catch (error) {
+      opening.then((view) => view.close(), ignore);
+      throw error;
+    } finally {
+      leave();
+    }
+  }
+
+  private constructor(host: ViewHost, view: Uint8Array) {
+    this.#host = host;
+    this.#view = view;
+  }
+
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** @throws NoriError if it is closed */
+  bytes(): Uint8Array {
+    if (!this.isClosed) return this.#view;
+    throw this.#error ?? invalidArgument('The snapshot is closed. Await its reads before you close it');
+  }
+
+  async read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
+    const view = this.bytes();
+    const found = await readInParts(keys, (reads) => this.#host.send({ ...EMPTY_TXN, reads, view }, options));
+    return found.map((read) => read && toEntry(read.value, read.version, read.expiresAtMs));
+  }
+
+  /** The next read reports a lost snapshot. */
+  renew(): void {
+    this.#host.send({ ...EMPTY_TXN, view: this.#view }, { timeoutMs: RENEW_MS }).catch(ignore);
+  }
+
+  /** @param error what later reads throw */
+  close(error?: NoriError): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing;
+    this.#error = error;
+    this.#leave?.();
+    const sent = this.#host.send({ ...EMPTY_TXN, view: this.#view, closeView: true }, { timeoutMs: CLOSE_TIMEOUT_MS });
+    this.#closing = this.#host.scope.finishBeforeClose(sent.then(ignore, ignore));
+    return this.#closing;
+  }
+}
+
+/** The pages of one scan in a snapshot. It renews the snapshot while a slow consumer works through a page. */
+export class SnapshotPages implements ScanSource {
+  readonly #host: ViewHost;
+  readonly #range: ScanRange;
+  readonly #timeoutMs: number | undefined;
+  readonly #ownsView: boolean;
+  #signal: AbortSignal | undefined;
+  #view: SnapshotView | undefined;
+  #pages: ScanSource | undefined;
+  #unsubscribe: (() => void) | undefined;
+  #stopTimer: (() => void) | undefined;
+  #idleRenewals = 0;
+
+  /** Without `view`, the first page opens a snapshot, and the end of the scan closes it. */
+  constructor(host: ViewHost, range: ScanRange, timeoutMs: number | undefined, view?: SnapshotView) {
+    this.#host = host;
+    this.#range = range;
+    this.#timeoutMs = timeoutMs;
+    this.#view = view;
+    this.#ownsView = view === undefined;
+  }
+
+  async page(token: Uint8Array, limit: number): Promise<ScanPage> {
+    this.#view ??= await SnapshotView.open(this.#host, { timeoutMs: this.#timeoutMs, signal: this.#signal });
+    if (this.#pages === undefined) {
+      this.#pages = this.#host.scanSource({ ...this.#range, view: this.#view.bytes() }, this.#timeoutMs);
+      this.#unsubscribe = this.#host.scope.join('scan', this.#signal, ({ code, cause }) => {
+        // A closing client fails the page in flight itself.
+        if (code === 'CANCELLED') void this.stop(cause);
+        else this.#stopTimer?.();
+      });
+      this.#renewLater(this.#view);
+    }
+    // After an abort, the page fails with CANCELLED instead.
+    if (!this.#signal?.aborted) this.#view.bytes();
+    return this.#pages.page(token, limit);
+  }
+
+  onEntry(): void {
+    this.#idleRenewals = 0;
+  }
+
+  async stop(reason: unknown): Promise<void> {
+    this.#stopTimer?.();
+    this.#unsubscribe?.();
+    void this.#pages?.stop(reason);
+    const closing = this.#ownsView ? this.#view?.close() : undefined;
+    if (!this.#signal?.aborted) await closing;
+  }
+
+  stopWith(signal: AbortSignal): () => void {
+    this.#signal = signal;
+    return ignore;
+  }
+
+  #renewLater(view: SnapshotView): void {
+    const renew = (): void => {
+      if (view.isClosed || ++this.#idleRenewals > IDLE_RENEWALS_MAX) {
+        this.#unsubscribe?.();
+        return;
+      }
+      view.renew();
+      this.#renewLater(view);
+    };
+    this.#stopTimer = this.#host.scope.clock.after(RENEW_MS, renew, { unref: true });
+  }
+}
+
+/** What `snapshot` resolves to. */
+export class SnapshotReader extends ViewReader {
+  readonly #host: ViewHost;
+  readonly #view: SnapshotView;
+
+  constructor(host: ViewHost, view: SnapshotView) {
+    super(host, SNAPSHOT_READS);
+    this.#host = host;
+    this.#view = view;
+  }
+
+  protected read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]> {
+    return this.#view.read(keys, options);
+  }
+
+  protected source(range: ScanRange, { timeoutMs }: OperationOptions): ScanSource {
+    return new SnapshotPages(this.#host, range, timeoutMs, this.#view);
+  }
+
+  close(): Promise<void> {
+    return this.#view.close();
+  }
+
+  /** The fallback is the symbol that compilers use for `await using` where the runtime has none. */
+  [Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose')](): Promise<void> {
+    return this.close();
+  }
+}

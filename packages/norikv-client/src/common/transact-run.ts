@@ -1,0 +1,210 @@
+import {
+  type KeyRangeFields,
+  LIMITS,
+  type TxnCheckFields,
+  type TxnFields,
+  type TxnReadFields,
+  type TxnResultFields,
+  type TxnWriteFields,
+} from 'norikv-protocol';
+import { invalidArgument, NoriError } from './errors.js';
+import { binaryText, rangeTest } from './key-order.js';
+import type { ScanPage, ScanRange } from './scan-pages.js';
+import { outOfRange } from './transactions.js';
+import type { OperationOptions, Version } from './types.js';
+import { keyText } from './values.js';
+import { EMPTY_TXN, ignore, openedView, readInParts, type ViewHost } from './view-reader.js';
+
+type Read = TxnReadFields | undefined;
+type Entry = { readonly value: Uint8Array; readonly version: Version | undefined } | undefined;
+type Rejection = Extract<TxnResultFields, { ok: false }>;
+
+/** The gets of one tick. */
+interface Batch {
+  readonly keys: Uint8Array[];
+  readonly found: Promise<Read[]>;
+}
+
+const KEYS_NAMED_MAX = 5;
+
+const keysText = (keys: readonly Uint8Array[]): string =>
+  `key ${keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(' or ')}${keys.length > KEYS_NAMED_MAX ? ' or another' : ''}`;
+
+const rangeText = ({ prefix, start, end }: ScanRange): string =>
+  (prefix.length > 0 ? `prefix ${keyText(prefix)}` : 'all keys') +
+  `${start ? ` from ${keyText(start)}` : ''}${end ? ` to ${keyText(end)}` : ''}`;
+
+/**
+ * One run of a `transact` function: its view, what it has read, and what it will write.
+ *
+ * Invariants:
+ *
+ * - The first request opens the view, and all other reads wait for it. The nodes fail a read of anything that has
+ *   changed since, so the function sees one state.
+ * - A read becomes a condition of the commit before the function sees its result.
+ * - A run with a failed request never commits, even if the function has caught the error.
+ */
+export class TransactRun {
+  /** By {@link binaryText} of the key. */
+  readonly writes = new Map<string, TxnWriteFields>();
+  /** The function's own conditions. */
+  readonly checks: TxnCheckFields[] = [];
+  /** Reads whose results the function has not received yet. */
+  readonly pending = new Set<Promise<unknown>>();
+  /** Why the run cannot commit. After `CONFLICT`, another run may. */
+  failure: NoriError | undefined;
+  hasEnded = false;
+  readonly #host: ViewHost;
+  readonly #limits: () => OperationOptions;
+  readonly #reads = new Map<string, Promise<Read>>();
+  readonly #readChecks: TxnCheckFields[] = [];
+  readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
+  #batch: Batch | undefined;
+  #opening: Promise<unknown> | undefined;
+  #view: Uint8Array | undefined;
+
+  /** @param limits returns the time left and the signal for a request */
+  constructor(host: ViewHost, limits: () => OperationOptions) {
+    this.#host = host;
+    this.#limits = limits;
+  }
+
+  /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
+  checkUsable(): void {
+    if (this.hasEnded) {
+      const error = invalidArgument('tx was used after its transaction ended. Await all its uses inside the function');
+      this.failure ??= error;
+      throw error;
+    }
+    if (this.failure !== undefined) throw this.failure;
+  }
+
+  /** A conflict must not become an unhandled rejection while the function awaits another read. */
+  track<Result>(read: Promise<Result>): Promise<Result> {
+    const remove = (): boolean => this.pending.delete(read);
+    this.pending.add(read);
+    read.then(remove, remove);
+    return read;
+  }
+
+  /** Returns copies, because the function may modify them. */
+  async get(key: Uint8Array): Promise<Entry> {
+    const id = binaryText(key);
+    const write = this.writes.get(id);
+    if (write?.kind === 'delete') return undefined;
+    if (write?.kind === 'put') return { value: new Uint8Array(write.value), version: undefined };
+    if (write?.kind === 'increment') {
+      throw invalidArgument(`The transaction has incremented key ${keyText(key)}. Read first, and then increment`);
+    }
+    if (!this.#reads.has(id)) this.#reads.set(id, this.#enqueue(key));
+    const read = await this.#reads.get(id);
+    return read && { value: new Uint8Array(read.value), version: { ...read.version } };
+  }
+
+  async page(range: ScanRange, token: Uint8Array, limit: number): Promise<ScanPage> {
+    // A count that the function has not awaited may still need its later pages.
+    if (token.length === 0) this.#checkUnwritten(range);
+    try {
+      // Gets of the same tick open the view without a request of its own.
+      await this.#batch?.found.catch(ignore);
+      await (this.#opening ??= this.#send([], range.prefix.length > 0 ? range.prefix : range.start));
+      if (this.failure !== undefined) throw this.failure;
+      const source = this.#host.scanSource({ ...range, view: this.#view }, this.#limits().timeoutMs);
+      const page = await source.page(token, limit);
+      if (page.covered === undefined) throw new NoriError('INTERNAL', 'A node did not report the range of a page');
+      this.#ranges.push({ covered: page.covered, range });
+      return page;
+    } catch (error) {
+      throw this.#fail(error as NoriError, rangeText(range));
+    }
+  }
+
+  /** Resolves to the error, unless the run has taken effect. */
+  async commit(): Promise<NoriError | undefined> {
+    // The function's own checks are first, so that a lost lock is reported in preference to a conflict.
+    const checks = [...this.checks, ...this.#readChecks];
+    const writes = [...this.writes.values()];
+    const unchanged = this.#ranges.map(({ covered }) => covered);
+    if (checks.length + writes.length + unchanged.length > LIMITS.txnOperationsMax) {
+      throw invalidArgument(
+        `The transaction has ${checks.length} keys read or checked, ${unchanged.length} pages scanned and ` +
+          `${writes.length} writes; the limit is ${LIMITS.txnOperationsMax} in all. Nothing was written`,
+      );
+    }
+    const fields: TxnFields = { checks, reads: [], writes, unchanged, view: this.#view };
+    try {
+      const response = await this.#host.send(fields, this.#limits());
+      return response.ok ? undefined : this.#explain(response, fields);
+    } catch (error) {
+      return error as NoriError;
+    }
+  }
+
+  #explain({ reason, index, current, expiresAtMs }: Rejection, { checks, writes }: TxnFields): NoriError {
+    if (reason === 'changed') return new NoriError('CONFLICT', `Conflict on ${rangeText(this.#ranges[index]!.range)}`);
+    const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
+    const subject = keysText([key]);
+    if (reason === 'check' && index >= this.checks.length) return new NoriError('CONFLICT', `Conflict on ${subject}`);
+    if (reason === 'bounds') {
+      const message = `The increment of ${subject} would leave its bounds, so nothing was written`;
+      return outOfRange(message, current, expiresAtMs, this.#host.scope.clock);
+    }
+    const what = reason === 'check' ? `The check of ${subject} does not hold` : `The touched ${subject} does not exist`;
+    const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
+    return new NoriError(code, `${what}, so nothing was written`, current && { current });
+  }
+
+  #checkUnwritten(range: ScanRange): void {
+    this.checkUsable();
+    const contains = rangeTest(range);
+    for (const [id, { kind, key }] of this.writes) {
+      if (kind === 'touch' || !contains(id)) continue;
+      throw invalidArgument(
+        `The transaction has written key ${keyText(key)}, which a scan or count of ${rangeText(range)} would miss. ` +
+          'Read first, and then write',
+      );
+    }
+  }
+
+  async #enqueue(key: Uint8Array): Promise<Read> {
+    if (this.#batch === undefined) {
+      const keys: Uint8Array[] = [];
+      this.#batch = { keys, found: this.#fetch(keys) };
+    }
+    const at = this.#batch.keys.push(key) - 1;
+    const read = (await this.#batch.found)[at];
+    this.#readChecks.push(read ? { kind: 'version', key, version: read.version } : { kind: 'absent', key });
+    return read;
+  }
+
+  async #fetch(keys: readonly Uint8Array[]): Promise<Read[]> {
+    try {
+      // More keys arrive during these waits. A scan may start to open the view during the first.
+      await undefined;
+      if (this.#opening !== undefined) await this.#opening;
+      this.#batch = undefined;
+      const found = readInParts(keys, (part) => this.#send(part));
+      this.#opening ??= found;
+      return await found;
+    } catch (error) {
+      throw this.#fail(error as NoriError, keysText(keys));
+    }
+  }
+
+  async #send(reads: readonly Uint8Array[], scanPrefix?: Uint8Array): Promise<TxnResultFields> {
+    if (this.failure !== undefined) throw this.failure;
+    const view = this.#view;
+    const fields: TxnFields = view
+      ? { ...EMPTY_TXN, reads, view }
+      : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix };
+    const response = await this.#host.send(fields, this.#limits());
+    this.#view ??= openedView(response);
+    return response;
+  }
+
+  #fail(error: NoriError, subject: string): NoriError {
+    const { code, message, details } = error;
+    this.failure ??= code === 'CONFLICT' ? new NoriError(code, `Conflict on ${subject}: ${message}`, details) : error;
+    return this.failure;
+  }
+}

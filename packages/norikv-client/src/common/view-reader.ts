@@ -1,0 +1,113 @@
+// What snapshots and callback transactions share: both read through a view. clients/views.md has the protocol.
+import { LIMITS, type TxnFields, type TxnReadFields, type TxnResultFields } from 'norikv-protocol';
+import { type CallChecker, NO_OPTIONS, type ViewShapes } from './call-options.js';
+import type { ClientScope } from './client-scope.js';
+import { invalidArgument, NoriError } from './errors.js';
+import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
+import type { RowBuilders } from './rows.js';
+import type { ScanRange, ScanSource } from './scan-pages.js';
+import type { Txn } from './txn-types.js';
+import type { AnyFormat, Bytes, CountOptions, Format, OperationOptions, Paged } from './types.js';
+import { decodeValue, toFormat } from './values.js';
+
+/** A client, as one snapshot or `transact` call sees it. All requests join the trace of that call. */
+export interface ViewHost {
+  readonly scope: ClientScope;
+  readonly checkCall: CallChecker;
+  readonly rows: RowBuilders;
+  convert(txn: Txn): TxnFields;
+  send(fields: TxnFields, options: OperationOptions): Promise<TxnResultFields>;
+  scanSource(range: ScanRange, timeoutMs: number | undefined): ScanSource;
+}
+
+export const EMPTY_TXN: TxnFields = { checks: [], reads: [], writes: [] };
+
+export const ignore = (): void => {};
+
+/** The view that a request has opened. An older node ignores that part of the request. */
+export const openedView = (response: TxnResultFields): Uint8Array => {
+  if (response.ok && response.view !== undefined) return response.view;
+  throw new NoriError('UNIMPLEMENTED', 'A node is too old for snapshots and transact. Upgrade all nodes');
+};
+
+/** Reads any number of keys. It halves its requests while a node refuses them, because values may be too large. */
+export const readInParts = async (
+  keys: readonly Uint8Array[],
+  send: (keys: readonly Uint8Array[]) => Promise<TxnResultFields>,
+): Promise<(TxnReadFields | undefined)[]> => {
+  const found: (TxnReadFields | undefined)[] = [];
+  let size: number = LIMITS.txnOperationsMax;
+  while (found.length < keys.length) {
+    const part = keys.slice(found.length, found.length + size);
+    try {
+      const response = await send(part);
+      if (response.ok && response.reads.length === part.length) found.push(...response.reads);
+      else throw new NoriError('INTERNAL', 'A node did not return one result per key');
+    } catch (error) {
+      if ((error as NoriError).code !== 'INVALID_ARGUMENT' || part.length === 1) throw error;
+      size = part.length >> 1;
+    }
+  }
+  return found;
+};
+
+export type Found<Value = Uint8Array> = { readonly value: Value } | undefined;
+type Options = AnyFormat<OperationOptions>;
+
+/** The public read methods. view-types.ts has their precise types. */
+export abstract class ViewReader {
+  readonly #host: ViewHost;
+  readonly #shapes: ViewShapes;
+  readonly #ranges: RangeReader;
+
+  constructor(host: ViewHost, shapes: ViewShapes) {
+    this.#host = host;
+    this.#shapes = shapes;
+    this.#ranges = new RangeReader(host, shapes, (range, options) => this.source(range, options));
+  }
+
+  protected abstract read(keys: readonly Uint8Array[], options: OperationOptions): Promise<Found[]>;
+  protected abstract source(range: ScanRange, options: OperationOptions): ScanSource;
+
+  /** Sees each promise before the application does. */
+  protected track<Result>(read: Promise<Result>): Promise<Result> {
+    return read;
+  }
+
+  get(key: Bytes, options: Options = NO_OPTIONS, extra?: never): Promise<Found<unknown>> {
+    return this.track(this.#get([key], options, extra).then(([found]) => found));
+  }
+
+  getString(key: Bytes, options: Options = NO_OPTIONS, extra?: never): Promise<unknown> {
+    return this.track(this.#get([key], options, extra, 'text').then(([found]) => found?.value));
+  }
+
+  getJson(key: Bytes, options: Options = NO_OPTIONS, extra?: never): Promise<unknown> {
+    return this.track(this.#get([key], options, extra, 'json').then(([found]) => found?.value));
+  }
+
+  getMany(keys: readonly Bytes[], options: Options = NO_OPTIONS, extra?: never): Promise<Found<unknown>[]> {
+    return this.track(this.#get(keys, options, extra));
+  }
+
+  scan(options: AnyScanOptions = NO_OPTIONS, extra?: never): AnyScan {
+    return this.#ranges.scan(options, extra);
+  }
+
+  page(options: Paged<AnyScanOptions> = NO_OPTIONS, extra?: never): Promise<unknown> {
+    return this.track(this.#ranges.page(options, extra));
+  }
+
+  count(options: CountOptions = NO_OPTIONS, extra?: never): Promise<number> {
+    return this.track(this.#ranges.count(options, extra));
+  }
+
+  async #get(given: readonly Bytes[], options: Options, extra: unknown, fixed?: Format): Promise<Found<unknown>[]> {
+    if (!Array.isArray(given)) throw invalidArgument('getMany takes an array of keys');
+    const checked = this.#host.checkCall(options, this.#shapes.get, extra);
+    const format = fixed ?? toFormat(checked.as);
+    const keys = Array.from(given, this.#host.rows.toKey);
+    const entries = await this.read(keys, checked);
+    return entries.map((entry, at) => entry && { ...entry, value: decodeValue(keys[at]!, entry.value, format) });
+  }
+}

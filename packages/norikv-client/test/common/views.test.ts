@@ -1,0 +1,241 @@
+// What snapshots and `transact` send, and when, in virtual time. sdk-views.test.ts of the server uses real nodes.
+
+import { decodeTxnRequest, type TxnFields } from 'norikv-protocol';
+import { describe, expect, test, vi } from 'vitest';
+import { BaseClient } from '../../src/common/base-client.js';
+import { optionChecker } from '../../src/common/call-options.js';
+import { unpooledRows } from '../../src/common/rows.js';
+import { NoriError, type Transaction } from '../../src/index.js';
+import { deferred, ScriptedClient, utf8, VERSION } from '../support/scripted-client.js';
+
+const view = utf8('view');
+const covered = { start: utf8('a'), end: utf8('b') };
+const found = { value: utf8('1'), version: VERSION, expiresAtMs: 0 };
+const served = ({ reads, openView }: TxnFields) => ({
+  ok: true,
+  reads: reads.map(() => found),
+  writes: [],
+  view: openView && view,
+});
+const never = () => new Promise(() => {});
+
+/** Every key has the value 1, and every range has two pages of three keys. */
+const start = () => {
+  const runtime = new ScriptedClient();
+  const txn = vi.fn(async (fields: TxnFields, _key: Uint8Array): Promise<object> => served(fields));
+  const page = vi.fn(async (token: Uint8Array) => ({
+    entries: [...'abc'].map((key) => ({ ...found, key: utf8(key) })),
+    nextToken: utf8(token.length > 0 ? '' : 'next'),
+    covered,
+  }));
+  const db: BaseClient = Reflect.construct(BaseClient, [
+    {
+      scope: runtime.scope,
+      checkCall: optionChecker(runtime.warn),
+      rows: unpooledRows,
+      traceparent: () => '',
+      sendTxn: (key: Uint8Array, request: Uint8Array) => txn(decodeTxnRequest(request), key),
+      scanSource: () => ({ page, stop: () => {} }),
+    },
+  ]);
+  const sent = () => txn.mock.calls.map(([fields]) => fields);
+  const settled = async (call: Promise<unknown>, ms = 1) => {
+    const outcome = call.catch((error) => error);
+    await runtime.advance();
+    await runtime.advance(ms);
+    return outcome;
+  };
+  const commits = () => sent().filter(({ writes }) => writes.length > 0);
+  const closes = () => sent().filter(({ closeView }) => closeView).length;
+  return { db, runtime, txn, page, sent, settled, commits, closes };
+};
+
+describe('transact', () => {
+  test('gets of one tick share the request that opens the view, and are not repeated', async () => {
+    const { db, sent } = start();
+    await db.transact(async (tx) => {
+      const [, first] = await Promise.all([tx.getJson('a'), tx.get('b'), tx.getMany(['a', 'c']), tx.count()]);
+      first!.value.fill(0);
+      Object.assign(first!.version!, { index: 9 });
+      expect(await tx.getString('b')).toBe('1');
+      const buffer = utf8('d');
+      tx.put(buffer, buffer);
+      buffer.fill(0);
+      (await tx.get('d'))!.value.fill(0);
+    });
+    const keys = [...'abc'].map(utf8);
+    expect(sent()).toMatchObject([
+      { openView: 'transaction', reads: keys },
+      {
+        view,
+        checks: keys.map((key) => ({ key, version: VERSION })),
+        unchanged: [covered, covered],
+        writes: [{ key: utf8('d'), value: utf8('d') }],
+      },
+    ]);
+  });
+
+  test('concurrent scans and gets open one view, and without writes there is no commit', async () => {
+    const { db, sent, txn } = start();
+    await db.transact((tx) => Promise.all([tx.count({ prefix: 'p' }), tx.get('a'), tx.count()]));
+    expect(sent()).toMatchObject([{ openView: 'transaction', scanPrefix: utf8('p') }, { view }]);
+    expect(txn.mock.calls.map(([, key]) => [...key])).toEqual([[112], [97]]);
+  });
+
+  test('a scan that is left early depends only on its first page, and ends with the function', async () => {
+    const { db, commits } = start();
+    const { scan, tx } = await db.transact(async (tx) => {
+      const scan = tx.scan();
+      tx.delete((await scan.next()).value!.key);
+      return { scan, tx };
+    });
+    expect(commits()).toMatchObject([{ unchanged: [covered] }]);
+    for (const use of [() => scan.next(), () => tx.get('a'), () => tx.count(), async () => tx.put('a', '')]) {
+      await expect(use()).rejects.toThrow(/after its transaction ended/);
+    }
+  });
+
+  test('a conflict reruns even if it is wrapped or not awaited, but a thrown CONFLICT does not', async () => {
+    const { db, txn, settled, commits } = start();
+    const conflict = new NoriError('CONFLICT', 'changed');
+    for (const read of [
+      (tx: Transaction) => tx.get('a').catch(() => Promise.reject(new Error('wrapped'))),
+      (tx: Transaction) => void tx.getJson('a'),
+    ]) {
+      txn.mockClear().mockRejectedValueOnce(conflict);
+      let runs = 0;
+      const work = async (tx: Transaction) => {
+        tx.putJson('b', ++runs);
+        await read(tx);
+      };
+      expect(await settled(db.transact(work))).toBeUndefined();
+      expect(commits()).toMatchObject([{ writes: [{ value: utf8('2') }] }]);
+    }
+    await expect(db.transact(() => Promise.reject(conflict))).rejects.toBe(conflict);
+  });
+
+  test('a write that follows a read that was not awaited prevents the commit', async () => {
+    const { db, settled, commits } = start();
+    const call = db.transact((tx) => {
+      tx.put('debit', '1');
+      tx.get('credit')
+        .then(() => tx.put('credit', '2'))
+        .catch(() => {});
+    });
+    expect(await settled(call)).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    expect(commits()).toEqual([]);
+  });
+
+  test.each(['DEADLINE_EXCEEDED', 'CANCELLED', 'CLIENT_CLOSED'])(
+    '%s ends a stalled function for good',
+    async (code) => {
+      const { db, runtime, settled, sent } = start();
+      const [controller, stall] = [new AbortController(), deferred<void>()];
+      const work = (tx: Transaction) => {
+        tx.put('a', '');
+        return stall.promise;
+      };
+      const call = db.transact(work, { signal: controller.signal });
+      if (code === 'CANCELLED') controller.abort();
+      if (code === 'CLIENT_CLOSED') runtime.scope.close();
+      expect(await settled(call, 10_000)).toMatchObject({ code });
+      stall.resolve();
+      await runtime.advance(1);
+      expect(sent()).toEqual([]);
+    },
+  );
+
+  test('the result of a commit outranks the deadline and a late use of tx', async () => {
+    const { db, txn, runtime } = start();
+    const [commit, handle] = [deferred<object>(), deferred<Transaction>()];
+    txn.mockReturnValueOnce(commit.promise);
+    const call = db.transact((tx) => {
+      tx.put('a', '');
+      handle.resolve(tx);
+    });
+    await runtime.advance();
+    await runtime.advance(10_000);
+    await expect((await handle.promise).get('a')).rejects.toThrow(/ended/);
+    commit.resolve({ ok: true });
+    expect(await call).toBeUndefined();
+  });
+
+  test('no commit is sent that the deadline would interrupt', async () => {
+    const { db, txn, runtime, settled, commits } = start();
+    const rejected = { ok: false, reason: 'check', index: 0 };
+    txn.mockImplementation(async (fields) =>
+      fields.openView ? served(fields) : new Promise((resolve) => runtime.clock.setTimer(400, () => resolve(rejected))),
+    );
+    const call = db.transact(async (tx) => tx.putJson('b', await tx.getJson('busy')), { timeoutMs: 1000 });
+    expect(await settled(call, 2000)).toMatchObject({
+      code: 'DEADLINE_EXCEEDED',
+      message: expect.stringContaining('key "busy"'),
+    });
+    expect(commits()).toHaveLength(2);
+  });
+
+  test('a bound or a condition is never dropped silently', async () => {
+    const { db } = start();
+    await db.transact((tx) => {
+      tx.increment('n', { min: 0 });
+      expect(() => tx.increment('n')).toThrow(/Read first/);
+      expect(() => tx.delete('n')).toThrow(/Read first/);
+      expect(() => tx.put('a', '', { ifAbsent: true } as never)).toThrow(/ifAbsent/);
+      expect(() => tx.check(undefined as never)).toThrow(/must be an object/);
+    });
+    await expect(db.transact(never, { retries: 1 } as never)).rejects.toThrow(/retries/);
+  });
+});
+
+describe('a snapshot', () => {
+  test('of a scan is closed at the end, after a break, an error and an abort', async () => {
+    const { db, page, closes } = start();
+    await db.count({ snapshot: true });
+    for await (const _ of db.scan({ snapshot: true })) expect(closes()).toBe(1);
+    for await (const _ of db.scan({ snapshot: true })) break;
+    page.mockRejectedValueOnce(new NoriError('COMPACTED', 'lost'));
+    await expect(db.scan({ snapshot: true }).next()).rejects.toMatchObject({ code: 'COMPACTED' });
+    expect(closes()).toBe(4);
+    const controller = new AbortController();
+    const scan = db.scan({ snapshot: true, signal: controller.signal });
+    await scan.next();
+    controller.abort();
+    expect(closes()).toBe(5);
+    await expect(scan.next()).rejects.toMatchObject({ code: 'CANCELLED' });
+    expect(closes()).toBe(5);
+  });
+
+  test('is closed if it arrives after an abort, and with its client', async () => {
+    const { db, runtime, settled, closes } = start();
+    const controller = new AbortController();
+    const opening = db.snapshot({ signal: controller.signal });
+    controller.abort();
+    expect(await settled(opening)).toMatchObject({ code: 'CANCELLED' });
+    expect(closes()).toBe(1);
+    const snapshot = await db.snapshot();
+    runtime.scope.close();
+    expect(closes()).toBe(2);
+    await expect(snapshot.get('a')).rejects.toMatchObject({ code: 'CLIENT_CLOSED' });
+  });
+
+  test('is renewed for a slow consumer, but not when it is idle or abandoned', async () => {
+    const { db, runtime, sent } = start();
+    const renewalsIn = async (minutes: number) => {
+      const before = sent().length;
+      await runtime.advance(minutes * 60_000);
+      return sent().length - before;
+    };
+    const snapshot = await db.snapshot();
+    await snapshot.count();
+    expect(await renewalsIn(5)).toBe(0);
+    const scan = snapshot.scan();
+    for (const [minutes, renewals] of [
+      [9, 36],
+      [9, 36],
+      [60, 40],
+    ]) {
+      await scan.next();
+      expect(await renewalsIn(minutes)).toBe(renewals);
+    }
+  });
+});

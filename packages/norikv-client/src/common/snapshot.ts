@@ -114,7 +114,10 @@ export class SnapshotPages implements ScanSource {
     }
     // After an abort, the page fails with CANCELLED instead.
     if (!this.#signal?.aborted) this.#view.bytes();
-    return this.#pages.page(token, limit);
+    const page = await this.#pages.page(token, limit);
+    // The consumer may take long for the last page, and no longer needs the nodes.
+    if (this.#ownsView && page.nextToken.length === 0) void this.#view.close();
+    return page;
   }
 
   onEntry(): void {

@@ -191,7 +191,10 @@ describe('a snapshot', () => {
   test('of a scan is closed at the end, after a break, an error and an abort', async () => {
     const { db, page, closes } = start();
     await db.count({ snapshot: true });
-    for await (const _ of db.scan({ snapshot: true })) expect(closes()).toBe(1);
+    await db.page({ snapshot: true });
+    // The second page never arrives.
+    const first = page.getMockImplementation()!;
+    page.mockImplementation((token) => (token.length > 0 ? never() : first(token)));
     for await (const _ of db.scan({ snapshot: true })) break;
     page.mockRejectedValueOnce(new NoriError('COMPACTED', 'lost'));
     await expect(db.scan({ snapshot: true }).next()).rejects.toMatchObject({ code: 'COMPACTED' });

@@ -68,7 +68,7 @@ const REQUIRED = {
   txnRecovery: { common: ['restored total checked'], rare: [] },
   crossMixed: {
     common: ['part committed', 'part aborted', 'contention checked', 'change checked'],
-    rare: ['request met a lock', 'expired while locked', 'scan in a history'],
+    rare: ['request met a lock', 'expired while locked', 'lock shared', 'scan in a history'],
   },
   crossSteps: {
     common: ['part committed'],

@@ -114,9 +114,9 @@ export const checkSettled = (sim: Simulation): Promise<void> =>
       const { store } = parts.opened;
       if (store.waits.size > 0) return `${store.waits.size} requests wait for keys on ${nodeId} after healing`;
       for (const group of store.activeGroups()) {
-        const { locks, records } = store.tableOf(group)!;
-        if (locks.size + records.size === 0) continue;
-        return `Group ${group} has ${locks.size} locks and ${records.size} commit records on ${nodeId} after healing`;
+        const { parts: prepared, records } = store.tableOf(group)!;
+        if (prepared.size + records.size === 0) continue;
+        return `Group ${group} has ${prepared.size} parts and ${records.size} commit records on ${nodeId} after healing`;
       }
     }
     return undefined;

@@ -3,6 +3,7 @@
 import { CONTENTION_MUTANTS } from './contention-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
+import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
@@ -243,4 +244,5 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...DIRECTED_SCAN_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
   ...CONTENTION_MUTANTS,
+  ...SHARED_LOCK_MUTANTS,
 ];

@@ -67,7 +67,7 @@ export class GroupModel {
 
   /**
    * Returns the entry's changes: first its expiries, sorted by key, then its writes.
-   * @throws Error if it removes a live value unasked
+   * @throws Error if it removes a live value unasked, or ignores a lock
    */
   apply({ index, format, timeMs, staged, named, deleted, swept, prepared, resolves }: ObservedEntry): TextChange[] {
     this.#timeMs = timeMs;
@@ -75,10 +75,13 @@ export class GroupModel {
     const last = staged.filter(({ key }, at) => staged.findLastIndex((later) => later.key === key) === at);
     const locked = new Set([...this.parts.values()].flatMap(({ keys }) => [...keys]));
     const committed = this.#resolve(resolves);
-    // A lock postpones the expiry until the resolve, and a committed write replaces the value in time.
-    const unlocked = [...this.resolved.keys()].flatMap(({ keys }) => [...keys].filter((key) => !committed.has(key)));
+    // A lock postpones the expiry until the last holder's resolve, and a committed write replaces the value in time.
+    const isFreed = (key: string): boolean => !committed.has(key) && this.holdersOf(key) === 0;
+    const unlocked = [...this.resolved.keys()].flatMap(({ keys }) => [...keys].filter(isFreed));
     const examined = [...[...named, ...swept].filter((key) => !locked.has(key)), ...unlocked];
     for (const part of prepared) {
+      const prolonged = [...part.keys].find((key) => locked.has(key) && this.#isPending(key));
+      if (prolonged !== undefined) throw new Error(`Entry ${index} adds a holder to ${prolonged}, which has expired`);
       const writes = [...part.writes].filter(([key, kind]) => kind !== 'delete' || this.isLive(this.state.get(key)));
       this.parts.set(part.attempt, { ...part, writes: new Map(writes) });
     }
@@ -95,6 +98,8 @@ export class GroupModel {
     });
     const early = writes.find(({ kind, key }) => kind === 'delete' && !deleted.has(key) && !committed.has(key));
     if (early !== undefined) throw new Error(`Entry ${index} removes ${early.key}, which has not expired`);
+    const intruder = writes.find(({ key }) => this.holdersOf(key) > 0);
+    if (intruder !== undefined) throw new Error(`Entry ${index} writes ${intruder.key}, which is locked`);
     const changes = [...expiries.sort(byKey), ...writes];
     for (const change of changes) fold(this.state, change);
     return changes;
@@ -112,6 +117,11 @@ export class GroupModel {
     this.resolved = resolved;
     const committed = [...resolved.keys()].filter((part) => resolved.get(part));
     return new Map(committed.flatMap((part) => [...part.writes.keys()].map((key) => [key, part] as const)));
+  }
+
+  /** The number of prepared parts that name the key. */
+  holdersOf(key: string): number {
+    return [...this.parts.values()].filter(({ keys }) => keys.has(key)).length;
   }
 
   /** By the group's time now. */

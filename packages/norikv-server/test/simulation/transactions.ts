@@ -9,9 +9,10 @@ import {
   EXPIRY_LEVEL,
   FEATURE_LEVEL,
   TRANSACTIONS_LEVEL,
+  VIEWS_LEVEL,
 } from '../../src/domain/cluster/features.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
-import { STEP_FORMAT } from '../../src/domain/kv/command.js';
+import { SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../src/domain/kv/command.js';
 import type { TxnStep } from '../../src/domain/txn/step.js';
 import { AppliedLog, type AppliedLogObserver, recordAppliesIn } from './applied-log.js';
 import type { Expectation } from './backup-oracles.js';
@@ -138,10 +139,15 @@ export class Transactions implements AppliedLogObserver {
     }
   }
 
-  onEntry(entry: ObservedEntry, changes: readonly TextChange[], { state, resolved }: GroupModel): void {
+  onEntry(entry: ObservedEntry, changes: readonly TextChange[], model: GroupModel): void {
+    const { state, resolved } = model;
     const { format } = entry;
     const olderLevel = format >= EXPIRY_FORMAT ? EXPIRY_LEVEL : TRANSACTIONS_LEVEL;
-    const level = format >= STEP_FORMAT ? CROSS_SHARD_LEVEL : olderLevel;
+    const stepLevel = format >= SHARED_LOCKS_FORMAT ? VIEWS_LEVEL : CROSS_SHARD_LEVEL;
+    const level = format >= STEP_FORMAT ? stepLevel : olderLevel;
+    for (const { keys } of entry.prepared) {
+      if ([...keys].some((key) => model.holdersOf(key) > 1)) this.#sim.count('lock shared');
+    }
     for (const [{ keys }, commits] of resolved) {
       this.#sim.count(commits ? 'part committed' : 'part aborted');
       if (changes.some(({ kind, key }) => kind === 'expire' && keys.has(key))) this.#sim.count('expired while locked');

@@ -126,7 +126,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'only-writes-locked',
-    oneStore('write, check or read it'),
+    oneStore('later holders until that write'),
     'A part does not lock the keys that it checks or reads.',
     patch('core/state-machine/entry-steps', 'keys: keysOf(txn)', 'keys: keysOf({ ...txn, checks: [], reads: [] })'),
   ),
@@ -217,7 +217,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'parts-lost-in-a-restart',
     oneStore('a restart finishes'),
     'A replica loads its applied state without parts and records.',
-    patch('core/state-machine/group-state-machine', 'machine.txns = TxnTable.decode(from);', '{}'),
+    patch('core/state-machine/group-state-machine', 'machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);', '{}'),
   ),
   directed(
     'parts-not-compared',
@@ -239,7 +239,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'prepare-shares-its-keys',
     oneStore('together with its prepare'),
     'A prepare shares an entry with a write of one of its keys.',
-    patch('core/proposals/entry-packer', '...keysOf(txn), ', ''),
+    patch('core/proposals/entry-packer', '...exclusive, ', ''),
   ),
   directed(
     'resolve-needs-an-allowance',

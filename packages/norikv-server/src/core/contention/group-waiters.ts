@@ -1,6 +1,10 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { NodeError } from '../../domain/node-error.js';
-import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import { nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
+
+/** How many prepares at the head of a queue are tried at once. It bounds the work if they wait for other keys. */
+const FRONT_MAX = 64;
 
 /** A request that needs keys which a transaction may have locked. */
 export interface KeyWaiter {
@@ -8,6 +12,10 @@ export interface KeyWaiter {
   readonly mode: 'read' | 'write' | 'prepare';
   /** As `keyText`, each once. */
   readonly keys: readonly string[];
+  /** For a write or a prepare: those of the keys that it can use beside shared locks. A read can use all. */
+  readonly shared?: ReadonlySet<string> | undefined;
+  /** For a read: it waits for the resolve of this holder of its key, even if the lock is shared. */
+  readonly part?: PreparedPart;
   /** In place of `keys`, for the read of a range. */
   readonly covers?: (key: string) => boolean;
   /** For a prepare: its attempt has locked keys of other groups. */
@@ -23,8 +31,7 @@ export interface KeyWaiter {
 }
 
 export interface GroupWaitersDependencies {
-  /** The holder of each locked key. */
-  readonly locks: () => ReadonlyMap<string, PreparedPart> | undefined;
+  readonly table: () => TxnTable | undefined;
   readonly releasing: ReadonlySet<PreparedPart>;
   /** Gets a waiter that has left the queues, and must now run. */
   readonly onReady: (waiter: KeyWaiter) => void;
@@ -36,11 +43,28 @@ interface KeyQueue {
   readonly plain: Set<KeyWaiter>;
   /** The prepares that get the key next. */
   readonly prepares: Set<KeyWaiter>;
-  /** The prepares whose attempts hold no lock. Only the first may also be in `prepares`. */
+  /** The prepares whose attempts hold no lock. Only those at its front may also be in `prepares`. */
   readonly backlog: Set<KeyWaiter>;
+  /** The waiters of all three sets that cannot share the key. */
+  readonly exclusive: Set<KeyWaiter>;
 }
 
+type Need = Pick<KeyWaiter, 'keys' | 'shared'> & Partial<Pick<KeyWaiter, 'mode'>>;
+
+const shares = ({ mode, shared }: Need, key: string): boolean => mode === 'read' || shared?.has(key) === true;
+
 const firstOf = (waiters: ReadonlySet<KeyWaiter>): KeyWaiter | undefined => waiters.values().next().value;
+
+/** The first prepare of a key's queue, and those right behind it that can share the key with it. */
+const frontOf = (prepares: ReadonlySet<KeyWaiter>, key: string): KeyWaiter[] => {
+  const front: KeyWaiter[] = [];
+  for (const prepare of prepares) {
+    const canShare = shares(prepare, key);
+    if (canShare || front.length === 0) front.push(prepare);
+    if (!canShare || front.length === FRONT_MAX) break;
+  }
+  return front;
+};
 
 /**
  * Decides in which order the requests of one group get its locked keys (docs/rules.md, 18). A waiter is in the queues
@@ -53,12 +77,14 @@ const firstOf = (waiters: ReadonlySet<KeyWaiter>): KeyWaiter | undefined => wait
  *    go first that wait at that moment, but no later ones. The two kinds thus alternate, as in a phase-fair lock.
  *  - Prepares that hold no lock elsewhere enter that order one at a time per key. One that does hold locks therefore
  *    passes their backlog, and does not pass the wait on to the users of its other keys.
+ *  - Requests that only check or read a key *share* it: they ignore each other's locks and places in its queue. A
+ *    prepare still queues behind a waiting writer, so the holders drain. All that share the key then run together.
  *
  * A write or a prepare follows the holder's resolve into the log without waiting for its commit.
  *
  * Invariants:
  *
- *  - For each of its keys, a read or write waits for the holder, and for a prepare whose turn has already begun.
+ *  - For each of its keys, a read or write waits for the holders, and for the prepares whose turn has already begun.
  *  - No waiter starves. A prepare joins the queues of all its keys at once, so they have no cycle.
  */
 export class GroupWaiters {
@@ -66,7 +92,7 @@ export class GroupWaiters {
   readonly #queues = new Map<string, KeyQueue>();
   readonly #ranges = new Set<KeyWaiter>();
   /** The keys of the prepares that are on their way through the log. */
-  readonly #reserved = new Map<string, KeyWaiter>();
+  readonly #reserved = new Map<string, Set<KeyWaiter>>();
   /** Orders the arrivals of reads and writes, and the turns of prepares. */
   readonly #tickets = new Map<KeyWaiter, number>();
   #lastTicket = 0;
@@ -86,8 +112,12 @@ export class GroupWaiters {
   }
 
   /** Whether a prepare of these keys would run at once. */
-  areFree(keys: readonly string[]): boolean {
-    return !this.#areTaken(keys) && !this.areAwaited(keys);
+  areFree(need: Need): boolean {
+    const { keys, shared } = need;
+    if (this.#areTaken(need)) return false;
+    if (shared === undefined) return !this.areAwaited(keys);
+    for (const key of shared) if (this.#queues.get(key)?.exclusive.size) return false;
+    return !this.areAwaited(keys.filter((key) => !shared.has(key)));
   }
 
   /** The length of the longest queue that the waiter would join. */
@@ -99,26 +129,35 @@ export class GroupWaiters {
   /** The key with the most waiters among those that pass the test. */
   longestQueue(test: (key: string) => boolean): { readonly key: string; readonly waiters: KeyWaiter[] } | undefined {
     let longest: { key: string; waiters: KeyWaiter[] } | undefined;
-    for (const [key, { plain, prepares, backlog }] of this.#queues) {
-      const inBoth = prepares.has(firstOf(backlog)!) ? 1 : 0;
-      if (plain.size + prepares.size + backlog.size - inBoth <= (longest?.waiters.length ?? 0) || !test(key)) continue;
-      longest = { key, waiters: [...new Set([...plain, ...prepares, ...backlog])] };
+    for (const [key, { plain, prepares, backlog, exclusive }] of this.#queues) {
+      const length = longest?.waiters.length ?? 0;
+      if (plain.size + prepares.size + backlog.size <= length || !test(key)) continue;
+      // Waiters that all share a key are waiting for other keys.
+      if (exclusive.size === 0 && !this.#isTaken(key, true)) continue;
+      const waiters = [...new Set([...plain, ...prepares, ...backlog])];
+      if (waiters.length > length) longest = { key, waiters };
     }
     return longest;
   }
 
-  holderFor({ keys, covers }: KeyWaiter): PreparedPart | undefined {
-    const locks = this.#deps.locks();
-    if (locks === undefined) return undefined;
-    if (covers !== undefined) for (const [key, part] of locks) if (covers(key)) return part;
-    for (const key of keys) if (locks.has(key)) return locks.get(key);
+  /** A prepared part whose lock is in the waiter's way. */
+  holderFor(waiter: KeyWaiter): PreparedPart | undefined {
+    const { keys, covers, part } = waiter;
+    const table = this.#deps.table();
+    if (table === undefined) return undefined;
+    if (part !== undefined) return table.parts.get(nameOf(part.attempt));
+    if (covers !== undefined) for (const [key, holder] of table.locks) if (covers(key)) return holder;
+    for (const key of keys) {
+      const holder = shares(waiter, key) ? table.locks.get(key) : table.holderOf(key);
+      if (holder !== undefined) return holder;
+    }
     return undefined;
   }
 
   /** Whether a new request may run without waiting. If so, a prepare has reserved its keys. */
   admits(waiter: KeyWaiter): boolean {
     if (waiter.mode !== 'prepare') return this.#isReady(waiter);
-    const isFree = this.areFree(waiter.keys);
+    const isFree = this.areFree(waiter);
     if (isFree) this.#reserve(waiter);
     return isFree;
   }
@@ -127,8 +166,11 @@ export class GroupWaiters {
     const { keys, mode, holdsLocks, covers } = waiter;
     if (covers !== undefined) this.#ranges.add(waiter);
     for (const key of keys) {
-      if (!this.#queues.has(key)) this.#queues.set(key, { plain: new Set(), prepares: new Set(), backlog: new Set() });
-      const { plain, prepares, backlog } = this.#queues.get(key)!;
+      if (!this.#queues.has(key)) {
+        this.#queues.set(key, { plain: new Set(), prepares: new Set(), backlog: new Set(), exclusive: new Set() });
+      }
+      const { plain, prepares, backlog, exclusive } = this.#queues.get(key)!;
+      if (!shares(waiter, key)) exclusive.add(waiter);
       (mode !== 'prepare' ? plain : holdsLocks ? prepares : backlog).add(waiter);
     }
     if (mode === 'prepare') this.wake(keys);
@@ -140,8 +182,8 @@ export class GroupWaiters {
     this.#tickets.delete(waiter);
     if (this.#ranges.delete(waiter)) for (const key of this.#queues.keys()) this.#changed.add(key);
     for (const key of waiter.keys) {
-      const { plain, prepares, backlog } = this.#queues.get(key)!;
-      for (const waiters of [plain, prepares, backlog]) waiters.delete(waiter);
+      const { plain, prepares, backlog, exclusive } = this.#queues.get(key)!;
+      for (const waiters of [plain, prepares, backlog, exclusive]) waiters.delete(waiter);
       if (plain.size + prepares.size + backlog.size === 0) this.#queues.delete(key);
       else this.#changed.add(key);
     }
@@ -149,8 +191,16 @@ export class GroupWaiters {
 
   /** A prepare has its result. */
   leave(prepare: KeyWaiter): void {
-    for (const key of prepare.keys) if (this.#reserved.get(key) === prepare) this.#reserved.delete(key);
+    this.unreserve(prepare);
     this.wake(prepare.keys);
+  }
+
+  /** Call {@link GroupWaiters.wake} afterwards. */
+  unreserve(prepare: KeyWaiter): void {
+    for (const key of prepare.keys) {
+      const reserving = this.#reserved.get(key);
+      if (reserving?.delete(prepare) && reserving.size === 0) this.#reserved.delete(key);
+    }
   }
 
   onUnlocked(keys: readonly string[]): void {
@@ -173,30 +223,39 @@ export class GroupWaiters {
   }
 
   #serve(key: string, { plain, prepares, backlog }: KeyQueue): void {
-    const oldest = firstOf(backlog);
-    if (oldest !== undefined && !prepares.has(oldest) && this.#isFirst(oldest, 'backlog')) {
-      for (const each of oldest.keys) this.#queues.get(each)!.prepares.add(oldest);
+    for (const oldest of frontOf(backlog, key)) {
+      if (!prepares.has(oldest) && this.#isFirst(oldest, 'backlog')) {
+        for (const each of oldest.keys) this.#queues.get(each)!.prepares.add(oldest);
+      }
     }
-    if (this.#isHeld(key)) return;
+    if (this.#isHeld(key, true)) return;
     for (const waiter of plain) if (this.#isReady(waiter)) this.#run(waiter);
-    const next = firstOf(prepares);
-    if (next === undefined || !this.#isFirst(next, 'prepares') || this.#areTaken(next.keys)) return;
-    if (!this.#tickets.has(next)) this.#tickets.set(next, ++this.#lastTicket);
-    if (this.#mustYield(next)) return;
-    this.#reserve(next);
-    this.#run(next);
+    for (const next of frontOf(prepares, key)) {
+      if (!prepares.has(next) || this.#areTaken(next) || !this.#isFirst(next, 'prepares')) continue;
+      if (!this.#tickets.has(next)) this.#tickets.set(next, ++this.#lastTicket);
+      if (this.#mustYield(next)) continue;
+      this.#reserve(next);
+      this.#run(next);
+    }
   }
 
-  #isFirst(prepare: KeyWaiter, kind: keyof KeyQueue): boolean {
-    return prepare.keys.every((key) => firstOf(this.#queues.get(key)![kind]) === prepare);
+  /** Whether the prepare can share each key with all that are ahead of it. */
+  #isFirst(prepare: KeyWaiter, kind: 'prepares' | 'backlog'): boolean {
+    return prepare.keys.every((key) => {
+      const queue = this.#queues.get(key)!;
+      if (queue.exclusive.size === 0 || firstOf(queue[kind]) === prepare) return true;
+      return shares(prepare, key) && frontOf(queue[kind], key).includes(prepare);
+    });
   }
 
-  /** Whether a read or write from before the prepare's turn still waits, for the holder of another key. */
+  /** Whether a read or write from before the prepare's turn still waits, for shared locks or for another key. */
   #mustYield(prepare: KeyWaiter): boolean {
     const isEarlier = (waiter: KeyWaiter): boolean => this.#tickets.get(waiter)! < this.#tickets.get(prepare)!;
-    for (const range of this.#ranges) if (isEarlier(range) && prepare.keys.some(range.covers!)) return true;
     for (const key of prepare.keys) {
+      const canShare = shares(prepare, key);
+      if (!canShare) for (const range of this.#ranges) if (isEarlier(range) && range.covers!(key)) return true;
       for (const waiter of this.#queues.get(key)!.plain) {
+        if (canShare && shares(waiter, key)) continue;
         // The read of a single key runs between the entries of the resolve and the prepare.
         if (isEarlier(waiter) && (waiter.mode === 'write' || waiter.keys.length > 1)) return true;
       }
@@ -206,22 +265,35 @@ export class GroupWaiters {
 
   /** For a read or a write. */
   #isReady(waiter: KeyWaiter): boolean {
-    return waiter.mode === 'read' ? this.holderFor(waiter) === undefined : !this.#areTaken(waiter.keys);
+    return waiter.mode === 'read' ? this.holderFor(waiter) === undefined : !this.#areTaken(waiter);
   }
 
-  #isHeld(key: string): boolean {
-    const holder = this.#deps.locks()?.get(key);
-    return holder !== undefined && !this.#deps.releasing.has(holder);
+  /** Whether the key has a conflicting lock whose resolve is not on its way yet. */
+  #isHeld(key: string, canShare: boolean): boolean {
+    const { releasing } = this.#deps;
+    const table = this.#deps.table();
+    const holder = canShare ? table?.locks.get(key) : table?.holderOf(key);
+    if (holder === undefined) return false;
+    for (const part of table!.sharers.get(key) ?? [holder]) if (!releasing.has(part)) return true;
+    return false;
   }
 
-  /** Whether a command that is proposed now would find one of the keys locked. */
-  #areTaken(keys: readonly string[]): boolean {
-    for (const key of keys) if (this.#reserved.has(key) || this.#isHeld(key)) return true;
+  /** Whether a command that is proposed now would meet a lock on the key. */
+  #isTaken(key: string, canShare: boolean): boolean {
+    const reserving = this.#reserved.get(key);
+    if (reserving !== undefined && !(canShare && shares(firstOf(reserving)!, key))) return true;
+    return this.#isHeld(key, canShare);
+  }
+
+  #areTaken(need: Need): boolean {
+    for (const key of need.keys) if (this.#isTaken(key, shares(need, key))) return true;
     return false;
   }
 
   #reserve(prepare: KeyWaiter): void {
-    for (const key of prepare.keys) this.#reserved.set(key, prepare);
+    for (const key of prepare.keys) {
+      this.#reserved.set(key, (this.#reserved.get(key) ?? new Set<KeyWaiter>()).add(prepare));
+    }
   }
 
   #run(waiter: KeyWaiter): void {

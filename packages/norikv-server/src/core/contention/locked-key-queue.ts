@@ -85,9 +85,9 @@ export class LockedKeyQueue {
   }
 
   /** Whether a prepare of these keys would run at once. */
-  areFree(group: GroupId, keys: readonly string[]): boolean {
+  areFree(group: GroupId, keys: readonly string[], shared?: ReadonlySet<string>): boolean {
     this.#notifyDemand(group);
-    return this.#waitersOf(group).areFree(keys);
+    return this.#waitersOf(group).areFree({ keys, shared });
   }
 
   /** Whether a request waits for one of these keys. */
@@ -109,7 +109,7 @@ export class LockedKeyQueue {
   }
 
   /** Resolves with what `read` returns at a moment when none of the keys is locked. @throws NodeError */
-  read<T>(need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'deadlineMs' | 'waitMsMax'>, read: () => T): Promise<T> {
+  read<T>(need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'part' | 'deadlineMs' | 'waitMsMax'>, read: () => T): Promise<T> {
     return new Promise((resolve, fail) => {
       const run = (): void => {
         try {
@@ -125,7 +125,7 @@ export class LockedKeyQueue {
   /** Resolves when these prepared parts have been resolved, or after the timeout. */
   async untilResolved(group: GroupId, parts: readonly PreparedPart[], timeoutMs: number): Promise<void> {
     const deadlineMs = this.#deps.clock.monotonic() + timeoutMs;
-    await Promise.allSettled(parts.map(({ keys }) => this.read({ group, keys: [keys[0]!], deadlineMs }, () => {})));
+    await Promise.allSettled(parts.map((part) => this.read({ group, keys: [part.keys[0]!], part, deadlineMs }, () => {})));
   }
 
   /** The longest queue of each group, apart from those behind an overdue holder. */
@@ -133,7 +133,7 @@ export class LockedKeyQueue {
     const { clock, tableOf } = this.#deps;
     return [...this.#groups].flatMap(([group, waiters]) => {
       const longest = waiters.longestQueue((key) => {
-        const holder = tableOf(group)?.locks.get(key);
+        const holder = tableOf(group)?.holderOf(key);
         return holder === undefined || !this.holders.isOverdue(holder, groupNowMs(group));
       });
       if (longest === undefined) return [];
@@ -153,10 +153,12 @@ export class LockedKeyQueue {
     this.#waitersOf(waiter.group).leave(waiter);
   }
 
-  /** A prepare has met a lock after all, because a resolve has failed or the leader is new. It waits again. */
+  /** A prepare has met a lock, after a failed resolve, an election or an expiry. It waits again. */
   requeue(waiter: KeyWaiter): void {
+    const waiters = this.#waitersOf(waiter.group);
+    waiters.unreserve(waiter);
     this.add(waiter);
-    this.leave(waiter);
+    waiters.wake(waiter.keys);
   }
 
   /** The resolve of a part has been queued for the log, or has ended. */
@@ -195,7 +197,7 @@ export class LockedKeyQueue {
     let waiters = this.#groups.get(group);
     if (waiters === undefined) {
       waiters = new GroupWaiters({
-        locks: () => this.#deps.tableOf(group)?.locks,
+        table: () => this.#deps.tableOf(group),
         releasing: this.holders.releasing,
         onReady: (waiter) => {
           this.#freePlace(waiter);

@@ -25,7 +25,7 @@ const keyContended = ({ group, waiters, waitMs }: Contention): Condition => ({
   isCritical: false,
   message:
     `${waiters} requests are waiting for one key of Raft group ${group}, the oldest for ${waitMs} ms. ` +
-    'Transactions over several groups lock it one at a time.',
+    'Transactions over several groups that write it run one at a time.',
   advice:
     'An admin can see the key at /meta/contention on the HTTP port. ' +
     'Give the keys of those transactions a common hash tag, or split the key.',

@@ -2,11 +2,11 @@ import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyFingerprint, keyText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
-import { type EntryFormat, encodeCommands, STEP_FORMAT } from '../../domain/kv/command.js';
+import { type EntryFormat, encodeCommands, SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../domain/kv/command.js';
 import { hasTouch, keysOf, type Txn } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import { readBytesOf } from '../../domain/txn/parts.js';
-import { type AttemptId, type DecideStep, nameOf } from '../../domain/txn/step.js';
+import { type AttemptId, type DecideStep, nameOf, takesSharedLocks } from '../../domain/txn/step.js';
 import { partBytes } from '../../domain/txn/txn-table.js';
 import type { ProposedEntry } from '../../ports/replicated-log.js';
 import type { EntryTimeline } from '../../ports/trace.js';
@@ -45,7 +45,8 @@ export interface PackingContext {
  *
  * The writes of a group share an entry, but two writes to one key never do: a version identifies exactly one write
  * (docs/rules.md, 7). Nor does a write share an entry with a transaction that checks or reads its key. A prepare
- * counts as a write of all its keys. A write that is withdrawn or past its deadline is never packed.
+ * or resolve counts as a write of the keys with exclusive locks, and as a read of those with shared ones. A write that
+ * is withdrawn or past its deadline is never packed.
  */
 export class EntryPacker {
   readonly #writer = new ByteWriter(256 * 1024);
@@ -73,7 +74,7 @@ export class EntryPacker {
       for (const entryRequests of splitIntoEntries(dropLate(taken, context.monotonicMs))) {
         const start = writer.length;
         writer.varint(context.entryTimeMs(group));
-        encodeCommands(entryRequests, writer, entryRequests.some(hasStep) ? STEP_FORMAT : context.entryFormat);
+        encodeCommands(entryRequests, writer, formatOf(entryRequests, context.entryFormat));
         entries.push({ group, requests: entryRequests, start, end: writer.length });
       }
     }
@@ -151,6 +152,11 @@ const storedBytesMax = (txn: Txn): number =>
 
 const hasStep = ({ step }: Proposal): boolean => step !== undefined;
 
+const formatOf = (requests: readonly Proposal[], withoutSteps: EntryFormat): EntryFormat => {
+  if (!requests.some(hasStep)) return withoutSteps;
+  return requests.some(({ step }) => takesSharedLocks(step)) ? SHARED_LOCKS_FORMAT : STEP_FORMAT;
+};
+
 /** Keeps the steps of one attempt in separate entries. It has a character which no `keyText` has. */
 const attemptKey = (attempt: AttemptId): string => `\u0100${nameOf(attempt)}`;
 
@@ -162,9 +168,9 @@ const decisionBytesMax = ({ layout: { checks, reads, writes }, votes }: DecideSt
 
 /** What a proposal takes up in an entry. */
 interface Footprint {
-  /** The keys that it writes, locks or unlocks. */
+  /** The keys that it writes, or whose exclusive locks it takes or ends. */
   readonly writes: readonly string[];
-  /** The keys that it checks or reads. */
+  /** The keys that it checks or reads, or whose shared locks it ends. */
   readonly observes: readonly string[];
   /** What it adds to the entry, to the memory of the apply, or to the changes that a watch must send at once. */
   readonly bytes: number;
@@ -193,11 +199,15 @@ const footprintOf = (proposal: Proposal): Footprint => {
       return txnFootprint(proposal.txn, bytes + decisionBytesMax(proposal.step));
     case 'prepare': {
       const { txn, step } = proposal;
-      return footprint([...keysOf(txn), attemptKey(step.attempt)], NO_KEYS, bytes + storedBytesMax(txn));
+      const exclusive = step.shares ? txn.writes.map(textOfKey) : keysOf(txn);
+      const shared = step.shares ? observedKeys(txn) : NO_KEYS;
+      return footprint([...exclusive, attemptKey(step.attempt)], shared, bytes + storedBytesMax(txn));
     }
     case 'resolve': {
       const { part, step } = proposal;
-      return footprint([...(part?.keys ?? NO_KEYS), attemptKey(step.attempt)], NO_KEYS, part ? partBytes(part) : 0);
+      const unlocked = part?.keys.filter((key) => !part.shared?.has(key)) ?? NO_KEYS;
+      const shared = part?.shared ? [...part.shared.keys()] : NO_KEYS;
+      return footprint([...unlocked, attemptKey(step.attempt)], shared, part ? partBytes(part) : 0);
     }
     case 'sweep':
       // A sweep changes only keys that the other requests find absent, so it conflicts with none.

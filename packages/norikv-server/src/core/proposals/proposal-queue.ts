@@ -1,6 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Gauge, Meter } from 'nori-observe';
-import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
+import { EVICTED_CLIENTS_LEVEL, EXPIRY_LEVEL, TRANSACTIONS_LEVEL, VIEWS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { type EntryFormat, NO_OPERATIONS } from '../../domain/kv/command.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
@@ -69,7 +69,7 @@ export interface ProposalQueueDependencies {
 /** What other subsystems use of the {@link ProposalQueue}. */
 export type Proposer = Pick<
   ProposalQueue,
-  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'readOnlyReason'
+  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'readOnlyReason' | 'allowsSharedLocks'
 >;
 
 /**
@@ -131,6 +131,11 @@ export class ProposalQueue {
 
   get isStopped(): boolean {
     return this.#stopReason !== undefined;
+  }
+
+  /** Whether all replicas can apply a prepare that takes shared locks. */
+  get allowsSharedLocks(): boolean {
+    return this.#level() >= VIEWS_LEVEL;
   }
 
   /** The error that was given to {@link ProposalQueue.refuse}. */

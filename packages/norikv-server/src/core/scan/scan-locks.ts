@@ -61,13 +61,17 @@ export class ScanLocks {
   /** Returns the locked keys of the range, if there are any. Call it together with the opening of the cursor. */
   capture(): LockedKeys | undefined {
     let locked: Map<string, { group: GroupId; part: PreparedPart }> | undefined;
+    let prepared: string[] | undefined;
     for (const group of this.#groups) {
       const table = this.#store.tableOf(group);
       if (table?.hasLocks !== true) continue;
+      // All parts count, because a shared lock becomes exclusive when the page commits the expiry of its key.
+      prepared ??= [];
+      for (const { index } of table.parts.values()) prepared.push(`${group} ${index}`);
       const covers = coverOf(this.#range);
       for (const [key, part] of table.locks) if (covers(key)) locked = (locked ?? new Map()).set(key, { group, part });
     }
-    this.#early ??= new Set(Array.from(locked?.values() ?? [], ({ group, part }) => `${group} ${part.index}`));
+    this.#early ??= new Set(prepared);
     this.#locked = locked;
     return locked;
   }

@@ -61,13 +61,17 @@ export class EntrySteps {
   }
 
   /** A rejected part is locked too, so that its rejection still holds when the home evaluates its own part. */
-  prepare({ attempt }: PrepareStep, txn: Txn): PrepareOutcome | NodeError | 'full' {
+  prepare({ attempt, shares }: PrepareStep, txn: Txn): PrepareOutcome | NodeError | 'full' | 'void' {
+    // Shared locks do not stop a duplicate, which would replace the part that the vote has named.
+    if (shares && this.#table.parts.has(nameOf(attempt))) return 'void';
     const txns = this.#txns;
     const outcome = txns.decide(txn);
     if (outcome instanceof NodeError) return outcome;
+    const shared = shares ? txns.readOnlyExpiries(txn) : undefined;
+    if (shared instanceof NodeError) return shared;
     const { term, index } = txns.version;
     const writes = outcome.verdict!.ok ? txns.changesOf(txn, outcome.verdict!).map(copyOfChange) : [];
-    const part = { attempt, term, index, timeMs: txns.timeMs, keys: keysOf(txn), writes };
+    const part = { attempt, term, index, timeMs: txns.timeMs, keys: keysOf(txn), shared, writes };
     const bytes = partBytes(part);
     if (this.#partBytes + bytes > TXN_STATE_BYTES_MAX) return 'full';
     this.#partBytes += bytes;
@@ -111,8 +115,17 @@ export class EntrySteps {
     for (const [{ keys, writes }, commits] of this.#resolved) {
       if (commits && writes.length === keys.length) continue;
       const written = new Set(commits ? writes.map(({ key }) => keyText(key)) : []);
-      for (const key of keys) if (!written.has(key)) yield key;
+      for (const key of keys) {
+        if (!this.#endsExclusiveLock(key)) continue;
+        if (!written.has(key)) yield key;
+      }
     }
+  }
+
+  /** A key whose lock is still shared has not expired. One that has expired waits for its last holder. */
+  #endsExclusiveLock(key: string): boolean {
+    const { locks, sharers } = this.#table;
+    return locks.has(key) && [...(sharers.get(key) ?? [])].every((part) => this.#resolved.has(part));
   }
 
   /** Stages the writes of the parts that commit, and returns them as a watch reports them, if there are any. */

@@ -2,10 +2,11 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { type Outcome, txnOutcome } from '../../domain/dedup/outcome.js';
 import { counterText } from '../../domain/kv/counter.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
-import { type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
+import { readOnlyKeysOf, type Txn, type TxnSuccess, type TxnWrite, txnBytes } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { asNodeError, type NodeError } from '../../domain/node-error.js';
 import type { Change } from '../../domain/watch/change.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { EntryPosition } from '../../ports/replicated-log.js';
 import type { ApplyStorage } from '../../ports/storage.js';
 import type { StoredValue } from '../../ports/stored-value.js';
@@ -42,6 +43,17 @@ export class EntryTxns implements TxnState {
     } catch (error) {
       return asNodeError(error);
     }
+  }
+
+  /** The expiry of each key that a transaction only checks or reads, or the error if one is unreadable. */
+  readOnlyExpiries(txn: Txn): ReadonlyMap<string, number> | NodeError {
+    const expiries = new Map<string, number>();
+    try {
+      for (const key of readOnlyKeysOf(txn) ?? []) expiries.set(key, this.get(keyBytes(key))?.expiresAtMs ?? 0);
+    } catch (error) {
+      return asNodeError(error);
+    }
+    return expiries;
   }
 
   /** Stages the writes of a transaction that {@link EntryTxns.decide} has accepted. */

@@ -8,6 +8,7 @@ import type { Outcome } from '../../domain/dedup/outcome.js';
 import type { Command, EntryFormat } from '../../domain/kv/command.js';
 import type { WriteIdentity } from '../../domain/kv/operation.js';
 import { readsKey, type WriteOperation } from '../../domain/kv/operation.js';
+import { keysOf } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { type PreparedPart, TxnTable } from '../../domain/txn/txn-table.js';
 import { type EffectRecord, effectRecordOf } from '../../domain/watch/effect-record.js';
@@ -24,8 +25,8 @@ import { live } from './txn-evaluation.js';
  *  - An {@link Outcome}, of this attempt or of an earlier one.
  *  - `below_floor` or `unknown`: a retry whose outcome is no longer stored. It was not applied.
  *  - `locked`: it names a key that a prepared transaction has locked. `full`: the group has no room for its prepared
- *    part or commit record. `void`: it is a decision outside its attempt's term. It was not applied, and no outcome is
- *    stored.
+ *    part or commit record. `void`: it is a decision outside its attempt's term, or a duplicate of a prepare. It was
+ *    not applied, and no outcome is stored.
  *  - A `NodeError`: a condition depends on unreadable data. Nothing was written and no outcome is stored. This occurs
  *    only in a group without other replicas, whose data might be readable.
  */
@@ -37,6 +38,8 @@ export interface EffectSink {
   stage(entry: EntryPosition, record: EffectRecord | undefined): void;
 }
 
+/** For groups that have shared locks at the moment. */
+const FORMAT_WITH_SHARED_LOCKS = 8;
 /** For groups that have prepared parts or commit records at the moment. */
 const FORMAT_WITH_TXN_TABLE = 7;
 /** For groups that have applied an entry of format 4: has the expiry horizon. */
@@ -135,6 +138,7 @@ export class GroupStateMachine {
     let txns: EntryTxns | undefined;
     let steps: EntrySteps | undefined;
     const { hasLocks } = this.txns;
+    if (hasLocks) this.txns.advanceTo(timeMs);
     for (let i = 0; i < commands.length; i++) {
       const { identity, operations, txn, step } = commands[i]!;
       if (step?.kind === 'decide' && step.attempt.term !== entry.term) {
@@ -146,7 +150,7 @@ export class GroupStateMachine {
         results[i] = admission;
         continue;
       }
-      if (hasLocks && namesLockedKey(commands[i]!, this.txns)) {
+      if (hasLocks && (namesLockedKey(commands[i]!, this.txns) || needsSharedKey(commands[i]!, this.txns))) {
         results[i] = 'locked';
         continue;
       }
@@ -263,7 +267,8 @@ export class GroupStateMachine {
   /** Appends the applied state (docs/formats/applied-state.md). */
   encodeAppliedState(to: ByteWriter): void {
     if (this.recordsEffects) {
-      if (!this.txns.isEmpty) to.u8(FORMAT_WITH_TXN_TABLE);
+      if (this.txns.sharers.size > 0) to.u8(FORMAT_WITH_SHARED_LOCKS);
+      else if (!this.txns.isEmpty) to.u8(FORMAT_WITH_TXN_TABLE);
       else to.u8(this.expiriesSince === undefined ? FORMAT_WITH_TXNS : FORMAT_WITH_HORIZON);
       to.u8(this.#limits.rules);
       this.#encodeHorizon(to);
@@ -310,7 +315,7 @@ export class GroupStateMachine {
   static fromAppliedState(group: GroupId, appliedState: Uint8Array): GroupStateMachine {
     const from = new ByteReader(appliedState);
     const format = from.u8();
-    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_TXN_TABLE) {
+    if (format < FORMAT_WITHOUT_CONFIG || format > FORMAT_WITH_SHARED_LOCKS) {
       throw new RangeError(`unknown applied state format ${format}`);
     }
     const hasRuns = format >= FORMAT_WITH_TXNS ? decodeRules(from) === 2 : format === FORMAT_WITH_RUNS;
@@ -326,7 +331,8 @@ export class GroupStateMachine {
     if (format !== FORMAT_WITHOUT_CONFIG && from.u8() === 1) machine.config = decodeGroupConfig(from);
     if (hasRuns) machine.#dedup = DedupTable.decode(from, true, MULTI_SHARD_LIMITS);
     else machine.#dedup = DedupTable.decode(from, format >= FORMAT_WITH_EVICTED);
-    if (format === FORMAT_WITH_TXN_TABLE) machine.txns = TxnTable.decode(from);
+    if (format >= FORMAT_WITH_TXN_TABLE) machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);
+    machine.txns.advanceTo(machine.timeMs);
     return machine;
   }
 }
@@ -336,6 +342,14 @@ const namesLockedKey = ({ operations, txn }: Command, table: TxnTable): boolean 
   if (txn === undefined) return false;
   const hasLockedKey = ({ key }: { readonly key: Uint8Array }): boolean => table.isLocked(key);
   return txn.writes.some(hasLockedKey) || txn.checks.some(hasLockedKey) || txn.reads.some((key) => table.isLocked(key));
+};
+
+/** Whether a command would write a key with shared locks, or lock it exclusively. */
+const needsSharedKey = ({ operations, txn, step }: Command, table: TxnTable): boolean => {
+  if (table.sharers.size === 0) return false;
+  if (step?.kind === 'prepare' && !step.shares) return keysOf(txn!).some((key) => table.sharers.has(key));
+  for (const { key } of txn?.writes ?? operations) if (table.isShared(key)) return true;
+  return false;
 };
 
 const decodeRules = (from: ByteReader): DedupLimits['rules'] => {

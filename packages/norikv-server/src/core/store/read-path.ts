@@ -139,7 +139,7 @@ export class ReadPath {
     this.#respond(stored, group, key, consistency, deadlineMs, sink, tag);
   }
 
-  /** Whether a prepared transaction has locked the key, so that its stored value may be outdated. */
+  /** Whether a prepared transaction has locked the key exclusively, so that its stored value may be outdated. */
   isLocked(group: GroupId, key: Uint8Array): boolean {
     return this.#tableOf(group)?.isLocked(key) === true;
   }
@@ -256,9 +256,14 @@ export class ReadPath {
   ): void {
     this.#writes.advanceTime(group, expiresAtMs, deadlineMs, (error) => {
       if (error === undefined) again();
-      else if (error.code === 'RESOURCE_EXHAUSTED' && this.#log.isSoleVoter(group)) absent();
+      else if (error.code === 'RESOURCE_EXHAUSTED' && this.#mayExpireUnlogged(group)) absent();
       else failed(error);
     });
+  }
+
+  /** The holders of a shared lock may still commit, so their key must not be found absent before that. */
+  #mayExpireUnlogged(group: GroupId): boolean {
+    return this.#log.isSoleVoter(group) && !this.#tableOf(group)?.sharesExpiringKey;
   }
 
   /** Returns a test of whether a read that began before this call may be served under a group's lease. */

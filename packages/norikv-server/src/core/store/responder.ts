@@ -1,6 +1,6 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
-import { keysOf } from '../../domain/kv/txn.js';
+import { keysOf, readOnlyKeysOf } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { LockedKeyQueue } from '../contention/locked-key-queue.js';
 import type { OvertakenWrites } from '../proposals/overtaken-writes.js';
@@ -57,6 +57,7 @@ export class Responder {
       group,
       mode: 'write',
       keys: txn === undefined ? [...new Set(request.operations.map(({ key }) => keyText(key)))] : keysOf(txn),
+      shared: txn && readOnlyKeysOf(txn),
       bytes: proposalBytes(request),
       deadlineMs: request.deadlineMs,
       isCancelled: () => isWithdrawn(request),

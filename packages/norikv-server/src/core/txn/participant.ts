@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
-import { keysOf, txnBytes } from '../../domain/kv/txn.js';
+import { keysOf, readOnlyKeysOf, txnBytes } from '../../domain/kv/txn.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
@@ -80,7 +80,8 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   ): Promise<Vote | 'busy'> | 'busy' {
     const { waits, writes } = this.#deps.store;
     const keys = keysOf(txn);
-    if (!mayWait && !waits.areFree(group, keys)) return 'busy';
+    const shared = writes.allowsSharedLocks ? readOnlyKeysOf(txn) : undefined;
+    if (!mayWait && !waits.areFree(group, keys, shared)) return 'busy';
     return new Promise((resolve, reject) => {
       const end = (result: Vote | 'busy'): void => {
         waits.leave(waiter);
@@ -96,7 +97,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
       };
       const write: PrepareProposal = {
         kind: 'prepare',
-        step: { kind: 'prepare', attempt },
+        step: { kind: 'prepare', attempt, shares: shared !== undefined },
         operations: NO_OPERATIONS,
         txn,
         identity: undefined,
@@ -110,6 +111,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
         group,
         mode: 'prepare',
         keys,
+        shared,
         holdsLocks,
         bytes: txnBytes(txn),
         deadlineMs: pending.deadlineMs,

@@ -32,12 +32,15 @@ export interface Command {
 /**
  * Selects the rules for applying an entry. From its first entry of format 2 or later on, a group tracks its evicted
  * clients (domain/dedup/dedup-table.ts). Format 3 may hold transactions, and starts the recording of effects. Format 4
- * may hold sweeps and puts that keep the expiry, and starts expiry events. Format 5 may hold steps.
+ * may hold sweeps and puts that keep the expiry, and starts expiry events. Format 5 may hold steps, and format 6
+ * also prepares that take shared locks.
  */
-export type EntryFormat = 1 | 2 | 3 | 4 | 5;
+export type EntryFormat = 1 | 2 | 3 | 4 | 5 | 6;
 
-/** The format of the entries that hold a step, and of no others. */
+/** The lowest format of the entries that hold a step. No other entry has it. */
 export const STEP_FORMAT = 5;
+/** The format of the entries that take a shared lock, and of no others. */
+export const SHARED_LOCKS_FORMAT = 6;
 
 const HAS_IDENTITY = 1;
 const IS_TXN = 2;
@@ -131,7 +134,7 @@ const encodeOperation = (operation: WriteOperation, to: ByteWriter): void => {
  */
 export const decodeEntryFormat = (from: ByteReader): EntryFormat => {
   const format = from.u8();
-  if (format < 1 || format > STEP_FORMAT) throw new RangeError(`log entry format ${format} is not known`);
+  if (format < 1 || format > SHARED_LOCKS_FORMAT) throw new RangeError(`log entry format ${format} is not known`);
   return format as EntryFormat;
 };
 

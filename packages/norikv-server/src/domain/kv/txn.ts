@@ -138,6 +138,16 @@ export const keysOf = ({ checks, reads, writes }: Txn): string[] => {
   return [...keys];
 };
 
+/** The keys that a transaction checks or reads but does not write, as `keyText`. Undefined: it has none. */
+export const readOnlyKeysOf = ({ checks, reads, writes }: Txn): ReadonlySet<string> | undefined => {
+  if (checks.length + reads.length === 0) return undefined;
+  const keys = new Set<string>();
+  for (const { key } of checks) keys.add(keyText(key));
+  for (const key of reads) keys.add(keyText(key));
+  for (const { key } of writes) keys.delete(keyText(key));
+  return keys.size === 0 ? undefined : keys;
+};
+
 /** Calls `visit` for each key that the evaluation may look up, in its order, and says whether it needs the value. */
 export const forEachLookup = (txn: Txn, visit: (key: Uint8Array, needsValue: boolean) => void): void => {
   for (const { key } of txn.checks) visit(key, false);

@@ -38,6 +38,8 @@ export interface TxnLayout {
 export interface PrepareStep {
   readonly kind: 'prepare';
   readonly attempt: AttemptId;
+  /** Whether the keys that the part does not write get shared locks. That needs entry format 6. */
+  readonly shares?: boolean;
 }
 
 /** The commit point. The command's transaction is the home's part, which is the last one. */
@@ -66,7 +68,9 @@ export interface ForgetStep {
 export type TxnStep = PrepareStep | DecideStep | ResolveStep | ForgetStep;
 
 /** The positions are stored, so only append. */
-const KINDS = ['prepare', 'decide', 'resolve', 'forget'] as const;
+const KINDS = ['prepare', 'decide', 'resolve', 'forget', 'sharing_prepare'] as const;
+
+export const takesSharedLocks = (step: TxnStep | undefined): boolean => step?.kind === 'prepare' && step.shares === true;
 
 /** Lets an attempt index a map. */
 export const nameOf = ({ home, term, counter }: AttemptId): string => `${home}.${term}.${counter}`;
@@ -113,7 +117,7 @@ const encodeNumber = (value: number, to: ByteWriter): void => to.varint(value);
 const decodeNumber = (from: ByteReader): number => from.varint();
 
 export const encodeStep = (step: TxnStep, to: ByteWriter): void => {
-  to.u8(KINDS.indexOf(step.kind));
+  to.u8(KINDS.indexOf(takesSharedLocks(step) ? 'sharing_prepare' : step.kind));
   if (step.kind === 'forget') {
     encodeList(step.attempts, to, encodeAttempt);
     return;
@@ -135,6 +139,7 @@ export const decodeStep = (from: ByteReader): TxnStep => {
   if (kind === 'forget') return { kind, attempts: decodeList(from, decodeAttempt) };
   const attempt = decodeAttempt(from);
   if (kind === 'prepare') return { kind, attempt };
+  if (kind === 'sharing_prepare') return { kind: 'prepare', attempt, shares: true };
   if (kind === 'resolve') return { kind, attempt, index: from.varint(), commits: decodeTag(from, 1, 'decision') === 1 };
   const checks = decodeList(from, decodeNumber);
   const reads = decodeList(from, decodeNumber);

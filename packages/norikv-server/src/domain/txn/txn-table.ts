@@ -2,7 +2,7 @@ import type { GroupId } from '../cluster/groups.js';
 import type { ByteReader } from '../codec/byte-reader.js';
 import { keyText } from '../codec/byte-text.js';
 import type { ByteWriter } from '../codec/byte-writer.js';
-import { decodeList, encodeList } from '../kv/txn-codec.js';
+import { decodeList, decodeTag, encodeList } from '../kv/txn-codec.js';
 import type { Version } from '../kv/version.js';
 import { type Change, decodeChange, encodeChange } from '../watch/change.js';
 import { keyBytes } from '../watch/key-ranges.js';
@@ -28,6 +28,8 @@ export interface PreparedPart extends Version {
   readonly timeMs: number;
   /** The locked keys, as `keyText`, each once. */
   readonly keys: readonly string[];
+  /** Those of the keys whose locks are shared, each with its expiry. 0: the key has none, or was absent. */
+  readonly shared?: ReadonlyMap<string, number> | undefined;
   /** What a commit stores. A touch has the key's value here. */
   readonly writes: readonly Change[];
 }
@@ -51,12 +53,19 @@ export const recordBytes = ({ prepares }: CommitRecord): number => ITEM_BYTES * 
 /**
  * One group's state of the transactions over several groups: the parts that it has prepared, with their locks, and the
  * commit records of which it is the home. It is part of the applied state, so only applying entries changes it.
+ *
+ * A key has one exclusive lock, or any number of shared ones. A shared lock keeps only writers away, until the group's
+ * time reaches the key's expiry. From then on it counts as exclusive: its holders have seen the key, so no request may
+ * find it absent yet, and no further holder may prolong its life.
  */
 export class TxnTable {
   /** By the attempt's name, oldest first. */
   readonly #parts = new Map<string, PreparedPart>();
   readonly #locks = new Map<string, PreparedPart>();
   readonly #records = new Map<string, CommitRecord>();
+  readonly #sharers = new Map<string, Set<PreparedPart>>();
+  /** No shared lock becomes exclusive before this time. */
+  #nextExpiryMs = Number.POSITIVE_INFINITY;
   #partBytes = 0;
   #recordBytes = 0;
 
@@ -64,9 +73,14 @@ export class TxnTable {
     return this.#parts;
   }
 
-  /** The holder of each locked key, by its `keyText`. */
+  /** The holder of each exclusive lock, by `keyText`. For an expired key with shared locks, it is the oldest. */
   get locks(): ReadonlyMap<string, PreparedPart> {
     return this.#locks;
+  }
+
+  /** The holders of each key with shared locks, oldest first. */
+  get sharers(): ReadonlyMap<string, ReadonlySet<PreparedPart>> {
+    return this.#sharers;
   }
 
   get records(): ReadonlyMap<string, CommitRecord> {
@@ -93,8 +107,40 @@ export class TxnTable {
     return this.#parts.values().next().value;
   }
 
+  /** Whether the key can be neither read nor written. */
   isLocked(key: Uint8Array): boolean {
     return this.#partBytes > 0 && this.#locks.has(keyText(key));
+  }
+
+  /** Whether the key has shared locks, so that it cannot be written. */
+  isShared(key: Uint8Array): boolean {
+    return this.#sharers.size > 0 && this.#sharers.has(keyText(key));
+  }
+
+  /** The oldest part that has any lock on a key. */
+  holderOf(key: string): PreparedPart | undefined {
+    return this.#locks.get(key) ?? this.#sharers.get(key)?.values().next().value;
+  }
+
+  /** Whether a later time would make a shared lock exclusive. */
+  get sharesExpiringKey(): boolean {
+    return [...this.#sharers.keys()].some((key) => !this.#locks.has(key) && Number.isFinite(this.#expiryOf(key)));
+  }
+
+  /** Makes the shared locks of the keys exclusive that have expired by the group's time. The encoding is unaffected. */
+  advanceTo(timeMs: number): void {
+    if (timeMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = Number.POSITIVE_INFINITY;
+    for (const key of this.#sharers.keys()) {
+      const expiresAtMs = this.#expiryOf(key);
+      if (expiresAtMs <= timeMs) this.#locks.set(key, this.holderOf(key)!);
+      else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs);
+    }
+  }
+
+  /** All holders of a key have seen the same value and expiry. */
+  #expiryOf(key: string): number {
+    return this.holderOf(key)!.shared?.get(key) || Number.POSITIVE_INFINITY;
   }
 
   /** On the home: whether the part that `group` has prepared at `index` must be applied. */
@@ -112,13 +158,25 @@ export class TxnTable {
 
   addPart(part: PreparedPart): void {
     this.#parts.set(nameOf(part.attempt), part);
-    for (const key of part.keys) this.#locks.set(key, part);
+    for (const key of part.keys) {
+      const expiresAtMs = part.shared?.get(key);
+      if (expiresAtMs === undefined) this.#locks.set(key, part);
+      else this.#sharers.set(key, (this.#sharers.get(key) ?? new Set<PreparedPart>()).add(part));
+      if (expiresAtMs) this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs);
+    }
     this.#partBytes += partBytes(part);
   }
 
   removePart(part: PreparedPart): void {
     this.#parts.delete(nameOf(part.attempt));
-    for (const key of part.keys) this.#locks.delete(key);
+    for (const key of part.keys) {
+      const wasExclusive = this.#locks.delete(key);
+      const sharers = this.#sharers.get(key);
+      if (sharers === undefined) continue;
+      sharers.delete(part);
+      if (sharers.size === 0) this.#sharers.delete(key);
+      else if (wasExclusive) this.#locks.set(key, this.holderOf(key)!);
+    }
     this.#partBytes -= partBytes(part);
   }
 
@@ -137,14 +195,14 @@ export class TxnTable {
 
   /** Appends the table, as part of the group's applied state (docs/formats/applied-state.md). */
   encode(to: ByteWriter): void {
-    encodeList([...this.#parts.values()], to, encodePart);
+    encodeList([...this.#parts.values()], to, this.#sharers.size > 0 ? encodeSharingPart : encodePart);
     encodeList([...this.#records.values()], to, encodeRecord);
   }
 
   /** @throws RangeError if the bytes are not what {@link TxnTable.encode} writes */
-  static decode(from: ByteReader): TxnTable {
+  static decode(from: ByteReader, hasSharedLocks: boolean): TxnTable {
     const table = new TxnTable();
-    for (const part of decodeList(from, decodePart)) table.addPart(part);
+    for (const part of decodeList(from, hasSharedLocks ? decodeSharingPart : decodePart)) table.addPart(part);
     for (const record of decodeList(from, decodeRecord)) table.addRecord(record);
     return table;
   }
@@ -174,6 +232,22 @@ const decodePart = (from: ByteReader): PreparedPart => ({
   keys: decodeList(from, () => keyText(from.blob())),
   writes: decodeList(from, decodeChange).map(copyOfChange),
 });
+
+const encodeSharingPart = (part: PreparedPart, to: ByteWriter): void => {
+  encodePart(part, to);
+  for (const key of part.keys) {
+    const expiresAtMs = part.shared?.get(key);
+    to.u8(expiresAtMs === undefined ? 0 : 1);
+    if (expiresAtMs !== undefined) to.varint(expiresAtMs);
+  }
+};
+
+const decodeSharingPart = (from: ByteReader): PreparedPart => {
+  const part = decodePart(from);
+  const shared = new Map<string, number>();
+  for (const key of part.keys) if (decodeTag(from, 1, 'mode of a lock') === 1) shared.set(key, from.varint());
+  return shared.size === 0 ? part : { ...part, shared };
+};
 
 const encodeRecord = ({ attempt, prepares }: CommitRecord, to: ByteWriter): void => {
   encodeAttempt(attempt, to);

@@ -4,12 +4,15 @@ import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { readKeys } from '../../../src/backup/restore/read-keys.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
-import { putOf, txnOf } from '../../core/txns.js';
+import { check, putOf, txnOf } from '../../core/txns.js';
 import { bytesOf, openRestored, restore, SourceGroups, textOf } from './source-groups.js';
 
 const GROUPS = 4;
 
-/** `decided` has committed in its home, and is only prepared in its participant. `undecided` is only prepared. */
+/**
+ * `decided` has committed in its home, and is only prepared in its participant. `undecided` is only prepared. Both
+ * share the lock of a key that they check.
+ */
 const openSource = async () => {
   const source = await SourceGroups.open(GROUPS);
   const tagIn = (group: number): string =>
@@ -19,14 +22,14 @@ const openSource = async () => {
   const partOf = (key: string) => ({
     identity: undefined,
     operations: [],
-    txn: txnOf({ writes: [putOf(key, 'new')] }),
+    txn: txnOf({ checks: key.startsWith(low) ? [check(`${low}common`, 'absent')] : [], writes: [putOf(key, 'new')] }),
   });
   const attempt = { home: home!, term: 2, counter: 1 };
   await source.put(`${low}undecided`, 'old');
-  const vote = (await source.write({ ...partOf(`${low}decided`), step: { kind: 'prepare', attempt } })) as Outcome;
-  await source.write({ ...partOf(`${low}undecided`), step: { kind: 'prepare', attempt: { ...attempt, counter: 2 } } });
+  const vote = (await source.write({ ...partOf(`${low}decided`), step: { kind: 'prepare', attempt, shares: true } })) as Outcome;
+  await source.write({ ...partOf(`${low}undecided`), step: { kind: 'prepare', attempt: { ...attempt, counter: 2 }, shares: true } });
   const votes = [{ group: group!, term: vote.term, index: vote.index, verdict: vote.verdict!, bytes: 0 }];
-  const layout = { checks: [], reads: [], writes: [0, 1] };
+  const layout = { checks: [0], reads: [], writes: [0, 1] };
   await source.write({ ...partOf(`${high}decided`), step: { kind: 'decide', attempt, layout, votes } });
   const rows = { [`${low}decided`]: 'new 2.4 0', [`${low}undecided`]: 'old 2.3 0', [`${high}decided`]: 'new 2.3 0' };
   return Object.assign(source, { low, group: group!, home: home!, rows });

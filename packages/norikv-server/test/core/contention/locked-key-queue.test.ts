@@ -21,8 +21,9 @@ beforeEach(() => {
 const applyPrepares = () => {
   for (let waiter = proposed.shift(); waiter; waiter = proposed.shift()) {
     const { keys } = waiter;
-    expect(keys.filter((key) => table.locks.has(key))).toEqual([]);
-    table.addPart({ attempt: { home: 2, term: 1, counter: ++counter }, timeMs: 0, keys, writes: [] });
+    const shared = new Map([...(waiter.shared ?? [])].map((key) => [key, 0]));
+    expect(keys.filter((key) => (shared.has(key) ? table.locks.has(key) : table.holderOf(key)))).toEqual([]);
+    table.addPart({ attempt: { home: 2, term: 1, counter: ++counter }, timeMs: 0, keys, shared, writes: [] });
     queue.leave(waiter);
   }
 };
@@ -42,7 +43,7 @@ const add = (name, kind, keys, more = {}) => {
 
 /** Resolves the holder of a key, and returns the waiters that have run as a result. */
 const release = (key) => {
-  const [part, before] = [table.locks.get(key), ended.length];
+  const [part, before] = [table.holderOf(key), ended.length];
   queue.setReleasing(group, part, true);
   table.removePart(part);
   queue.onUnlocked(group, part);
@@ -100,6 +101,33 @@ test.each([
   ]);
 });
 
+const SHARES_A = { shared: new Set('a') };
+
+test.each([false, true])('prepares that share a key run together, in turn with writers (hold locks: %s)', (holdsLocks) => {
+  for (const name of ['r1', 'r2', 'w1', 'r3', 'r4', 'w2', 'r5']) {
+    add(name, 'prepare', 'a', name[0] === 'r' ? { ...SHARES_A, holdsLocks } : { holdsLocks });
+  }
+  expect(ended).toEqual(['r1', 'r2']);
+  expect(Array.from({ length: 6 }, () => release('a').join())).toEqual(['', 'w1', 'r3,r4', '', 'w2', 'r5']);
+});
+
+test('any number of prepares that share a key follow the write that they waited for', () => {
+  add('holder', 'prepare', 'a', SHARES_A);
+  add('renewal', 'write', 'a');
+  addPrepares('a', 200, SHARES_A);
+  const order = release('a');
+  expect([order[0], order.length]).toEqual(['renewal', 201]);
+});
+
+test.each(['prepare', 'write', 'read'])('a %s that waits for another key delays none that shares a key', (kind) => {
+  for (const key of 'bc') addPrepares(key, 1);
+  add('blocked', kind, 'ab', SHARES_A);
+  add('next', 'prepare', 'ac', SHARES_A);
+  expect(queue.longestQueues(() => 0)).toMatchObject([{ waiters: 1 }]);
+  expect(queue.areFree(group, ['a'], SHARES_A.shared)).toBe(true);
+  expect([release('c'), release('b')]).toEqual([['next'], ['blocked']]);
+});
+
 test('a timeout behind changing holders does not blame a quorum', () => {
   const messages = [];
   addPrepares('a', 3);
@@ -118,13 +146,14 @@ test('reports the longest queue, unless its holder is overdue', () => {
   expect(queue.longestQueues(() => 2000)).toMatchObject([{ key: Buffer.from('a'), waiters: 2 }]);
 });
 
-test('random waiters all end once, and never wait while no key is locked', () => {
+test.each([0, 0.7])('random waiters all end once, and never wait while no key is locked (shared: %s)', (share) => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
-  const releaseOne = () => release(rng.pick([...table.locks.keys()]));
+  const releaseOne = () => release(rng.pick([...table.locks.keys(), ...table.sharers.keys()]));
   for (let i = 0; i < 1500; i++) {
     const keys = rng.shuffle([...'abcde']).slice(0, rng.range(1, 3));
-    const more = { holdsLocks: rng.chance(0.3), waitMsMax: rng.pick([50, 1e6]) };
+    const shared = share === 0 ? undefined : new Set(keys.filter(() => rng.chance(share)));
+    const more = { shared, holdsLocks: rng.chance(0.3), waitMsMax: rng.pick([50, 1e6]) };
     add(`w${i}`, rng.pick(['prepare', 'prepare', 'prepare', 'read', 'write', 'range']), keys, more);
     clock.advance(10);
     applyPrepares();

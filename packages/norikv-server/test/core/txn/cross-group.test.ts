@@ -274,7 +274,7 @@ describe('a locked key', () => {
 
   test('delays the transactions that write, check or read it, also if its part was rejected', async () => {
     const { node, prepare, isPending } = await open();
-    const { vote, end } = await prepare(A, { checks: [check(A, 'present')] });
+    const { vote, end } = await prepare(A, { checks: [check(A, 'present')], writes: [deleteOf(A)] });
     expect(vote.verdict.ok).toBe(false);
     const writes = [putOf(keysIn(1)[1], '')];
     const all = [{ checks: [check(A, 'absent')], writes }, { reads: [A], writes }, { writes: [deleteOf(A)] }];
@@ -380,7 +380,7 @@ describe('a locked key', () => {
 
   test('fails a write before its deadline, names the home, and bounds the waiters', async () => {
     const { node, clock, prepare, settle } = await open();
-    const { end } = await prepare(A, { checks: [check(A, 'absent')] });
+    const { end } = await prepare(A, { writes: [deleteOf(A)] });
     const late = put(node, A, '', { deadlineMs: clock.monotonic() + 1000 }).catch((error: unknown) => error);
     await settle();
     clock.advance(910);
@@ -436,6 +436,163 @@ describe('a locked key', () => {
     expect(held()).toEqual([]);
     await end(true);
     expect(await get(node, A)).toBeUndefined();
+  });
+});
+
+describe('a shared lock', () => {
+  const [, OWN, OTHER] = keysIn(1);
+  const fenced = (key: string) => ({ checks: [check(A, 'present')], writes: [putOf(key, '')] });
+
+  test('delays no request that only checks or reads its key', async () => {
+    const { node, prepare, isPending } = await open();
+    await put(node, A, 'settings');
+    await prepare(A, { reads: [A] });
+    await prepare(B, { reads: [B] });
+    const requests = Promise.all([
+      ...[get(node, A), get(node, A, 'linearizable'), scanAll(node), transact(node, { reads: [A, B, D] })],
+      ...[transact(node, fenced(OWN)), transact(node, fenced(D))],
+      transact(node, { reads: [B], writes: [putOf(OTHER, '')] }),
+    ]);
+    await isPending(requests);
+    expect(await isPending(requests)).toBe(false);
+    expect((await requests).slice(3).map(({ ok }) => ok)).toEqual([true, true, true, true]);
+  });
+
+  test('is exclusive below feature level 11', async () => {
+    const { node, prepare, isPending } = await open({ level: 10 });
+    const { end } = await prepare(A, { reads: [A] });
+    const read = get(node, A);
+    expect(await isPending(read)).toBe(true);
+    await end(false);
+    await read;
+  });
+
+  test('takes one entry for many prepares, and one for their resolves', async () => {
+    const { node, store, prepare } = await open();
+    const { index } = await put(node, A, '');
+    await store.awaitLeadership(HOME);
+    const parts = await Promise.all(Array.from({ length: 64 }, () => prepare(A, { checks: [check(A, 'present')] })));
+    await Promise.all(parts.map(({ end }) => end(false)));
+    expect(store.position(groupOf(A)).index).toBe(index + 2);
+  });
+
+  test.each([
+    ['put', (node) => put(node, A, '', { ttlMs: 9000 })],
+    ['renewal', (node) => transact(node, { checks: [check(A, 'present')], writes: [touchOf(A, 9000)] })],
+  ])('delays a %s until its last holder has ended, and later holders until that write', async (_, write) => {
+    const { node, prepare, isPending } = await open();
+    await put(node, A, '');
+    const holders = [await prepare(A, { reads: [A] }), await prepare(A, fenced(OWN))];
+    const written = write(node);
+    expect(await isPending(written)).toBe(true);
+    const later = [prepare(A, { reads: [A] }), prepare(A, { reads: [A] })];
+    for (const { end } of holders) {
+      expect(await isPending(Promise.race([written, ...later]))).toBe(true);
+      await end(true);
+    }
+    for (const { vote } of await Promise.all(later)) expect(vote.verdict.reads[0].expiresAtMs).toBeGreaterThan(0);
+  });
+
+  test('keeps a write out of the entry that takes it', async () => {
+    const { node, store, prepare, isPending } = await open();
+    await put(node, A, '1');
+    const [resume, queued] = [store.writes.pause(), vi.spyOn(store.writes, 'write')];
+    const prepared = prepare(A, { reads: [A] });
+    await vi.waitUntil(() => queued.mock.calls.length > 0, { interval: 1, timeout: 60_000 });
+    const write = put(node, A, '2');
+    resume();
+    expect(await isPending(write)).toBe(true);
+    await (await prepared).end(false);
+    await write;
+  });
+
+  test('causes neither a deadlock nor write skew if each transaction reads what the other writes', async () => {
+    const { node } = await open();
+    for (const [at, groups] of [[1, 1], [1, 2], [2, 4], [4, 4]].entries()) {
+      const [one, two] = groups.map((group, i) => keysIn(group)[1 + 2 * at + i]);
+      const leave = (key: string, other: string) =>
+        transact(node, { checks: [check(other, 'absent')], reads: [C, D], writes: [putOf(key, '')] });
+      const results = await Promise.all([leave(one, two), leave(two, one)]);
+      expect(results.map(({ ok }) => ok).sort()).toEqual([false, true]);
+    }
+  });
+
+  test('postpones the expiry until its last holder has ended, and admits no holder after the expiry', async () => {
+    const { node, store, prepare, pass, isPending } = await open();
+    await put(node, A, 'lease', { ttlMs: 100 });
+    const events = eventsOf(store);
+    const holders = [await prepare(A, { reads: [A] }), await prepare(A, { reads: [A] })];
+    await pass(200);
+    const later = [get(node, A), scanAll(node), transact(node, fenced(OWN)), transact(node, fenced(D))];
+    for (const { end } of holders) {
+      expect([await isPending(Promise.race(later)), events]).toEqual([true, []]);
+      await end(false);
+    }
+    expect(await Promise.all(later)).toMatchObject([undefined, [], { ok: false }, { ok: false }]);
+    expect(events).toEqual([`expire ${A}`]);
+  });
+
+  test.each([
+    ['get', (node) => get(node, A), undefined],
+    ['scan', (node) => scanAll(node), []],
+    ['check', (node) => transact(node, fenced(OWN)).then(({ ok }) => ok), false],
+    ['prepare', (node) => transact(node, fenced(D)).then(({ ok }) => ok), false],
+  ])('delays a %s that is the first to notice the expiry', async (_, request, expected) => {
+    const { node, store, clock, prepare, isPending } = await open();
+    await put(node, A, 'lease', { ttlMs: 100 });
+    const { end } = await prepare(A, { reads: [A] });
+    const resume = store.writes.pause();
+    clock.advance(150);
+    const result = request(node);
+    await new Promise(setImmediate);
+    resume();
+    expect(await isPending(result)).toBe(true);
+    await end(false);
+    expect(await result).toEqual(expected);
+  });
+
+  test('keeps its key from expiring outside a full log', async () => {
+    const { node, log, clock, prepare } = await open();
+    await put(node, A, 'lease', { ttlMs: 100 });
+    await prepare(A, { reads: [A] });
+    vi.spyOn(log, 'isBlocked', 'get').mockReturnValue(true);
+    vi.spyOn(log, 'refusal', 'get').mockReturnValue(new NodeError('RESOURCE_EXHAUSTED', 'The disk is full.'));
+    clock.advance(150);
+    await expect(get(node, A)).rejects.toMatchObject(failure('RESOURCE_EXHAUSTED'));
+  });
+
+  test('does not hide the writes of its part from the read barrier of a watch', async () => {
+    const { node, store, prepare, isPending } = await open();
+    await put(node, A, '');
+    const { vote, end } = await prepare(A, fenced(OWN));
+    const barrier = store.history.barrier(groupOf(A), Infinity);
+    expect(await isPending(barrier)).toBe(true);
+    await end(true);
+    expect((await barrier).index).toBeGreaterThan(vote.index);
+  });
+
+  test.each(['flush', 'crash', 'repair'])('survives a %s with all its holders', async (event) => {
+    const fs = new MemoryFileSystem();
+    const before = await open({ fs });
+    const group = groupOf(A);
+    await put(before.node, A, 'lease', { ttlMs: 60_000 });
+    const holders = [await before.prepare(A, fenced(OWN)), await before.prepare(A, fenced(OTHER))];
+    if (event !== 'repair') await before.store.close({ flush: event === 'flush' });
+    const { node, store, txns, rebuild, isPending } = await open(event === 'repair' ? {} : { fs });
+    if (event === 'repair') {
+      for (let i = 0; i < 3; i++) await put(node, A, '');
+      const snapshot = before.store.snapshots.take(group, before.store.position(group));
+      await (await rebuild.pause(group)).replace(snapshot, await store.snapshots.stage(group, snapshot.read(0)));
+      snapshot.release();
+    }
+    expect((await get(node, A)).value).toBe('lease');
+    const write = put(node, A, 'next');
+    for (const { attempt, vote } of holders) {
+      expect(await isPending(write)).toBe(true);
+      await txns.calls.resolve(group, [{ attempt, index: vote.index, commits: true }]);
+    }
+    await write;
+    expect(valuesOf(await transact(node, { reads: [A, OWN, OTHER] }))).toEqual(['next', '', '']);
   });
 });
 

@@ -1,5 +1,5 @@
-// Entry format 5, applied state format 7 and effect record format 3. NORI_UPDATE_GOLDEN=cross-group writes the golden
-// file if it is missing.
+// Entry formats 5 and 6, applied state formats 7 and 8, and effect record format 3. NORI_UPDATE_GOLDEN=cross-group or
+// shared-locks writes that golden file if it is missing.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { toHex } from '../../../src/domain/codec/hex.js';
 import { MULTI_SHARD_LIMITS } from '../../../src/domain/dedup/dedup-limits.js';
-import { type Command, encodeCommands, STEP_FORMAT } from '../../../src/domain/kv/command.js';
+import { type Command, encodeCommands, SHARED_LOCKS_FORMAT, STEP_FORMAT } from '../../../src/domain/kv/command.js';
 import type { TxnStep } from '../../../src/domain/txn/step.js';
 import { changesOf } from '../../../src/domain/watch/changes-of.js';
 import { decodeEffectRecord, type EffectRecord, encodeEffectRecord } from '../../../src/domain/watch/effect-record.js';
@@ -75,7 +75,7 @@ const encoded = (encode: (to: ByteWriter) => void): Uint8Array => {
 const entryOf = (commands: readonly Command[], timeMs: number): Uint8Array =>
   encoded((to) => {
     to.varint(timeMs);
-    encodeCommands(commands, to, STEP_FORMAT);
+    encodeCommands(commands, to, commands.some(({ step }) => step?.shares) ? SHARED_LOCKS_FORMAT : STEP_FORMAT);
   });
 
 const stateOf = (machine: GroupStateMachine): Uint8Array => encoded((to) => machine.encodeAppliedState(to));
@@ -102,16 +102,65 @@ const SAMPLES = {
   record: encodeEffectRecord(apply(prepared(), entryOf(CLOSING, TIME_MS + 10)).record!),
 };
 
-test('reads and writes the golden entries, applied state and effect record', () => {
-  const file = new URL('./golden/cross-group.hex', import.meta.url);
-  const written = Object.values(SAMPLES).map((bytes) => toHex(bytes));
-  if (process.env.NORI_UPDATE_GOLDEN === 'cross-group' && !existsSync(file)) {
+/** Compares the samples with a golden file, and returns its lines. */
+const goldenOf = (name: string, samples: Record<string, Uint8Array>): Uint8Array[] => {
+  const file = new URL(`./golden/${name}.hex`, import.meta.url);
+  const written = Object.values(samples).map((bytes) => toHex(bytes));
+  if (process.env.NORI_UPDATE_GOLDEN === name && !existsSync(file)) {
     mkdirSync(new URL('.', file), { recursive: true });
     writeFileSync(file, `${written.join('\n')}\n`);
   }
   const golden = readFileSync(file, 'utf8').trim().split(/\s+/);
   expect(written).toEqual(golden);
-  const [opening, state, closing, record] = golden.map((hex) => Uint8Array.from(Buffer.from(hex, 'hex')));
+  return golden.map((hex) => Uint8Array.from(Buffer.from(hex, 'hex')));
+};
+
+const SHARING = [1, 2].map((counter) =>
+  commandOf(
+    { kind: 'prepare', attempt: { ...REMOTE, counter }, shares: true },
+    { checks: [check('short', 'present')], reads: ['none', `old ${counter}`], writes: [putOf(`old ${counter}`, 'v')] },
+  ),
+);
+
+const sharing = (commands = SHARING): GroupStateMachine => {
+  const machine = new GroupStateMachine(GROUP, MULTI_SHARD_LIMITS);
+  apply(machine, entryOf(commands, TIME_MS));
+  return machine;
+};
+
+const SHARING_SAMPLES = { sharing: entryOf(SHARING, TIME_MS), sharedState: stateOf(sharing()) };
+
+test('reads and writes the golden entry and applied state with shared locks', () => {
+  const [entry, state] = goldenOf('shared-locks', SHARING_SAMPLES);
+  expect([entry[6], state[0]]).toEqual([6, 8]);
+  expect(decodeEntry({ group: GROUP, ...OLD }, entry).commands).toEqual(SHARING);
+  let machine = GroupStateMachine.fromAppliedState(GROUP, state);
+  expect([...machine.txns.locks.keys()]).toEqual(['old 1', 'old 2']);
+  expect([...machine.txns.sharers].map(([key, { size }]) => `${key} ${size}`)).toEqual(['short 2', 'none 2']);
+
+  apply(machine, entryOf([], TIME_MS + 5));
+  machine = GroupStateMachine.fromAppliedState(GROUP, stateOf(machine));
+  expect(['short', 'none'].map((key) => machine.txns.isLocked(utf8(key)))).toEqual([true, false]);
+  const resolves = SHARING.map(({ step }) => commandOf({ kind: 'resolve', attempt: step.attempt, index: 1, commits: true }));
+  expect(apply(machine, entryOf(resolves, TIME_MS + 10)).record.expired).toMatchObject([{ key: Buffer.from('short') }]);
+  expect(stateOf(machine)[0]).toBe(6);
+});
+
+test('prepares of formats 5 and 6 exclude each other from a key that both only read', () => {
+  const older = commandOf({ kind: 'prepare', attempt: REMOTE }, { reads: ['none'] });
+  expect(apply(sharing(), entryOf([older], TIME_MS)).results).toEqual(['locked']);
+  expect(apply(sharing([older]), entryOf(SHARING, TIME_MS)).results).toEqual(['locked', 'locked']);
+});
+
+test('a duplicate of a prepare with only shared locks is void', () => {
+  const commands = [commandOf(SHARING[0].step, { reads: ['none'] })];
+  const machine = sharing(commands);
+  expect(apply(machine, entryOf(commands, TIME_MS)).results).toEqual(['void']);
+  expect(machine.txns.sharers.get('none').size).toBe(1);
+});
+
+test('reads and writes the golden entries, applied state and effect record', () => {
+  const [opening, state, closing, record] = goldenOf('cross-group', SAMPLES);
   expect([opening![6], state![0], record![0]]).toEqual([5, 7, 3]);
   expect(decodeEntry({ group: GROUP, ...OLD }, opening!).commands).toEqual(OPENING);
 
@@ -172,11 +221,13 @@ test.each([
   ['opening', recodeEntry],
   ['closing', recodeEntry],
   ['state', (bytes: Uint8Array) => stateOf(GroupStateMachine.fromAppliedState(GROUP, bytes))],
+  ['sharing', recodeEntry],
+  ['sharedState', (bytes: Uint8Array) => stateOf(GroupStateMachine.fromAppliedState(GROUP, bytes))],
   ['record', (bytes: Uint8Array) => encodeEffectRecord(decodeEffectRecord(bytes))],
 ] as const)('damaged bytes of the %s give a RangeError, or survive a round trip', (name, recode) => {
   const seed = seedFromEnv();
   const rng = new Rng(seed);
-  const intact = SAMPLES[name];
+  const intact = { ...SAMPLES, ...SHARING_SAMPLES }[name];
   expect(recode(intact)).toEqual(intact);
   for (let length = 0; length < intact.length; length++) {
     expect(() => recode(intact.subarray(0, length))).toThrow(RangeError);

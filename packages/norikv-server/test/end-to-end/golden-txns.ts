@@ -43,6 +43,8 @@ const send = async ({ rpc }: NodeProcess, request: object, sequence: number, age
     body: JSON.stringify({ ...request, identity }),
   });
   const body = await response.json();
+  // Earlier releases have recorded their refused increments without it.
+  delete body.failure?.expiresAtMs;
   return response.ok ? body : { code: (body as { code: string }).code };
 };
 

@@ -217,7 +217,11 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
     'parts-lost-in-a-restart',
     oneStore('a restart finishes'),
     'A replica loads its applied state without parts and records.',
-    patch('core/state-machine/group-state-machine', 'machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);', '{}'),
+    patch(
+      'core/state-machine/group-state-machine',
+      'machine.txns = TxnTable.decode(from, format === FORMAT_WITH_SHARED_LOCKS);',
+      '{}',
+    ),
   ),
   directed(
     'parts-not-compared',

@@ -1,6 +1,7 @@
 // What a busy or long-held key does to other requests and to monitoring, on real nodes in virtual time.
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { metricsPage } from '../../src/adapters/http/metrics-page.js';
+import { sleep } from '../../src/core/time/waiting.js';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { get, put, scanQuery, text, utf8 } from '../core/fixture.js';
@@ -100,7 +101,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     const lock = keyIn(2, 'lock:');
     await cluster.settle(put(forwarder, lock, ''));
     const fenced = (group) => ({ checks: [check(lock, 'present')], writes: [putOf(keyIn(group, 'row:'), '')] });
-    const load = saturate(() => fenced(3));
+    const load = saturate(() => ({ writes: [putOf(lock, ''), putOf(keyIn(3, 'row:'), '')] }));
     const requests = [
       () => run({ writes: [touchOf(lock, 60_000)] }),
       () => put(forwarder, lock, ''),
@@ -114,6 +115,41 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
       expect(Math.max(...load.done)).toBeLessThanOrEqual(2);
     }
     await load.stop();
+  });
+
+  test('fenced transactions run together, let a renewal pass, and do not keep their lock from expiring', async () => {
+    const lock = keyIn(2, 'lock:');
+    const version = await cluster.settle(put(cluster.nodes.n2.forwarder, lock, ''));
+    const checks = [check(lock, version)];
+    let [committed, mostHolders] = [0, 0];
+    const callers = Array.from({ length: 12 }, async (_, at) => {
+      await sleep(cluster.clock, 7 * at);
+      while ((await run({ checks, writes: [putOf(keyIn(Math.min(3, 1 + at), 'row:'), '')] })).ok) {
+        committed++;
+        mostHolders = Math.max(mostHolders, leaderOf(2).parts.opened.store.tableOf(2).parts.size);
+      }
+    });
+    await pass(300);
+    expect(mostHolders).toBeGreaterThanOrEqual(6);
+    expect((await cluster.settle(run({ checks, writes: [touchOf(lock, 400)] }))).ok).toBe(true);
+    const before = committed;
+    await cluster.settle(Promise.all(callers));
+    expect(committed - before).toBeGreaterThanOrEqual(callers.length);
+    expect(await cluster.settle(get(cluster.nodes.n3.forwarder, lock))).toBeUndefined();
+  });
+
+  test('a refused increment reports its expiry through every node, without reading the key again', async () => {
+    const reads = nodes().map(({ parts }) => vi.spyOn(parts.opened.store.reads.txns, 'read'));
+    const hit = incrementOf(keyIn(2, 'rate:'), 1n, { max: 1n, ttlMs: 60_000 });
+    const [{ expiresAtMs }] = (await cluster.settle(run({ writes: [hit] }))).writes;
+    expect(expiresAtMs).toBeGreaterThan(0);
+    const results = nodes().flatMap(({ forwarder }) =>
+      [1, 2, 3].map((group) => transact(forwarder, { writes: [putOf(keyIn(group, 'row:'), ''), hit] })),
+    );
+    for (const result of await cluster.settle(Promise.all(results))) {
+      expect(result).toMatchObject({ reason: 'bounds', index: 1, expiresAtMs });
+    }
+    for (const read of reads) expect(read).not.toHaveBeenCalled();
   });
 
   test('transactions that queue for a busy key do not lock their other keys meanwhile', async () => {

@@ -80,7 +80,8 @@ export const txnCaller = (peers: PeerCalls): ((nodeId: string) => MemberTxnCalls
       };
       const vote = await call(nodeId, 'prepare', request, timeoutMs + RESPONSE_SLACK_MS);
       if (vote.isBusy) return 'busy';
-      const verdict = decodeVerdict(new ByteReader(vote.verdict));
+      const stored = decodeVerdict(new ByteReader(vote.verdict));
+      const verdict = vote.expiresAtMs === undefined ? stored : { ...stored, expiresAtMs: Number(vote.expiresAtMs) };
       return { group, term: Number(vote.term), index: Number(vote.index), verdict, bytes: vote.sizeBytes };
     },
     async resolve(group, resolutions) {
@@ -115,7 +116,8 @@ export const txnHandler = (calls: MemberTxnCalls): CallHandler =>
         const vote = await calls.prepare({ ...part, mayWait, holdsLocks, timeoutMs });
         if (vote === 'busy') return { isBusy: true };
         const verdict = encoded(vote.verdict, encodeVerdict);
-        return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes };
+        const expiresAtMs = 'expiresAtMs' in vote.verdict ? BigInt(vote.verdict.expiresAtMs!) : undefined;
+        return { term: BigInt(vote.term), index: BigInt(vote.index), verdict, sizeBytes: vote.bytes, expiresAtMs };
       },
       async resolve(request) {
         const { group, resolutions } = resolutionsOf(request);

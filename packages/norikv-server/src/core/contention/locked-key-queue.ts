@@ -109,7 +109,10 @@ export class LockedKeyQueue {
   }
 
   /** Resolves with what `read` returns at a moment when none of the keys is locked. @throws NodeError */
-  read<T>(need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'part' | 'deadlineMs' | 'waitMsMax'>, read: () => T): Promise<T> {
+  read<T>(
+    need: Pick<KeyWaiter, 'group' | 'keys' | 'covers' | 'part' | 'deadlineMs' | 'waitMsMax'>,
+    read: () => T,
+  ): Promise<T> {
     return new Promise((resolve, fail) => {
       const run = (): void => {
         try {
@@ -125,7 +128,9 @@ export class LockedKeyQueue {
   /** Resolves when these prepared parts have been resolved, or after the timeout. */
   async untilResolved(group: GroupId, parts: readonly PreparedPart[], timeoutMs: number): Promise<void> {
     const deadlineMs = this.#deps.clock.monotonic() + timeoutMs;
-    await Promise.allSettled(parts.map((part) => this.read({ group, keys: [part.keys[0]!], part, deadlineMs }, () => {})));
+    await Promise.allSettled(
+      parts.map((part) => this.read({ group, keys: [part.keys[0]!], part, deadlineMs }, () => {})),
+    );
   }
 
   /** The longest queue of each group, apart from those behind an overdue holder. */

@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import {
   CROSS_SHARD_LEVEL,
   EXPIRY_LEVEL,
+  TOPOLOGY_LEVEL,
   TRANSACTIONS_LEVEL,
   VIEWS_LEVEL,
   WORKERS_LEVEL,
@@ -10,7 +11,7 @@ import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import { within } from '../time/waiting.js';
-import type { MetaClient } from './meta-client.js';
+import type { MetaClient, MetaResponse } from './meta-client.js';
 import type { MetaGroup } from './meta-group.js';
 
 const PROPOSE_TIMEOUT_MS = 3_000;
@@ -36,6 +37,7 @@ const EXPIRIES: Feature = { level: EXPIRY_LEVEL, name: 'Expiry events and puts t
 const WORKERS: Feature = { level: WORKERS_LEVEL, name: 'Workers' };
 const CROSS_SHARD: Feature = { level: CROSS_SHARD_LEVEL, name: 'Transactions over several shards' };
 const VIEWS: Feature = { level: VIEWS_LEVEL, name: 'Snapshots and callback transactions' };
+const SHARED_LOCKS: Feature = { ...CROSS_SHARD, level: VIEWS_LEVEL };
 
 const notEnabled = ({ name }: Feature, why: string): NodeError =>
   new NodeError('UNAVAILABLE', `${name} are not enabled yet, and nothing was written. ${why}`, {
@@ -54,6 +56,7 @@ const explained = (feature: Feature, error: NodeError): NodeError => {
 export class LevelRaiser implements FeatureGate {
   readonly #deps: LevelRaiserDependencies;
   readonly #raising = new Map<Feature, Promise<void>>();
+  #enablingCrossShard: Promise<void> | undefined;
 
   constructor(deps: LevelRaiserDependencies) {
     this.#deps = deps;
@@ -68,7 +71,26 @@ export class LevelRaiser implements FeatureGate {
   }
 
   requireCrossShard(): Promise<void> | undefined {
-    return this.#require(CROSS_SHARD);
+    if (this.#has(CROSS_SHARD)) return undefined;
+    this.#enablingCrossShard ??= this.#enableCrossShard().finally(() => {
+      this.#enablingCrossShard = undefined;
+    });
+    return this.#enablingCrossShard;
+  }
+
+  /**
+   * A cluster's first use also enables shared locks, if the members allow that. A cluster that already has the level
+   * may have got it from an earlier release, so it stays there and can still be rolled back.
+   */
+  async #enableCrossShard(): Promise<void> {
+    try {
+      // The local state may lag. This command changes nothing, and returns the leader's state.
+      const { state } = await this.#propose({ ...CROSS_SHARD, level: TOPOLOGY_LEVEL });
+      if (state.level < CROSS_SHARD_LEVEL) await this.#require(SHARED_LOCKS);
+    } catch (error) {
+      if (asNodeError(error).code !== 'UNIMPLEMENTED') throw error;
+    }
+    await this.#require(CROSS_SHARD);
   }
 
   requireViews(): Promise<void> | undefined {
@@ -106,11 +128,15 @@ export class LevelRaiser implements FeatureGate {
     return this.#deps.meta.state.level >= level;
   }
 
-  async #raise(feature: Feature): Promise<void> {
+  #propose(feature: Feature): Promise<MetaResponse> {
     const command = { type: 'raise-level', level: feature.level } as const;
-    const { result } = await this.#deps.client.propose(command, PROPOSE_TIMEOUT_MS).catch((cause: unknown) => {
+    return this.#deps.client.propose(command, PROPOSE_TIMEOUT_MS).catch((cause: unknown) => {
       throw explained(feature, asNodeError(cause));
     });
+  }
+
+  async #raise(feature: Feature): Promise<void> {
+    const { result } = await this.#propose(feature);
     if (!result.ok) throw result.code === 'TOO_OLD' ? refused(feature, result.why) : notEnabled(feature, result.why);
     // The store chooses its entry format by the local meta state, which can lag behind the leader's.
     await this.#until(() => this.#has(feature), APPLY_TIMEOUT_MS);

@@ -31,6 +31,7 @@ import { scanContextOf, scanPage } from '../scan/scan.js';
 import { hasReplica } from '../scan/scan-part.js';
 import type { Store } from '../store/store.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
+import { withRefusalExpiry } from '../txn/refusal-expiry.js';
 import { failedFeed } from '../watch/watch-service.js';
 import { type ViewBackend, ViewDispatcher, withoutRedirect } from './view-dispatcher.js';
 
@@ -191,7 +192,8 @@ export class KvService implements KvNode {
     const only = split.parts.length === 1 ? split.parts[0]!.group : undefined;
     if (only === undefined && !request.followsRedirects) return forwardTxn(request).catch(withoutRedirect);
     for (const { key } of request.txn.writes) this.writes[router.shardOf(key)]!++;
-    return only === undefined ? crossGroup.run(request, split) : this.#executeTxn(request, only, backend);
+    if (only !== undefined) return this.#executeTxn(request, only, backend);
+    return crossGroup.run(request, split).then((result) => withRefusalExpiry(result, request, this.#backend!));
   }
 
   #executeTxn(request: TxnRequest, group: GroupId, { store, locks }: KvBackend): Promise<TxnResult> {
@@ -201,7 +203,10 @@ export class KvService implements KvNode {
       return store.reads.txns.read(group, txn, deadlineMs);
     }
     const write = (): Promise<TxnResult> =>
-      new Promise((resolve, reject) => store.writes.write(group, txnProposal(request, resolve, reject)));
+      new Promise((resolve, reject) => {
+        const respond = (result: TxnResult): void => resolve(withRefusalExpiry(result, request, this.#backend!));
+        store.writes.write(group, txnProposal(request, respond, reject));
+      });
     return txn.lock === undefined ? write() : locks.claim(group, request, write);
   }
 

@@ -92,6 +92,9 @@ export const evaluateTxn = (txn: Txn, state: TxnState): TxnVerdict => {
     const write = txn.writes[i]!;
     const current = write.kind === 'put' && !write.keepTtl ? undefined : state.get(write.key);
     const result = evaluateWrite(write, current, state);
+    if (result === 'bounds' && current !== undefined) {
+      return { ok: false, reason: result, index: i, current: versionOf(current), expiresAtMs: current.expiresAtMs };
+    }
     if (typeof result === 'string') return rejection(result, i, current);
     writes[i] = result;
     if (write.kind !== 'touch') continue;

@@ -15,6 +15,7 @@ import { tooManyPrepared } from '../proposals/respond.js';
 import { resultOfOutcome, resultOfVerdict } from '../proposals/txn-result.js';
 import type { TxnStore } from '../store/store.js';
 import { sleepUnref } from '../time/waiting.js';
+import { withVotedExpiry } from './refusal-expiry.js';
 import type { Resolver } from './resolver.js';
 
 /** The longest that a transaction collects votes, whatever its deadline. */
@@ -220,7 +221,7 @@ export class Coordinator {
     return new Promise((respond) => {
       const applied = (outcome: Outcome): void => {
         this.#conclude(attempt);
-        respond(resultOfOutcome(request.txn, outcome));
+        respond(resultOfOutcome(request.txn, withVotedExpiry(outcome, write.step)));
       };
       const failed = (error: NodeError): void => {
         hasFailed = true;

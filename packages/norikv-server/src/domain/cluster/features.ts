@@ -18,6 +18,7 @@
 // - Level 10: transactions over several shards (entry format 5, applied state format 7, effect record format 3, and the
 //   peer call `transactions`).
 // - Level 11: views, which are snapshots and callback transactions. An older node would ignore the view of a request.
+//   Also shared locks (entry format 6, applied state format 8).
 //
 // A cluster rises to level 3 as soon as all members have it. It rises to a higher level only when it first uses a
 // feature of that level. Until then it can still be rolled back, and admits nodes of level 3.
@@ -54,7 +55,7 @@ export const EXPIRY_LEVEL = 8;
 export const WORKERS_LEVEL = 9;
 /** The level that allows transactions over several shards. */
 export const CROSS_SHARD_LEVEL = 10;
-/** The level that allows snapshots and callback transactions. */
+/** The level that allows snapshots, callback transactions and shared locks. */
 export const VIEWS_LEVEL = 11;
 
 /** The level that each command requires. */

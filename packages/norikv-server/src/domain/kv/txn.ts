@@ -70,7 +70,7 @@ export interface TxnFailure {
   readonly current: Version | undefined;
   /** The place of a waiter in a lock's queue. */
   readonly ticket?: number;
-  /** For `bounds`: when the key expires, in Unix time. Absent: never, or unknown. */
+  /** For `bounds`: when the key expires, in Unix time. 0: never. It is not stored, so it may be unknown. */
   readonly expiresAtMs?: number;
 }
 

@@ -70,7 +70,8 @@ export type TxnStep = PrepareStep | DecideStep | ResolveStep | ForgetStep;
 /** The positions are stored, so only append. */
 const KINDS = ['prepare', 'decide', 'resolve', 'forget', 'sharing_prepare'] as const;
 
-export const takesSharedLocks = (step: TxnStep | undefined): boolean => step?.kind === 'prepare' && step.shares === true;
+export const takesSharedLocks = (step: TxnStep | undefined): boolean =>
+  step?.kind === 'prepare' && step.shares === true;
 
 /** Lets an attempt index a map. */
 export const nameOf = ({ home, term, counter }: AttemptId): string => `${home}.${term}.${counter}`;

@@ -26,8 +26,14 @@ const openSource = async () => {
   });
   const attempt = { home: home!, term: 2, counter: 1 };
   await source.put(`${low}undecided`, 'old');
-  const vote = (await source.write({ ...partOf(`${low}decided`), step: { kind: 'prepare', attempt, shares: true } })) as Outcome;
-  await source.write({ ...partOf(`${low}undecided`), step: { kind: 'prepare', attempt: { ...attempt, counter: 2 }, shares: true } });
+  const vote = (await source.write({
+    ...partOf(`${low}decided`),
+    step: { kind: 'prepare', attempt, shares: true },
+  })) as Outcome;
+  await source.write({
+    ...partOf(`${low}undecided`),
+    step: { kind: 'prepare', attempt: { ...attempt, counter: 2 }, shares: true },
+  });
   const votes = [{ group: group!, term: vote.term, index: vote.index, verdict: vote.verdict!, bytes: 0 }];
   const layout = { checks: [0], reads: [], writes: [0, 1] };
   await source.write({ ...partOf(`${high}decided`), step: { kind: 'decide', attempt, layout, votes } });

@@ -67,7 +67,7 @@ export class SourceGroups {
   /** Applies and archives one entry. */
   async write(command: Command, timeMs = this.timeMs): Promise<ApplyResult> {
     const group = this.router.groupOf((command.txn?.writes ?? command.operations)[0]!.key);
-    const format = command.step !== undefined ? 5 : command.txn === undefined ? 2 : 3;
+    const format = command.step !== undefined ? (command.step.shares ? 6 : 5) : command.txn === undefined ? 2 : 3;
     if (!this.machines.has(group)) {
       this.machines.set(group, new GroupStateMachine(group, dedupLimitsFor(this.router.groupCount)));
       this.machines.get(group)!.moveTo(2, 2, CONFIG);

@@ -103,13 +103,16 @@ test.each([
 
 const SHARES_A = { shared: new Set('a') };
 
-test.each([false, true])('prepares that share a key run together, in turn with writers (hold locks: %s)', (holdsLocks) => {
-  for (const name of ['r1', 'r2', 'w1', 'r3', 'r4', 'w2', 'r5']) {
-    add(name, 'prepare', 'a', name[0] === 'r' ? { ...SHARES_A, holdsLocks } : { holdsLocks });
-  }
-  expect(ended).toEqual(['r1', 'r2']);
-  expect(Array.from({ length: 6 }, () => release('a').join())).toEqual(['', 'w1', 'r3,r4', '', 'w2', 'r5']);
-});
+test.each([false, true])(
+  'prepares that share a key run together, in turn with writers (hold locks: %s)',
+  (holdsLocks) => {
+    for (const name of ['r1', 'r2', 'w1', 'r3', 'r4', 'w2', 'r5']) {
+      add(name, 'prepare', 'a', name[0] === 'r' ? { ...SHARES_A, holdsLocks } : { holdsLocks });
+    }
+    expect(ended).toEqual(['r1', 'r2']);
+    expect(Array.from({ length: 6 }, () => release('a').join())).toEqual(['', 'w1', 'r3,r4', '', 'w2', 'r5']);
+  },
+);
 
 test('any number of prepares that share a key follow the write that they waited for', () => {
   add('holder', 'prepare', 'a', SHARES_A);

@@ -60,12 +60,12 @@ const gateOn = (...levels: number[]) => {
     state: leader,
   });
   const catchUp = () => {
-    local.apply(RAISE, 9);
+    local.apply({ ...RAISE, level: leader.level }, 9);
     for (const listener of listeners) listener();
   };
   const self = () => local.nodes.get('n1')!;
   const gate = new LevelRaiser({ clock, self, meta: { state: local, onChange }, client: { propose } });
-  return { gate, clock, proposed, listeners, catchUp };
+  return { gate, clock, proposed, listeners, catchUp, leader };
 };
 
 test('concurrent requests share one proposal, and wait until this node has applied it', async () => {
@@ -79,6 +79,21 @@ test('concurrent requests share one proposal, and wait until this node has appli
   catchUp();
   await second;
   expect([gate.requireTransactions(), listeners.size]).toEqual([undefined, 0]);
+});
+
+test.each([
+  { members: [11, 11, 11], before: 6, after: 11 },
+  { members: [11, 10, 11], before: 6, after: 10 },
+  { members: [11, 11, 11], before: 10, after: 10 },
+])('keys in several shards take members at $members from level $before to $after', async (row) => {
+  const { gate, clock, catchUp, leader } = gateOn(...row.members);
+  // This node has not applied that yet.
+  leader.apply({ ...RAISE, level: row.before }, 8);
+  const allowed = gate.requireCrossShard();
+  await clock.advanceAsync(100);
+  catchUp();
+  await allowed;
+  expect([leader.level, gate.requireCrossShard()]).toEqual([row.after, undefined]);
 });
 
 test('an older member makes the features unimplemented', async () => {

@@ -154,7 +154,9 @@ test.each([
   // A leader that learns the feature level late still writes format 2.
   expect(retried(restored, '0e', 1)).toMatchObject({ status: 'done' });
   expect(hexOf(restored).slice(0, 4)).toBe(hex.slice(0, 4));
-  expect(applyAll(restored, SECOND_MS + 2000)).toEqual(outcomes);
+  // The expiry of a refused increment is not stored.
+  const stored = outcomes.map((each) => ({ ...each, verdict: { ...each.verdict, expiresAtMs: undefined } }));
+  expect(applyAll(restored, SECOND_MS + 2000)).toEqual(stored);
   for (let length = 0; length < hex.length; length += 2) {
     const truncated = Buffer.from(hex.slice(0, length), 'hex');
     expect(() => GroupStateMachine.fromAppliedState(GROUP, truncated)).toThrow(RangeError);

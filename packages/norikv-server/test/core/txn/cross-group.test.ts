@@ -180,6 +180,30 @@ test('a retry gets the original result, also a rejection, and also beside the fi
   expect(await get(node, D)).toMatchObject({ value: '1' });
 });
 
+test.each([
+  ['one group', []],
+  ['a participant', [putOf(D, '')]],
+  ['the home', [putOf(A, '')]],
+])('an increment that %s has refused reports its expiry, also to a retry after a restart', async (_, others) => {
+  const fs = new MemoryFileSystem();
+  const before = await open({ fs, level: 10 });
+  const hit = { writes: [incrementOf(B, 1n, { max: 1n, ttlMs: 60_000 }), ...others] };
+  const [{ expiresAtMs }] = (await transact(before.node, hit)).writes;
+  const refuse = ({ node }) => transact(node, hit, { identity: IDENTITY });
+  const refusal = await refuse(before);
+  expect([refusal.reason, refusal.expiresAtMs, expiresAtMs > 0]).toEqual(['bounds', expiresAtMs, true]);
+  expect(await refuse(before)).toEqual(refusal);
+  await before.pass(200);
+  await before.store.close({ flush: true });
+
+  const after = await open({ fs });
+  expect(await refuse(after)).toEqual(refusal);
+  await put(after.node, B, '1');
+  expect(await transact(after.node, hit)).not.toHaveProperty('expiresAtMs');
+  await transact(after.node, { writes: [deleteOf(B)] });
+  expect((await refuse(after)).expiresAtMs).toBe(Math.floor(after.clock.now()));
+});
+
 test('transactions on the same keys in any order all complete, beside plain writes and reads', async () => {
   const { node, pass, held } = await open();
   const rng = new Rng(seedFromEnv());
@@ -508,7 +532,12 @@ describe('a shared lock', () => {
 
   test('causes neither a deadlock nor write skew if each transaction reads what the other writes', async () => {
     const { node } = await open();
-    for (const [at, groups] of [[1, 1], [1, 2], [2, 4], [4, 4]].entries()) {
+    for (const [at, groups] of [
+      [1, 1],
+      [1, 2],
+      [2, 4],
+      [4, 4],
+    ].entries()) {
       const [one, two] = groups.map((group, i) => keysIn(group)[1 + 2 * at + i]);
       const leave = (key: string, other: string) =>
         transact(node, { checks: [check(other, 'absent')], reads: [C, D], writes: [putOf(key, '')] });

@@ -141,7 +141,9 @@ test('reads and writes the golden entry and applied state with shared locks', ()
   apply(machine, entryOf([], TIME_MS + 5));
   machine = GroupStateMachine.fromAppliedState(GROUP, stateOf(machine));
   expect(['short', 'none'].map((key) => machine.txns.isLocked(utf8(key)))).toEqual([true, false]);
-  const resolves = SHARING.map(({ step }) => commandOf({ kind: 'resolve', attempt: step.attempt, index: 1, commits: true }));
+  const resolves = SHARING.map(({ step }) =>
+    commandOf({ kind: 'resolve', attempt: step.attempt, index: 1, commits: true }),
+  );
   expect(apply(machine, entryOf(resolves, TIME_MS + 10)).record.expired).toMatchObject([{ key: Buffer.from('short') }]);
   expect(stateOf(machine)[0]).toBe(6);
 });

@@ -100,6 +100,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'locks',
   'forwarding',
   'txn',
+  'views',
   'watch',
   // Maintenance.
   'backup',

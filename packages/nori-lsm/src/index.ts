@@ -46,6 +46,7 @@ export type {
   KeyFileStats,
   KeyspaceOptions,
   KeyspaceSettings,
+  LastWrite,
   LevelStats,
   LsmOptions,
   LsmStats,

@@ -14,6 +14,7 @@ import type {
   IngestOptions,
   IngestReport,
   KeyBounds,
+  LastWrite,
   MergedCursor,
   MergedCursorOptions,
   NOT_CACHED,
@@ -98,6 +99,14 @@ export abstract class KeyedStore {
   getCachedEntry(key: Bytes, options?: ReadOptions): FoundEntry | undefined | typeof NOT_CACHED {
     const found = this.#reader.getCached(this.#storedKey(key), this.#reader.seqOf(options?.snapshot));
     return typeof found === 'symbol' ? found : foundEntry(found);
+  }
+
+  /**
+   * The last put or delete of `key`, even if it has expired. Undefined: there was none, or compaction has dropped it.
+   * Returns `NOT_CACHED` instead of reading from disk.
+   */
+  getCachedLastWrite(key: Bytes): LastWrite | undefined | typeof NOT_CACHED {
+    return this.#reader.getCachedLastWrite(this.#storedKey(key));
   }
 
   /**

@@ -43,6 +43,11 @@ export class Lsm extends KeyedStore {
     return this.#database.engine.reader.isAsync;
   }
 
+  /** The sequence number of the last visible write. */
+  get lastSeq(): number {
+    return this.#database.engine.reader.lastSeq;
+  }
+
   // --- Keyspaces.
 
   /**

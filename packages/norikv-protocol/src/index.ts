@@ -27,6 +27,10 @@ export { Placement as PlacementService } from './gen/peer/v1/placement_pb.js';
 export { Relay } from './gen/peer/v1/relay_pb.js';
 export { Space as SpaceService } from './gen/peer/v1/space_pb.js';
 export {
+  TransactionViewSchema,
+  TransactionViews as TransactionViewsService,
+} from './gen/peer/v1/transaction_views_pb.js';
+export {
   type Decision as TransactionDecision,
   Transactions as TransactionsService,
 } from './gen/peer/v1/transactions_pb.js';

@@ -48,7 +48,7 @@ import { servePacing } from './wiring/pacing.js';
 import { NodeSecurity } from './wiring/security.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
-import { serveTransactions } from './wiring/transactions.js';
+import { serveTransactions, serveTxnViews } from './wiring/transactions.js';
 import { serveWatches } from './wiring/watch.js';
 
 /** Each node shrinks its memtables by a random share up to this, so that nodes do not flush and compact in step. */
@@ -373,6 +373,7 @@ class NodeLifecycle {
       () => (isGraceful ? this.#listeners?.drain(drainTimeoutMs) : this.#listeners?.close()),
       ...ifGraceful(() => this.#host.link?.drained()),
       () => watches?.server.close(),
+      () => this.#parts.txnViews?.close(),
       ...ifGraceful(() => cluster?.leave()),
       ...ifGraceful(() => backgroundClosed),
       () => opened && (isGraceful ? this.#flushAndClose(opened, untilMs) : opened.store.close({ flush: false })),
@@ -575,12 +576,24 @@ class NodeLifecycle {
       clock: this.#clock,
       meter: this.#meter,
     });
+    this.#parts.txnViews = serveTxnViews({
+      opened,
+      cluster,
+      router,
+      forwarder,
+      node: this.#service,
+      txns: this.#parts.txns,
+      clock: this.#clock,
+      meter: this.#meter,
+      randomBytes: this.#randomBytes,
+    });
     this.#service.open({
       router,
       store,
       peers,
       features: cluster.features,
       locks: this.#locks,
+      transactionViews: this.#parts.txnViews,
       crossGroup: this.#parts.txns,
       forwardTxn: (request) => forwarder.txn(request),
       watch: (query) => watches.service.open(query),

@@ -320,7 +320,13 @@ export interface Cursor {
 }
 
 /** Options of {@link Lsm.mergedCursor}. Bounds are without the prefixes, and `fillCache` applies only to values. */
-export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'unpositioned'>;
+export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'unpositioned'> & {
+  /**
+   * Also stops at the keys that a point delete after this sequence number has removed. Their values cannot be kept.
+   * Only an open snapshot at or below the number keeps compaction from dropping such deletes. Default: none.
+   */
+  readonly showDeletedAfter?: number | undefined;
+};
 
 /**
  * An iterator over the keys under several prefixes, ordered by key without its prefix, then by `prefixIndex`. It sees
@@ -338,6 +344,8 @@ export interface MergedCursor
   readonly key: Uint8Array;
   /** The position of the current key's prefix in the list of prefixes. */
   readonly prefixIndex: number;
+  /** The sequence number of the current key's last write. */
+  readonly seq: number;
   readonly valueLength: number;
   /** Remembers the current value without reading it. Returns its number: 0, 1, 2 and so on. */
   keep(): number;
@@ -353,6 +361,13 @@ export interface MergedCursor
 
 /** Returned by {@link Lsm.getCachedEntry} if the lookup needs a disk read. */
 export const NOT_CACHED: unique symbol = Symbol('NOT_CACHED');
+
+/** The result of {@link Lsm.getCachedLastWrite}. */
+export interface LastWrite {
+  readonly seq: number;
+  /** Absolute expiry in milliseconds; 0: never, or the write is a delete. */
+  readonly expiresAtMs: number;
+}
 
 /** The result of {@link Lsm.getEntry}. */
 export interface FoundEntry {

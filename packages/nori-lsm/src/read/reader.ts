@@ -17,6 +17,7 @@ import type { FragmentedRangeTombstones } from '../base/range-tombstones.js';
 import {
   type CursorOptions,
   type ExpirySource,
+  type LastWrite,
   type MergedCursorOptions,
   NOT_CACHED,
   type Snapshot,
@@ -191,6 +192,31 @@ export class Reader {
     }
   }
 
+  get lastSeq(): number {
+    return this.#state.lastSeq;
+  }
+
+  /** See `Lsm.getCachedLastWrite`. */
+  getCachedLastWrite(key: Uint8Array): LastWrite | undefined | typeof NOT_CACHED {
+    const { active, sealed, lastSeq } = this.#state;
+    const ranges = this.#ranges.set;
+    const deletedSeq = ranges.isEmpty ? 0 : ranges.newestIn(ranges.intervalOf(key, 0, key.length), lastSeq);
+    let found: (LastWrite & { readonly kind: number }) | undefined;
+    for (let i = -1; found === undefined && i < sealed.length; i++) {
+      const { entries } = i < 0 ? active : sealed[i]!;
+      const at = entries.find(key, lastSeq);
+      if (at !== 0) found = { kind: entries.kindOf(at), seq: entries.seqOf(at), expiresAtMs: entries.expiresAtOf(at) };
+    }
+    try {
+      found ??= findInTables(this.#versions.current, key, lastSeq, deletedSeq, CACHE_ONLY);
+    } catch (error) {
+      if (error === READ_DEFERRED) return NOT_CACHED;
+      throw this.#failure(error, this.#versions.current);
+    }
+    if (deletedSeq > (found?.seq ?? 0)) return { seq: deletedSeq, expiresAtMs: 0 };
+    return found && { seq: found.seq, expiresAtMs: found.kind === KIND_PUT ? found.expiresAtMs : 0 };
+  }
+
   /** Resolves when the point reads that now wait for the disk have completed. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#waiting);
@@ -260,6 +286,7 @@ export class Reader {
       directories: this.#directories,
       l0Seeks,
       keys,
+      showDeletedAfter: options.showDeletedAfter,
       values: new KeptValues(this.#disk, loader !== undefined, how.fillCache),
       readNowMs: options.showExpired ? undefined : this.#readNowMs,
       failed: (error) => this.#failure(error, version),

@@ -7,6 +7,7 @@ import type { ScanRange } from '../domain/kv/scan-range.js';
 import type { EffectStorage } from './effect-storage.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import type { ScanCursor } from './scan-cursor.js';
+import type { StorageChanges } from './storage-changes.js';
 import type { StorageCursor } from './storage-cursor.js';
 import type { StorageIntegrity } from './storage-integrity.js';
 import type { StoredValue } from './stored-value.js';
@@ -155,6 +156,7 @@ export interface Storage {
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
   readonly snapshots: StorageSnapshots;
   readonly integrity: StorageIntegrity;
+  readonly changes: StorageChanges;
   readonly effects: EffectStorage;
   readonly expiryIndex: ExpiryIndex;
   /** Makes everything committed durable, including the applied states. Resolves after `onDurable`. */

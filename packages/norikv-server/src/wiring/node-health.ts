@@ -23,6 +23,7 @@ import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
 import type { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
+import type { TxnViews } from '../core/views/txn-views.js';
 import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { hexToBytes } from '../domain/codec/hex.js';
@@ -62,6 +63,7 @@ export interface StartedParts {
   router?: Router;
   watches?: ServedWatches;
   txns?: CrossGroupTxns;
+  txnViews?: TxnViews;
 }
 
 export interface NodeHealthDependencies {

@@ -2,8 +2,10 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { txnCaller, txnHandler } from '../adapters/peer/txn-calls.js';
+import { txnViewCodec, viewCaller, viewHandler } from '../adapters/peer/view-calls.js';
 import { FailoverWatch } from '../core/forwarding/failover-watch.js';
 import { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
+import { TxnViews, type TxnViewsDependencies } from '../core/views/txn-views.js';
 import { NodeError } from '../domain/node-error.js';
 import type { KvOperations } from '../ports/kv.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
@@ -37,4 +39,20 @@ export const serveTransactions = ({ opened, cluster, node, clock, meter }: Trans
   });
   cluster.serve(PEER_METHOD.transactions, txnHandler(txns.calls));
   return txns;
+};
+
+export const serveTxnViews = (
+  parts: TransactionParts & Pick<TxnViewsDependencies, 'router' | 'forwarder' | 'txns' | 'randomBytes'>,
+): TxnViews => {
+  const { opened, cluster } = parts;
+  const views = new TxnViews({
+    ...parts,
+    store: opened.store,
+    peers: cluster.peers,
+    codec: txnViewCodec,
+    leaderOf: (group) => opened.log.leaderOf(group),
+    remote: viewCaller(cluster.calls ?? NO_PEERS),
+  });
+  cluster.serve(PEER_METHOD.transactionViews, viewHandler(views.calls));
+  return views;
 };

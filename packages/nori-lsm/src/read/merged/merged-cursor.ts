@@ -19,6 +19,7 @@ interface MergedCursorContext
     Pick<CursorContext, 'readNowMs' | 'failed' | 'pin' | 'stepsMax' | 'loader'> {
   readonly keys: KeyCodec;
   readonly values: KeptValues;
+  readonly showDeletedAfter: number | undefined;
 }
 
 /**
@@ -51,6 +52,7 @@ export class DbMergedCursor implements MergedCursor {
   #range: PrefixRange | undefined;
   #seq = 0;
   #isLive = false;
+  #isDelete = false;
   #expiresAtMs = 0;
   #keyCopy: Uint8Array | undefined;
   /** The last key that this move has passed under all prefixes. Without `#passedRange`, there is none. */
@@ -92,12 +94,16 @@ export class DbMergedCursor implements MergedCursor {
     return this.#range?.index ?? -1;
   }
 
+  get seq(): number {
+    return this.#seq;
+  }
+
   get expiresAtMs(): number {
     return this.#expiresAtMs;
   }
 
   get valueLength(): number {
-    return this.valid ? this.#context.values.currentLength : 0;
+    return this.valid && !this.#isDelete ? this.#context.values.currentLength : 0;
   }
 
   first(): void {
@@ -120,7 +126,7 @@ export class DbMergedCursor implements MergedCursor {
 
   keep(): number {
     this.#assertOpen();
-    if (!this.#valid) throw invalid('keep needs a cursor that is on an entry');
+    if (!this.#valid || this.#isDelete) throw invalid('keep needs a cursor that is on an entry');
     return this.#context.values.keepCurrent();
   }
 
@@ -252,7 +258,13 @@ export class DbMergedCursor implements MergedCursor {
     } else if (seq <= this.#seq) return;
     this.#seq = seq;
     this.#isLive = false;
-    if (top.kind !== KIND_PUT || (seq < context.tombstones.newestSeq && this.#isCovered(top))) return;
+    this.#isDelete = top.kind !== KIND_PUT;
+    if (this.#isDelete) {
+      this.#isLive = context.showDeletedAfter !== undefined && seq > context.showDeletedAfter;
+      this.#expiresAtMs = 0;
+      return;
+    }
+    if (seq < context.tombstones.newestSeq && this.#isCovered(top)) return;
     const { expiresAtMs } = top;
     if (expiresAtMs !== 0 && context.readNowMs && !(expiresAtMs > context.readNowMs(this.#key.slice(0)))) return;
     this.#isLive = true;

@@ -13,7 +13,7 @@ import { protobufCaller, protobufHandler } from './protobuf-call.js';
 /** For resolves and inquiries, which their senders repeat. */
 const TIMEOUT_MS = 1_500;
 /** Added to a prepare's timeout, so that the callee reports an expired deadline itself. */
-const RESPONSE_SLACK_MS = 250;
+export const RESPONSE_SLACK_MS = 250;
 /** By their numbers in the protocol. */
 const DECISIONS: readonly Decision[] = ['running', 'commit', 'abort'];
 
@@ -23,13 +23,13 @@ interface AttemptMessage {
   readonly counter: bigint;
 }
 
-const messageOf = ({ home, term, counter }: AttemptId): AttemptMessage => ({
+export const messageOf = ({ home, term, counter }: AttemptId): AttemptMessage => ({
   home,
   term: BigInt(term),
   counter: BigInt(counter),
 });
 
-const attemptOf = (message: AttemptMessage | undefined): AttemptId => {
+export const attemptOf = (message: AttemptMessage | undefined): AttemptId => {
   if (message === undefined) throw new NodeError('INVALID_ARGUMENT', 'A call of a transaction names no attempt.');
   return { home: asGroupId(message.home), term: Number(message.term), counter: Number(message.counter) };
 };

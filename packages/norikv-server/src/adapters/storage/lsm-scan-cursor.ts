@@ -1,4 +1,4 @@
-import type { Lsm, MergedCursor } from 'nori-lsm';
+import type { Lsm, MergedCursor, Snapshot } from 'nori-lsm';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ScanRange } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -15,7 +15,7 @@ export class LsmScanCursor implements ScanCursor {
   readonly #cursor: MergedCursor;
   #hasStarted = false;
 
-  constructor(lsm: Lsm, groups: readonly GroupId[], range: ScanRange) {
+  constructor(lsm: Lsm, groups: readonly GroupId[], range: ScanRange, snapshot?: Snapshot, showDeletedAfter?: number) {
     const { lower, upper, lowerExclusive, upperExclusive, reverse } = range;
     const prefixes = groups.map((group) => (PREFIXES[group] ??= prefixOf(group)));
     this.#cursor = lsm.mergedCursor(prefixes, {
@@ -24,7 +24,9 @@ export class LsmScanCursor implements ScanCursor {
       lt: upperExclusive ? upper : undefined,
       lte: upperExclusive ? undefined : upper,
       reverse,
+      snapshot,
       showExpired: true,
+      showDeletedAfter,
       stepsMax: CURSOR_STEPS_MAX,
       asyncReads: true,
     });
@@ -68,6 +70,10 @@ export class LsmScanCursor implements ScanCursor {
 
   get expiresAtMs(): number {
     return this.#cursor.expiresAtMs;
+  }
+
+  get seq(): number {
+    return this.#cursor.seq;
   }
 
   get storedBytes(): number {

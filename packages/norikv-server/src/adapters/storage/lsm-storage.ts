@@ -14,10 +14,12 @@ import {
   type StorageHooks,
   type StorageStats,
 } from '../../ports/storage.js';
+import type { StorageChanges } from '../../ports/storage-changes.js';
 import type { StorageCursor } from '../../ports/storage-cursor.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import { GroupSnapshots } from '../snapshot/group-snapshots.js';
 import { openGroupCursor } from './group-cursor.js';
+import { lsmChanges } from './lsm-changes.js';
 import { EFFECTS_START, LsmEffects } from './lsm-effects.js';
 import { LsmExpiryIndex } from './lsm-expiry-index.js';
 import { LsmIntegrity } from './lsm-integrity.js';
@@ -91,6 +93,7 @@ export class LsmStorage implements Storage {
   readonly integrity: LsmIntegrity;
   readonly effects: LsmEffects;
   readonly expiryIndex: LsmExpiryIndex;
+  readonly changes: StorageChanges;
   readonly #hooks: StorageHooks;
   readonly #memtableExpiries: MemtableExpiries;
   readonly #batch: WriteBatch;
@@ -115,6 +118,7 @@ export class LsmStorage implements Storage {
     this.integrity = integrity;
     this.effects = effects;
     this.expiryIndex = expiryIndex;
+    this.changes = lsmChanges(lsm, (group, key) => this.#lookupKey(group, key));
     this.#hooks = hooks;
     this.#batch = batch;
   }

@@ -17,9 +17,9 @@ export const sequenceReused = (): NodeError =>
   );
 
 /** Whether the verdict can be that of this transaction. Callers index the request with the positions of the result. */
-const fits = (verdict: TxnVerdict, { checks, reads, writes }: Txn): boolean => {
+const fits = (verdict: TxnVerdict, { checks, reads, writes, unchanged = [] }: Txn): boolean => {
   if (verdict.ok) return verdict.reads.length === reads.length && verdict.writes.length === writes.length;
-  if (verdict.reason === 'check') return verdict.index < checks.length;
+  if (verdict.reason === 'check') return verdict.index < checks.length + unchanged.length;
   return verdict.index < (verdict.reason === 'reads_too_large' ? reads : writes).length;
 };
 
@@ -48,6 +48,9 @@ const ERRORS: Readonly<Record<TxnError['reason'], (index: number, txn: Txn) => N
     ),
 };
 
-/** What the caller receives for a verdict. */
-export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | NodeError =>
-  isTxnError(verdict) ? ERRORS[verdict.reason](verdict.index, txn) : verdict;
+/** What the caller receives for a verdict. A changed range is stored as a failed check after the transaction's own. */
+export const resultOfVerdict = (txn: Txn, verdict: TxnVerdict): TxnResult | NodeError => {
+  if (isTxnError(verdict)) return ERRORS[verdict.reason](verdict.index, txn);
+  if (verdict.ok || verdict.reason !== 'check' || verdict.index < txn.checks.length) return verdict;
+  return { ...verdict, reason: 'changed', index: verdict.index - txn.checks.length };
+};

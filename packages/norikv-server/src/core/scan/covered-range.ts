@@ -7,7 +7,7 @@ const UNBOUNDED = new Uint8Array(0);
 const NO_KEYS: KeyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /** The least key that is greater than `key`. */
-const successor = (key: Uint8Array): Uint8Array => {
+export const successor = (key: Uint8Array): Uint8Array => {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;

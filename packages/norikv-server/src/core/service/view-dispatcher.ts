@@ -1,9 +1,10 @@
-import { isViewRead, type Txn, type TxnResult, type TxnSuccess } from '../../domain/kv/txn.js';
+import { isViewRead, type TxnResult, type TxnSuccess } from '../../domain/kv/txn.js';
 import type { View, ViewKind } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { SnapshotViews, TransactionViews } from '../../ports/views.js';
+import { PlainTxn } from '../requests/plain-txn.js';
 import { freshnessProblem, invalid } from '../requests/validation.js';
 import { decodeView, encodeView } from '../requests/view-envelope.js';
 import { coveredRange } from '../scan/covered-range.js';
@@ -14,32 +15,6 @@ export interface ViewBackend {
   readonly transactionViews?: TransactionViews;
   /** Takes a transaction over several groups to the leader of its home, which may be this node. */
   readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
-}
-
-/** The same request without its view, which the caller may still cancel. */
-class PlainTxn implements TxnRequest {
-  readonly txn: Txn;
-  readonly identity: TxnRequest['identity'];
-  readonly deadlineMs: number;
-  readonly trace: TxnRequest['trace'];
-  followsRedirects: boolean;
-  onCancel: (() => void) | undefined;
-  readonly #request: TxnRequest;
-
-  constructor(request: TxnRequest) {
-    const { checks, reads, writes, scanPrefix } = request.txn;
-    this.txn = { checks, reads, writes, scanPrefix };
-    this.identity = request.identity;
-    this.deadlineMs = request.deadlineMs;
-    this.trace = request.trace;
-    this.followsRedirects = request.followsRedirects === true;
-    this.#request = request;
-    request.onCancel = () => this.onCancel?.();
-  }
-
-  get cancelled(): boolean {
-    return this.#request.cancelled;
-  }
 }
 
 /** For a request that a client does not route by its key. It would take a redirect for news about that key's shard. */

@@ -68,8 +68,8 @@ export class DurabilityTracker implements StorageHooks {
   }
 
   /** Keeps compaction from dropping the group's live and pending keys. Returns the function that releases the pin. */
-  pin(group: GroupId): () => void {
-    const pin = { group, timeMs: this.#groups[group]?.horizonMs ?? 0 };
+  pin(group: GroupId, timeMs: number = this.#groups[group]?.horizonMs ?? 0): () => void {
+    const pin = { group, timeMs };
     this.#pins.add(pin);
     return () => this.#pins.delete(pin);
   }

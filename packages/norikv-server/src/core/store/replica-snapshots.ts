@@ -79,6 +79,19 @@ export class ReplicaSnapshots {
     };
   }
 
+  /**
+   * Keeps compaction from dropping the group's keys that expire after `timeMs`, until the returned function is called.
+   * @param timeMs default: the group's expiry horizon
+   */
+  pinExpiry(group: GroupId, timeMs?: number): () => void {
+    return this.#deps.replicas.durability.pin(group, timeMs);
+  }
+
+  /** Compaction may have dropped the group's keys that had expired by this time. */
+  droppedToMs(group: GroupId): number {
+    return this.#deps.replicas.durability.durableTimeMs(group);
+  }
+
   bytesOf(group: GroupId): number {
     return this.#storage.snapshots.bytesOf(group);
   }

@@ -3,10 +3,10 @@ import type { ErrorCodeName } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
-import { keysOf, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { keysOf, type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
-import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
+import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
 import type { TxnRequest, WriteIdentity } from '../../ports/kv.js';
 import type { Decision, Decisions, Inquiry, TxnCalls } from '../../ports/txn-calls.js';
 import { leaderChanged } from '../contention/locked-key-queue.js';
@@ -39,7 +39,17 @@ export interface CoordinatorDependencies {
   readonly resolver: Resolver;
 }
 
-interface Attempt extends SplitTxn {
+/** Returns the position of a range that has changed since the transaction read it, if any. @throws NodeError */
+export type RangeValidator = (attempt: AttemptId) => Promise<number | undefined>;
+
+const NO_KEYS: Txn = { checks: [], reads: [], writes: [] };
+
+interface Attempt {
+  readonly parts: readonly TxnPart[];
+  layout: TxnLayout;
+  readonly validate: RangeValidator | undefined;
+  /** Set from the validation on, while no snapshot may be cut. */
+  leaveGate?: () => void;
   readonly id: AttemptId;
   readonly request: TxnRequest;
   readonly arrivedMs: number;
@@ -82,6 +92,9 @@ const orThrow = (result: TxnResult | NodeError): TxnResult => {
  * ascending order. A transaction therefore waits only in groups above those in which it holds locks, so there is no
  * deadlock. Each further attempt starts at a lower group, so the attempts end.
  *
+ * A transaction with ranges prepares the home's part too, validates the ranges under all its locks, and decides with
+ * an empty part (docs/rules.md, 21).
+ *
  * With the highest group as home, retries find the same one, and a restore needs one descending pass. High groups
  * coordinate more in return.
  *
@@ -104,10 +117,12 @@ export class Coordinator {
   }
 
   /** @throws NodeError, which is `NOT_LEADER` only about the home */
-  async run(request: TxnRequest, { parts, layout }: SplitTxn): Promise<TxnResult> {
+  async run(request: TxnRequest, split: SplitTxn, validate?: RangeValidator): Promise<TxnResult> {
     const { store, clock } = this.#deps;
     const { txn, identity } = request;
-    const home = parts.at(-1)!.group;
+    const { layout } = split;
+    const home = split.parts.at(-1)!.group;
+    const parts = validate === undefined ? split.parts : [...split.parts, { group: home, txn: NO_KEYS }];
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
     if (this.#parts >= PARTS_MAX || this.#bytes > BYTES_MAX) throw tooManyPrepared('on its coordinating node');
@@ -124,7 +139,7 @@ export class Coordinator {
         const refusal = store.writes.readOnlyReason(home);
         if (refusal !== undefined) throw refusal;
         const id = { home, term, counter: ++this.#counter };
-        const attempt: Attempt = { id, request, parts, layout, arrivedMs, asked: new Set(), busyAt };
+        const attempt: Attempt = { id, request, parts, layout, validate, arrivedMs, asked: new Set(), busyAt };
         const result = await this.#attempt(attempt);
         if (result !== 'busy') return orThrow(result);
         busyAt = attempt.busyAt;
@@ -145,6 +160,7 @@ export class Coordinator {
         ? this.#prepareAtOnce(attempt, parts.length - 1)
         : this.#prepareFrom(attempt, busyAt));
       if (votes === 'busy') return votes;
+      if (attempt.validate !== undefined) await this.#validate(attempt, votes);
       if (attempt.layout.writes.length === 0) return await this.#read(attempt, votes);
       this.#checkWanted(attempt);
       isDeciding = true;
@@ -152,6 +168,22 @@ export class Coordinator {
       if (!isDeciding) this.#abort(attempt);
     }
     return this.#decide(attempt, votes);
+  }
+
+  /**
+   * A changed range becomes a further vote, which fails a check beyond the transaction's own. The decision then stores
+   * the conflict like any other rejection, and a duplicate of a committed request gets its original result instead.
+   */
+  async #validate(attempt: Attempt, votes: Vote[]): Promise<void> {
+    if (votes.some(({ verdict }) => !verdict.ok && verdict.reason === 'check')) return;
+    const { id, layout } = attempt;
+    attempt.leaveGate = await this.#deps.store.validations.enter();
+    this.#checkWanted(attempt);
+    const changed = await attempt.validate!(id);
+    if (changed === undefined) return;
+    attempt.layout = { ...layout, checks: [...layout.checks, ...new Array<number>(changed + 1).fill(votes.length)] };
+    const verdict = { ok: false, reason: 'check', index: changed, current: undefined } as const;
+    votes.push({ group: id.home, term: id.term, index: 0, verdict, bytes: 0 });
   }
 
   /** Prepares the first `count` parts without waiting for locks. */
@@ -270,7 +302,8 @@ export class Coordinator {
     this.#abort(attempt);
   }
 
-  #abort({ id, asked }: Attempt): void {
+  #abort({ id, asked, leaveGate }: Attempt): void {
+    leaveGate?.();
     this.#running.delete(nameOf(id));
     for (const group of asked) this.#deps.resolver.abort(group, id);
   }

@@ -3,11 +3,13 @@ import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TxnResult } from '../../domain/kv/txn.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
+import { nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { TxnRequest } from '../../ports/kv.js';
-import type { LockInDoubt, MemberTxnCalls, TxnCalls } from '../../ports/txn-calls.js';
+import type { LockInDoubt, MemberTxnCalls, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { TxnStore } from '../store/store.js';
 import { ContentionMonitor } from './contention-monitor.js';
-import { Coordinator } from './coordinator.js';
+import { Coordinator, type RangeValidator } from './coordinator.js';
 import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
 import { Participant } from './participant.js';
 import { Resolver } from './resolver.js';
@@ -44,6 +46,7 @@ export class CrossGroupTxns {
   #preparedBytes = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
+  #onCommitted: ((group: GroupId, part: PreparedPart) => void) | undefined;
 
   constructor(deps: CrossGroupTxnsDependencies) {
     const { store, clock, meter, peers, remote, leaderOf } = deps;
@@ -63,7 +66,7 @@ export class CrossGroupTxns {
     this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),
-      resolve: (group, resolutions) => this.#participant.resolve(group, resolutions),
+      resolve: (group, resolutions) => this.#resolve(group, resolutions),
       resolveGroups: (all) => resolveGroups(this.calls, clock, all),
       inquire: (home, inquiries) => this.#coordinator.inquire(home, inquiries),
       contendedKeys: async () => this.contention.recentKeys,
@@ -76,8 +79,21 @@ export class CrossGroupTxns {
   }
 
   /** See {@link Coordinator.run}. */
-  run(request: TxnRequest, split: SplitTxn): Promise<TxnResult> {
-    return this.#coordinator.run(request, split);
+  run(request: TxnRequest, split: SplitTxn, validate?: RangeValidator): Promise<TxnResult> {
+    return this.#coordinator.run(request, split, validate);
+  }
+
+  /** Sets the listener that learns of a part's commit before its resolve is applied. */
+  onCommitted(listener: (group: GroupId, part: PreparedPart) => void): void {
+    this.#onCommitted = listener;
+  }
+
+  #resolve(group: GroupId, resolutions: readonly Resolution[]): Promise<void> {
+    for (const { attempt, index, commits } of resolutions) {
+      const part = commits ? this.#store.tableOf(group)?.parts.get(nameOf(attempt)) : undefined;
+      if (part?.index === index) this.#onCommitted?.(group, part);
+    }
+    return this.#participant.resolve(group, resolutions);
   }
 
   /** The lock that has been in doubt the longest, in the groups that this node leads. A follower may only be behind. */

@@ -1,0 +1,28 @@
+import type { Txn } from '../../domain/kv/txn.js';
+import type { TxnRequest } from '../../ports/kv.js';
+
+/** The same request without its view, which the caller may still cancel. */
+export class PlainTxn implements TxnRequest {
+  readonly txn: Txn;
+  readonly identity: TxnRequest['identity'];
+  readonly deadlineMs: number;
+  readonly trace: TxnRequest['trace'];
+  followsRedirects: boolean;
+  onCancel: (() => void) | undefined;
+  readonly #request: TxnRequest;
+
+  constructor(request: TxnRequest) {
+    const { checks, reads, writes, scanPrefix } = request.txn;
+    this.txn = { checks, reads, writes, scanPrefix };
+    this.identity = request.identity;
+    this.deadlineMs = request.deadlineMs;
+    this.trace = request.trace;
+    this.followsRedirects = request.followsRedirects === true;
+    this.#request = request;
+    request.onCancel = () => this.onCancel?.();
+  }
+
+  get cancelled(): boolean {
+    return this.#request.cancelled;
+  }
+}

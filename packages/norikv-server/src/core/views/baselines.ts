@@ -1,0 +1,185 @@
+import type { Clock, TimerHandle } from 'nori-io';
+import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import type { Baseline } from '../../domain/txn/view.js';
+import type { Store } from '../store/store.js';
+
+/** How long new baselines share an anchor. */
+const ANCHOR_EVERY_MS = 5_000;
+const ANCHOR_ID_BYTES = 6;
+/** How long new baselines share a sample of the groups' times. */
+const SAMPLE_EVERY_MS = 50;
+/** Beyond so many samples of an anchor, a conflict no longer brings the next one forward. */
+const EARLY_SAMPLES_MAX = 500;
+/** For each of the two generations of backdated writes. A forgotten one only costs a rerun. */
+const BACKDATED_BYTES_MAX = 1024 * 1024;
+const BACKDATED_ITEM_BYTES = 128;
+
+interface TimeSample {
+  /** The first baseline that uses it. */
+  readonly serial: number;
+  /** `resolvedToMs` by group. */
+  readonly timesMs: Float64Array;
+}
+
+interface Anchor {
+  readonly id: number;
+  readonly sharedUntilMs: number;
+  readonly samples: TimeSample[];
+  readonly releases: readonly (() => void)[];
+  readonly timer: TimerHandle;
+}
+
+/** The write of a resolve. */
+interface Backdated {
+  /** The storage's sequence number right after the resolve. */
+  readonly seq: number;
+  /** The last baseline before this member learned of the commit. */
+  readonly serial: number;
+}
+
+export interface BaselinesDependencies {
+  readonly member: MemberId;
+  readonly groups: readonly GroupId[];
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly randomBytes: (length: number) => Uint8Array;
+}
+
+/**
+ * Issues this member's baselines, and keeps what is needed to detect the changes since each. Nothing is stored per
+ * transaction, and nothing at all once no view has been opened for 15 s.
+ *
+ *  - An *anchor* keeps compaction from dropping later deletes, and keys that expire later.
+ *  - A *sample* has each group's time. An expiry after it is a change.
+ *  - A resolve writes keys whose transaction has committed earlier. That write is *backdated*: it is no change for the
+ *    baselines issued after this member learned of the commit. The key was locked in between, so it has no other write.
+ *
+ * An older state or time only adds conflicts. A baseline therefore needs no lease, and also covers the groups that
+ * this member follows and may lead later.
+ */
+export class Baselines {
+  readonly #deps: BaselinesDependencies;
+  /** Oldest first. */
+  readonly #anchors: Anchor[] = [];
+  /** By group: the last baseline before its state was replaced. */
+  readonly #replacedAfter = new Map<GroupId, number>();
+  /** By group: the parts that wait only for their resolve, each with the last baseline before that was known. */
+  readonly #committed = new Map<GroupId, Map<PreparedPart, number>>();
+  #backdated = new Map<string, Backdated>();
+  #olderBackdated = new Map<string, Backdated>();
+  #backdatedBytes = 0;
+  #serial = 0;
+  #sampleDueMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: BaselinesDependencies) {
+    this.#deps = deps;
+    deps.store.subscribe({
+      onTxnState: (group) => this.#backdate(group),
+      onStateReplaced: (group) => this.#replacedAfter.set(group, this.#serial),
+    });
+  }
+
+  issue(): Baseline {
+    const { member, groups, store, clock } = this.#deps;
+    const nowMs = clock.monotonic();
+    const last = this.#anchors.at(-1);
+    const anchor = last !== undefined && nowMs < last.sharedUntilMs ? last : this.#openAnchor(nowMs);
+    const serial = ++this.#serial;
+    if (anchor !== last || nowMs >= this.#sampleDueMs) {
+      const timesMs = new Float64Array(groups.length + 1);
+      for (const group of groups) timesMs[group] = store.settledMachine(group)?.resolvedToMs ?? 0;
+      anchor.samples.push({ serial, timesMs });
+      this.#sampleDueMs = nowMs + SAMPLE_EVERY_MS;
+    }
+    return { member, anchor: anchor.id, seq: store.storage.changes.lastSeq(), serial };
+  }
+
+  /** The time of each group at the baseline. Undefined: the changes of these groups since then are not known. */
+  timesAt({ anchor, serial }: Baseline, groups: readonly GroupId[]): Float64Array | undefined {
+    for (const group of groups) {
+      const isReplaced = serial <= (this.#replacedAfter.get(group) ?? 0);
+      if (isReplaced || this.#deps.store.settledMachine(group) === undefined) return undefined;
+    }
+    const samples = this.#anchors.find(({ id }) => id === anchor)?.samples;
+    return samples?.findLast((sample) => sample.serial <= serial)?.timesMs;
+  }
+
+  /** Gives the next baseline the current times, so that a rerun does not meet the same expiry. */
+  resample(): void {
+    if ((this.#anchors.at(-1)?.samples.length ?? 0) < EARLY_SAMPLES_MAX) this.#sampleDueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** The part's transaction has committed. */
+  onCommitted(group: GroupId, part: PreparedPart): void {
+    if (this.#anchors.length === 0) return;
+    if (!this.#committed.has(group)) this.#committed.set(group, new Map());
+    const parts = this.#committed.get(group)!;
+    if (!parts.has(part)) parts.set(part, this.#serial);
+  }
+
+  isCommitted(group: GroupId, part: PreparedPart): boolean {
+    return this.#committed.get(group)?.has(part) === true;
+  }
+
+  /** Whether the key's write at `seq` belongs to a transaction that had committed before the baseline. */
+  isBackdated(key: Uint8Array, seq: number, { serial }: Baseline): boolean {
+    const text = keyText(key);
+    const write = this.#backdated.get(text) ?? this.#olderBackdated.get(text);
+    return write !== undefined && seq <= write.seq && serial > write.serial;
+  }
+
+  close(): void {
+    while (this.#anchors.length > 0) this.#closeOldest();
+  }
+
+  #backdate(group: GroupId): void {
+    const { store } = this.#deps;
+    const parts = this.#committed.get(group);
+    if (parts === undefined || parts.size === 0) return;
+    for (const [part, serial] of parts) {
+      if (store.tableOf(group)?.parts.get(nameOf(part.attempt)) === part) continue;
+      parts.delete(part);
+      if (serial === this.#serial) continue;
+      if (this.#backdatedBytes > BACKDATED_BYTES_MAX) this.#ageBackdated();
+      const write = { seq: store.storage.changes.lastSeq(), serial };
+      for (const { key } of part.writes) {
+        this.#backdated.set(keyText(key), write);
+        this.#backdatedBytes += BACKDATED_ITEM_BYTES + key.length;
+      }
+    }
+  }
+
+  #ageBackdated(): void {
+    this.#olderBackdated = this.#anchors.length > 0 ? this.#backdated : new Map();
+    this.#backdated = new Map();
+    this.#backdatedBytes = 0;
+  }
+
+  #openAnchor(nowMs: number): Anchor {
+    const { groups, store, clock, randomBytes } = this.#deps;
+    const anchor: Anchor = {
+      // Sequence numbers repeat after a restart, and in other clusters.
+      id: randomBytes(ANCHOR_ID_BYTES).reduce((id, byte) => id * 256 + byte, 0),
+      sharedUntilMs: nowMs + ANCHOR_EVERY_MS,
+      samples: [],
+      releases: [store.storage.changes.retain(), ...groups.map((group) => store.snapshots.pinExpiry(group))],
+      timer: clock.setTimer(ANCHOR_EVERY_MS + LIMITS.txnViewMsMax, () => this.#closeOldest(), { unref: true }),
+    };
+    this.#anchors.push(anchor);
+    // Until a group has a leader, every view asks all its members.
+    for (const group of groups) if (!store.isActive(group)) store.awaitLeadership(group).catch(() => {});
+    return anchor;
+  }
+
+  #closeOldest(): void {
+    const { timer, releases } = this.#anchors.shift()!;
+    timer.cancel();
+    for (const release of releases) release();
+    this.#ageBackdated();
+  }
+}

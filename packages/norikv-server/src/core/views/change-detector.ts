@@ -1,0 +1,168 @@
+import type { Clock } from 'nori-io';
+import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import { type AttemptId, nameOf } from '../../domain/txn/step.js';
+import type { Baseline } from '../../domain/txn/view.js';
+import type { LastWrite } from '../../ports/storage-changes.js';
+import type { Conflict, ConflictCause, GroupsRange, ValidateRequest, Validation } from '../../ports/view-calls.js';
+import { coverOf } from '../scan/scan-locks.js';
+import { ScanSlicer } from '../scan/scan-slicer.js';
+import type { Store } from '../store/store.js';
+import type { Baselines } from './baselines.js';
+import { hashOf, isOneKey, scanRangeOf } from './ranges.js';
+
+/** How long a validation waits for a rival. That may itself be waiting for a key which the caller has locked. */
+const RIVAL_WAIT_MS = 250;
+
+export interface ChangeDetectorDependencies {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly baselines: Baselines;
+}
+
+/** A prepared write of another attempt within a range. */
+interface Rival {
+  readonly index: number;
+  readonly group: GroupId;
+  readonly key: string;
+  readonly attempt: AttemptId;
+}
+
+/** The progress of one validation. */
+interface Walk {
+  readonly baseline: Baseline | undefined;
+  readonly slicer: ScanSlicer;
+  readonly keysMax: number;
+  keyCount: number;
+}
+
+/** A hash, so that no home always wins. */
+const rankOf = ({ home, term, counter }: AttemptId): number => hashOf([counter, term, home]);
+
+/**
+ * Decides whether keys have changed since a baseline of this member. Every put, touch, delete and expiry is a change,
+ * even if a later one undoes it.
+ */
+export class ChangeDetector {
+  readonly #deps: ChangeDetectorDependencies;
+
+  constructor(deps: ChangeDetectorDependencies) {
+    this.#deps = deps;
+  }
+
+  /** See `ViewCalls.validate`. */
+  async validate(request: ValidateRequest): Promise<Validation> {
+    const { store, clock } = this.#deps;
+    const { baseline, ranges, attempt } = request;
+    const deadlineMs = clock.monotonic() + request.timeoutMs;
+    const hasLease = store.reads.leases();
+    const needsBarrier = (group: GroupId): boolean => !hasLease(group) || store.damage.of(group) !== undefined;
+    const unconfirmed = [...new Set(ranges.flatMap(({ groups }) => groups))].filter(needsBarrier);
+    if (unconfirmed.length > 0) await Promise.all(unconfirmed.map((group) => store.reads.barrier(group)));
+    const rivals = attempt ? this.#rivalsOf(ranges, attempt) : [];
+    let conflict = rivals.length > 0 ? await this.#outlast(rivals, attempt!, deadlineMs) : undefined;
+    const keysMax = attempt ? LIMITS.txnRangeKeysMax : Number.POSITIVE_INFINITY;
+    const walk = { baseline, slicer: new ScanSlicer({ deadlineMs, signal: undefined }, clock), keysMax, keyCount: 0 };
+    for (let index = 0; index < ranges.length && conflict === undefined; index++) {
+      const cause = await this.#changeIn(ranges[index]!, walk);
+      if (cause !== undefined) conflict = { index, cause };
+    }
+    return { conflict, keyCount: walk.keyCount };
+  }
+
+  /** The change of one key in the applied state, if any. The caller has confirmed the leadership. @throws NodeError */
+  changeOf(group: GroupId, key: Uint8Array, baseline: Baseline | undefined): ConflictCause | undefined | 'not_cached' {
+    const { store, baselines } = this.#deps;
+    const timesMs = baseline && baselines.timesAt(baseline, [group]);
+    if (baseline === undefined || timesMs === undefined) return 'unknown';
+    const write = store.storage.changes.lastWriteOf(group, key);
+    if (write === undefined || write === 'not_cached') return write;
+    return this.#judge(group, () => key, write, baseline, timesMs);
+  }
+
+  async #changeIn(range: GroupsRange, walk: Walk): Promise<ConflictCause | undefined> {
+    const { store, baselines } = this.#deps;
+    const { groups } = range;
+    const { baseline, slicer } = walk;
+    if (groups.length === 1 && isOneKey(range)) {
+      const cause = this.changeOf(groups[0]!, range.start, baseline);
+      if (cause !== 'not_cached') return cause;
+    }
+    const timesMs = baseline && baselines.timesAt(baseline, groups);
+    if (baseline === undefined || timesMs === undefined) return 'unknown';
+    const cursor = store.storage.changes.cursor(groups, scanRangeOf(range), baseline.seq);
+    const key = (): Uint8Array => cursor.key();
+    try {
+      do {
+        cursor.advance();
+        if (cursor.valid) {
+          const group = groups[cursor.groupAt]!;
+          const cause = this.#judge(group, key, cursor, baseline, timesMs);
+          if (cause !== undefined) return cause;
+          if (cursor.expiresAtMs === 0 || cursor.expiresAtMs > timesMs[group]!) walk.keyCount++;
+        }
+        const pause = cursor.valid ? slicer.pause() : slicer.pauseAfterRead(cursor.pendingRead);
+        if (pause !== undefined) await pause;
+      } while ((cursor.valid || cursor.isSuspended) && walk.keyCount <= walk.keysMax);
+      return undefined;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  #judge(
+    group: GroupId,
+    key: () => Uint8Array,
+    { seq, expiresAtMs }: LastWrite,
+    baseline: Baseline,
+    timesMs: Float64Array,
+  ): ConflictCause | undefined {
+    const { store, baselines } = this.#deps;
+    if (seq > baseline.seq && !baselines.isBackdated(key(), seq, baseline)) return 'written';
+    if (expiresAtMs <= timesMs[group]! || !store.hasReached(group, expiresAtMs)) return undefined;
+    // In an idle group, later views would otherwise meet the same expiry.
+    if (expiresAtMs <= store.groupTimeMs(group)) baselines.resample();
+    else store.writes.advanceTime(group, expiresAtMs, Number.POSITIVE_INFINITY, () => baselines.resample());
+    return 'expired';
+  }
+
+  /** Keys that are locked only for a check or a read do not count. */
+  #rivalsOf(ranges: readonly GroupsRange[], own: AttemptId): Rival[] {
+    const ownName = nameOf(own);
+    const rivals: Rival[] = [];
+    const covers = ranges.map((range) => coverOf(scanRangeOf(range)));
+    for (const group of new Set(ranges.flatMap(({ groups }) => groups))) {
+      for (const [name, { attempt, writes }] of this.#deps.store.tableOf(group)?.parts ?? []) {
+        if (name === ownName) continue;
+        for (const write of writes) {
+          const key = keyText(write.key);
+          const index = covers.findIndex((isCovered) => isCovered(key));
+          if (index < 0) continue;
+          rivals.push({ index, group, key, attempt });
+          break;
+        }
+      }
+    }
+    return rivals;
+  }
+
+  /**
+   * Yields to a rival of higher rank, and waits for the resolves of the others. Of attempts that are each other's
+   * rivals, one therefore commits. A part that is prepared later takes effect after the caller's transaction.
+   */
+  async #outlast(rivals: readonly Rival[], own: AttemptId, deadlineMs: number): Promise<Conflict | undefined> {
+    const { store, baselines } = this.#deps;
+    const partOf = ({ group, attempt }: Rival) => store.tableOf(group)?.parts.get(nameOf(attempt));
+    const isUndecided = (rival: Rival): boolean => !baselines.isCommitted(rival.group, partOf(rival)!);
+    let winner = rivals.find((rival) => rankOf(rival.attempt) > rankOf(own) && isUndecided(rival));
+    if (winner === undefined) {
+      const limits = { deadlineMs, waitMsMax: RIVAL_WAIT_MS };
+      await Promise.allSettled(
+        rivals.map(({ group, key }) => store.waits.read({ group, keys: [key], ...limits }, () => {})),
+      );
+      winner = rivals.find(partOf);
+    }
+    return winner && { index: winner.index, cause: 'prepared' };
+  }
+}

@@ -1,0 +1,41 @@
+// The ranges that a transaction has read.
+import type { GroupId } from '../../domain/cluster/groups.js';
+import type { KeyRange, ScanRange } from '../../domain/kv/scan-range.js';
+import type { Router } from '../requests/router.js';
+import { isEmptyRange, successor } from '../scan/covered-range.js';
+import { compareKeys, prefixEnd } from '../scan/scan-range.js';
+
+const TAG_START = 0x7b;
+const TAG_END = 0x7d;
+
+export const isOneKey = ({ start, end }: KeyRange): boolean =>
+  start.length > 0 && end.length === start.length + 1 && compareKeys(successor(start), end) === 0;
+
+export const scanRangeOf = ({ start, end }: KeyRange): ScanRange => ({
+  lower: start.length > 0 ? start : undefined,
+  lowerExclusive: false,
+  upper: end.length > 0 ? end : undefined,
+  upperExclusive: true,
+  reverse: false,
+});
+
+/** The groups that can have keys in the range. If all its keys begin with the same whole hash tag, that is one. */
+export const groupsOf = (range: KeyRange, router: Router, all: readonly GroupId[]): readonly GroupId[] => {
+  const { start, end } = range;
+  if (end.length === 0) return all;
+  if (isEmptyRange(range)) return [];
+  if (isOneKey(range)) return [router.groupOf(start)];
+  const tagged = start.subarray(0, start.indexOf(TAG_END, start.indexOf(TAG_START) + 1) + 1);
+  const only = router.groupOfPrefix(tagged);
+  return only !== undefined && compareKeys(end, prefixEnd(tagged)!) <= 0 ? [only] : all;
+};
+
+/** A 32-bit hash of bytes or of other integers. */
+export const hashOf = (values: ArrayLike<number>): number => {
+  let hash = values.length;
+  for (let i = 0; i < values.length; i++) {
+    hash = Math.imul(hash ^ values[i]!, 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return hash >>> 0;
+};

@@ -1,0 +1,232 @@
+import type { Counter, Meter } from 'nori-observe';
+import { LIMITS } from 'norikv-protocol';
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
+import type { TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
+import type { View } from '../../domain/kv/view.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { mergeResults, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
+import type { AttemptId } from '../../domain/txn/step.js';
+import type { Baseline, TxnView } from '../../domain/txn/view.js';
+import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
+import type { Conflict, ConflictCause, TxnViewCodec, ViewCalls } from '../../ports/view-calls.js';
+import type { TransactionViews } from '../../ports/views.js';
+import { isRetryableRefusal } from '../forwarding/forwarding-loop.js';
+import { resultOfVerdict } from '../proposals/txn-result.js';
+import { PlainTxn } from '../requests/plain-txn.js';
+import type { Router } from '../requests/router.js';
+import { coveredRange, successor } from '../scan/covered-range.js';
+import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
+import { Baselines } from './baselines.js';
+import { ChangeDetector } from './change-detector.js';
+import { groupsOf, hashOf } from './ranges.js';
+import { RivalLanes } from './rival-lanes.js';
+import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
+
+/** How often the first read gets a new view before its caller learns of a conflict. */
+const REOPENS_MAX = 4;
+
+const CAUSES: Readonly<Record<ConflictCause, string>> = {
+  unknown:
+    `The transaction has run for more than ${LIMITS.txnViewMsMax / 1000} s, which is the limit, ` +
+    'or a leader has changed since it began.',
+  written: 'A key that the transaction reads was written or deleted after it began.',
+  expired: 'A key that the transaction reads has expired after it began.',
+  prepared: 'Another transaction is writing a key that this one reads.',
+};
+
+export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'groups' | 'callsOf'> {
+  readonly router: Router;
+  readonly meter: Meter;
+  readonly randomBytes: (length: number) => Uint8Array;
+  readonly codec: TxnViewCodec;
+  /** Executes requests on this member. */
+  readonly node: KvOperations;
+  /** Takes requests to their leaders. */
+  readonly forwarder: KvOperations;
+  readonly txns: Pick<CrossGroupTxns, 'run' | 'onCommitted'>;
+  /** The calls of another member. */
+  readonly remote: (member: MemberId) => ViewCalls;
+}
+
+/**
+ * The server's side of callback transactions (docs/rules.md, 21). They are optimistic, so a client holds no lock.
+ *
+ *  1. Open: wait for the rivals, if there are any ({@link RivalLanes}). Then take a baseline of each leader
+ *     ({@link ViewLeaders}, {@link Baselines}). These are the view, which only the client stores.
+ *  2. Read: do an ordinary get or scan, and *then* let the leaders confirm that what it covered has not changed since
+ *     their baselines ({@link ChangeDetector}). All results were therefore current at the moment of the last baseline.
+ *  3. Commit: an ordinary transaction, whose checks stand for the gets. With ranges, the coordinator locks all its keys
+ *     and validates the ranges again before it decides.
+ *
+ * A member that leads all groups makes no call to another.
+ */
+export class TxnViews implements TransactionViews {
+  /** What this member serves to itself and to its peers. */
+  readonly calls: ViewCalls;
+  readonly #deps: TxnViewsDependencies;
+  readonly #groups: readonly GroupId[];
+  readonly #baselines: Baselines;
+  readonly #detector: ChangeDetector;
+  readonly #leaders: ViewLeaders;
+  readonly #lanes: RivalLanes;
+  readonly #opened: Counter;
+  readonly #queued: Counter;
+  readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
+
+  constructor(deps: TxnViewsDependencies) {
+    const { store, clock, meter, peers, router, txns } = deps;
+    const groups = Array.from({ length: router.groupCount }, (_, at) => groupIdAt(at));
+    const baselines = new Baselines({ ...deps, groups, member: peers.nodeId });
+    this.#deps = deps;
+    this.#groups = groups;
+    this.#baselines = baselines;
+    this.#detector = new ChangeDetector({ store, clock, baselines });
+    this.#leaders = new ViewLeaders({ ...deps, groups, callsOf: (member) => this.#callsOf(member) });
+    this.#lanes = new RivalLanes(clock);
+    this.calls = {
+      baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
+      validate: (request) => this.#detector.validate(request),
+      finish: async (lane, ticket, hasConflict) => this.#lanes.finish(lane, ticket, hasConflict),
+    };
+    txns.onCommitted((group, part) => baselines.onCommitted(group, part));
+    this.#opened = meter.counter('norikv_txn_views_total', undefined, {
+      help: 'Runs of callback transactions that began on this node, including reruns.',
+    });
+    this.#queued = meter.counter('norikv_txn_views_queued_total', undefined, {
+      help: 'Runs of callback transactions that first waited for conflicting ones.',
+    });
+    const help = 'Conflicts of callback transactions: in a read, or in a check or range of the commit.';
+    const conflicts = (at: string): Counter => meter.counter('norikv_txn_conflicts_total', { at }, { help });
+    this.#conflicts = { read: conflicts('read'), check: conflicts('check'), range: conflicts('range') };
+  }
+
+  async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
+    const { txn, deadlineMs } = request;
+    const lane = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
+    let ticket = this.#lanes.enter(lane, deadlineMs);
+    this.#opened.inc();
+    if (typeof ticket !== 'number') {
+      this.#queued.inc();
+      ticket = await ticket;
+    }
+    for (let reopens = 0; ; reopens++) {
+      const round = this.#leaders.remoteBaselines();
+      const remote = round === undefined ? [] : await round;
+      // The local baseline is taken last, so that no write falls between it and a local read.
+      const view = { baselines: [this.#baselines.issue(), ...remote], lane, ticket };
+      const result = await this.#get(view.baselines, request);
+      if (typeof result !== 'string') return { ...result, view: this.#deps.codec.encode(view) };
+      if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict(view, result);
+    }
+  }
+
+  async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
+    const view = this.#deps.codec.decode(state);
+    const result = await this.#get(view.baselines, request);
+    if (typeof result === 'string') throw this.#readConflict(view, result);
+    return result;
+  }
+
+  async scan({ state }: View, query: ScanQuery): Promise<ScanPage> {
+    const view = this.#deps.codec.decode(state);
+    const page = await this.#deps.forwarder.scan(query);
+    const conflict = await this.#validate(view, [coveredRange(query, page.nextToken)], undefined, query.deadlineMs);
+    if (conflict !== undefined) throw this.#readConflict(view, conflict.cause);
+    return page;
+  }
+
+  async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
+    const { codec, node } = this.#deps;
+    const view = codec.decode(state);
+    const { unchanged } = request.txn;
+    const result = await (unchanged ? this.#commitRanges(view, unchanged, request) : node.txn(new PlainTxn(request)));
+    const hasConflict = !result.ok && (result.reason === 'check' || result.reason === 'changed');
+    if (hasConflict) this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
+    if (hasConflict || view.ticket > 0) this.#finish(view, hasConflict);
+    return result;
+  }
+
+  close(): void {
+    this.#baselines.close();
+  }
+
+  #commitRanges(view: TxnView, ranges: readonly KeyRange[], request: TxnRequest): Promise<TxnResult> {
+    const { router, txns } = this.#deps;
+    const split = splitTxn(request.txn, (key) => router.groupOf(key));
+    return txns.run(request, split, async (attempt) => {
+      return (await this.#validate(view, ranges, attempt, request.deadlineMs))?.index;
+    });
+  }
+
+  #validate(
+    { baselines }: TxnView,
+    ranges: readonly KeyRange[],
+    attempt: AttemptId | undefined,
+    deadlineMs: number,
+  ): Promise<Conflict | undefined> {
+    const placed = ranges.map((range) => ({ ...range, groups: groupsOf(range, this.#deps.router, this.#groups) }));
+    return this.#leaders.validate(baselines, placed, attempt, deadlineMs);
+  }
+
+  async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
+    const { router } = this.#deps;
+    const { parts, layout } = splitTxn(request.txn, (key) => router.groupOf(key));
+    const gets = parts.map((part) => this.#getPart(baselines, part, request));
+    const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
+    const cause = verdicts.find((verdict) => typeof verdict === 'string');
+    if (cause !== undefined) return cause;
+    const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
+    const result = resultOfVerdict(request.txn, mergeResults(layout, results)) as TxnSuccess | NodeError;
+    if (result instanceof NodeError) throw result;
+    // A touch keeps the version, so the commit's check could not protect an expiry.
+    return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
+  }
+
+  async #getPart(
+    baselines: readonly Baseline[],
+    { group, txn }: TxnPart,
+    { deadlineMs, trace }: TxnRequest,
+  ): Promise<TxnVerdict | ConflictCause> {
+    const { store, peers, forwarder } = this.#deps;
+    let verdict: TxnVerdict | undefined;
+    try {
+      if (store.log.mayLead(group)) verdict = await store.reads.txns.evaluate(group, txn, deadlineMs);
+    } catch (error) {
+      if (!isRetryableRefusal(asNodeError(error))) throw error;
+    }
+    if (verdict !== undefined) {
+      // The applied state is at least the one that was read, so it needs no second proof of leadership.
+      const own = baselines.find(({ member }) => member === peers.nodeId);
+      let cause: ConflictCause | undefined | 'not_cached';
+      for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
+      if (cause !== 'not_cached') return cause ?? verdict;
+    }
+    verdict ??= await forwarder.txn({ txn, identity: undefined, deadlineMs, cancelled: false, trace });
+    const ranges = txn.reads.map((key) => ({ groups: [group], start: key, end: successor(key) }));
+    return (await this.#leaders.validate(baselines, ranges, undefined, deadlineMs))?.cause ?? verdict;
+  }
+
+  #readConflict(view: TxnView, cause: ConflictCause): NodeError {
+    this.#conflicts.read.inc();
+    // Only a write can come from a rival.
+    if (cause === 'written') this.#finish(view, true);
+    return new NodeError('CONFLICT', `${CAUSES[cause]} Nothing was written. Run it again.`);
+  }
+
+  /** If the report is lost, the transaction's slot expires. */
+  #finish({ baselines, lane, ticket }: TxnView, hasConflict: boolean): void {
+    const { peers } = this.#deps;
+    const { member } = baselines[0]!;
+    if (member !== peers.nodeId && !peers.reachable().includes(member)) return;
+    this.#callsOf(member)
+      .finish(lane, ticket, hasConflict)
+      .catch(() => {});
+  }
+
+  #callsOf(member: MemberId): ViewCalls {
+    return member === this.#deps.peers.nodeId ? this.calls : this.#deps.remote(member);
+  }
+}

@@ -1,0 +1,50 @@
+// The calls between members for the views of callback transactions (docs/rules.md, 21).
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { KeyRange } from '../domain/kv/scan-range.js';
+import type { AttemptId } from '../domain/txn/step.js';
+import type { Baseline, TxnView } from '../domain/txn/view.js';
+
+export interface GroupsRange extends KeyRange {
+  /** Those that can have keys in the range. */
+  readonly groups: readonly GroupId[];
+}
+
+export interface ValidateRequest {
+  /** The callee's baseline in the view. */
+  readonly baseline: Baseline | undefined;
+  readonly ranges: readonly GroupsRange[];
+  /** The attempt that is committing. With it, the prepared writes of others count, and so does the limit on keys. */
+  readonly attempt: AttemptId | undefined;
+  readonly timeoutMs: number;
+}
+
+/** The positions are the protocol's numbers. `unknown`: the leader has no usable baseline. */
+export const CONFLICT_CAUSES = ['unknown', 'written', 'expired', 'prepared'] as const;
+
+export type ConflictCause = (typeof CONFLICT_CAUSES)[number];
+
+export interface Conflict {
+  /** The position of the range. */
+  readonly index: number;
+  readonly cause: ConflictCause;
+}
+
+export interface Validation {
+  readonly conflict: Conflict | undefined;
+  /** The unchanged keys that were examined. The validation of a commit stops once they exceed the limit. */
+  readonly keyCount: number;
+}
+
+export interface TxnViewCodec {
+  encode(view: TxnView): Uint8Array;
+  /** @throws NodeError `INVALID_ARGUMENT` */
+  decode(state: Uint8Array): TxnView;
+}
+
+/** What one member serves. Each call is safe to repeat, and throws a `NodeError`. */
+export interface ViewCalls {
+  baseline(): Promise<{ readonly baseline: Baseline; readonly led: readonly GroupId[] }>;
+  /** Fails unless the callee leads all the groups. */
+  validate(request: ValidateRequest): Promise<Validation>;
+  finish(lane: number, ticket: number, hasConflict: boolean): Promise<void>;
+}

@@ -1,0 +1,408 @@
+// The views of callback transactions (docs/rules.md, 21), on real nodes in virtual time.
+import { Lsm } from 'nori-lsm';
+import { LIMITS } from 'norikv-protocol';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
+import { ViewLeaders } from '../../src/core/views/view-leaders.js';
+import { PEER_METHOD } from '../../src/ports/peer-calls.js';
+import { scanQuery, text, utf8 } from '../core/fixture.js';
+import { check, deleteOf, incrementOf, putOf, requestOf, touchOf, txnOf, valuesOf } from '../core/txns.js';
+import { VirtualCluster } from './virtual-cluster.js';
+
+const GROUPS = [1, 2, 3];
+const IDENTITY = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
+const SEATS = { start: utf8('seat:'), end: utf8('seat;') };
+const CHANGED = { ok: false, reason: 'changed', index: 0 };
+
+let cluster: VirtualCluster;
+let running: string[];
+/** The node that receives the requests. */
+let via: string;
+/** Absent seats in the groups 1, 2 and 3. */
+let [a, b, c] = ['', '', ''];
+
+const partsOf = (id) => cluster.nodes[id].parts;
+const leaderOf = (group) => running.find((id) => partsOf(id).opened.store.leads(group));
+const storeOf = (group) => partsOf(leaderOf(group)).opened.store;
+const pass = (ms) => cluster.clock.advanceAsync(ms);
+const keyIn = (group, nameOf = (i) => `other:${i}`) =>
+  Array.from({ length: 50 }, (_, i) => nameOf(i)).find((key) => partsOf(via).router.groupOf(utf8(key)) === group);
+
+/** Resolves with the result or the error. */
+const settle = (promise) => cluster.settle(promise.catch((error) => error));
+const send = (parts, more = {}) => {
+  const txn = { ...parts, ...txnOf(parts) };
+  const deadlineMs = cluster.clock.monotonic() + 20_000;
+  return cluster.nodes[via].forwarder.txn(requestOf({}, { txn, deadlineMs, ...more }));
+};
+const run = (parts, more) => settle(send(parts, more));
+const write = async (...writes) => expect(await run({ writes })).toMatchObject({ ok: true });
+const open = async () => (await cluster.settle(send({ openView: 'transaction' }))).view;
+const scan = (view, more = {}) => cluster.nodes[via].forwarder.scan(scanQuery({ prefix: SEATS.start, view, ...more }));
+const read = (view, ...reads) => send({ view, reads }).then(valuesOf, ({ code }) => code);
+const get = (view, ...reads) => settle(read(view, ...reads));
+const count = (view) => settle(scan(view, { countOnly: true })).then((page) => page.count ?? page.code);
+const commit = (view, key, more) => send({ view, unchanged: [SEATS], writes: [putOf(key, 'x')] }, more);
+
+/** A get of the key, a count of the seats and a commit that depends on them all conflict. */
+const expectConflicts = async (view, key) => {
+  expect([await get(view, key), await count(view)]).toEqual(['CONFLICT', 'CONFLICT']);
+  expect(await settle(commit(view, 'result'))).toMatchObject(CHANGED);
+  expect(await get(undefined, 'result')).toEqual([undefined]);
+};
+
+/** Holds the next call of a method, before or after it runs, until the returned function is called. */
+const hold = (object, method, when) => {
+  const original = object[method];
+  let release: () => void;
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const spy = vi.spyOn(object, method).mockImplementation(async function (...args) {
+    spy.mockRestore();
+    if (when === 'before') await released;
+    const result = await original.apply(this, args);
+    await released;
+    return result;
+  });
+  return release;
+};
+
+const moveLeader = async (group, to) => {
+  const replicaOn = (id) => partsOf(id).opened.log.control(group).group;
+  if (leaderOf(group) !== to) replicaOn(leaderOf(group)).transferLeader(replicaOn(to).replicaId);
+  await cluster.until(() => leaderOf(group) === to, 10);
+};
+
+const compact = async () => {
+  for (const { value } of Lsm.open.mock.settledResults) {
+    await cluster.settle(value.flush().then(() => value.compact()));
+  }
+};
+
+const start = async (size, leaderPlacement, config = {}) => {
+  vi.spyOn(Lsm, 'open');
+  cluster = new VirtualCluster(size, GROUPS.length, { leaderPlacement, ...config });
+  await cluster.bootstrap();
+  running = Object.keys(cluster.nodes);
+  via = 'n1';
+  [a, b, c] = GROUPS.map((group) => keyIn(group, (i) => `seat:${i}`));
+  // The first view finds groups that have not started.
+  expect(await count(await open())).toBe(0);
+  if (leaderPlacement === 'gathered') await cluster.until(() => new Set(GROUPS.map(leaderOf)).size === 1);
+  await pass(100);
+  via = leaderOf(3);
+};
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  cluster.close();
+});
+
+describe.each([
+  ['one node', 1],
+  ['spread leaders', 3],
+])('%s', (_, size) => {
+  beforeEach(() => start(size, 'spread'));
+
+  test('a view serves the keys that have not changed, and no mixed state', async () => {
+    await write(putOf(a, '1'), putOf(b, '1'), putOf(c, '1', 60_000));
+    const first = await run({ openView: 'transaction', reads: [c, 'none', a] });
+    expect(valuesOf(first)).toEqual(['1', undefined, '1']);
+    expect(first.reads[0].expiresAtMs).toBe(0);
+    await write(incrementOf(a, -1n), incrementOf(b));
+    expect(await get(first.view, c, 'none')).toEqual(['1', undefined]);
+    await expectConflicts(first.view, b);
+    const checks = [check(a, first.reads[2].version)];
+    expect(await run({ view: first.view, checks, writes: [deleteOf(c)] })).toMatchObject({ reason: 'check' });
+  });
+
+  test('a key that came and went is a change, also after compaction', async () => {
+    const view = await open();
+    await write(putOf(a, '1'));
+    await write(deleteOf(a));
+    await expectConflicts(view, a);
+    await compact();
+    await expectConflicts(view, a);
+  });
+
+  test('an expiry is a change, once', async () => {
+    await write(putOf(a, '1', 500));
+    const view = await open();
+    expect(await count(view)).toBe(1);
+    await pass(1_500);
+    await expectConflicts(view, a);
+    await compact();
+    await expectConflicts(view, a);
+    expect(await count(await open())).toBe(0);
+  });
+
+  test('a write with an older version is a change: a touch, or the resolve of an earlier prepare', async () => {
+    await write(putOf(b, '1'));
+    const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
+    const transfer = send({ writes: [putOf(a, '1'), putOf(keyIn(3), '1')] });
+    await pass(50);
+    const view = await open();
+    expect(await get(view, keyIn(3))).toEqual([undefined]);
+    decide();
+    await settle(transfer);
+    await expectConflicts(view, a);
+    await write(touchOf(b, 60_000));
+    expect(await get(view, b)).toBe('CONFLICT');
+  });
+
+  test('the pending resolve of an acknowledged transaction is no change, but the next write is', async () => {
+    const next = commit(await open(), a).then(() => send({ openView: 'transaction' }));
+    const [{ view }, wasLocked] = await settle(next.then((opened) => [opened, storeOf(1).tableOf(1).hasLocks]));
+    expect([wasLocked, await get(view, a), await count(view)]).toEqual([true, ['x'], 1]);
+    await write(putOf(a, '2'));
+    await expectConflicts(view, a);
+  });
+
+  test('a write that overtakes a read is a change', async () => {
+    const view = await open();
+    const { forwarder, service } = cluster.nodes[via];
+    const releases = [hold(forwarder, 'scan', 'before'), hold(storeOf(1).reads.txns, 'evaluate', 'before')];
+    const reads = Promise.all([read(view, a), service.scan(scanQuery({ view })).catch(({ code }) => code)]);
+    await pass(50);
+    await write(putOf(a, '1'));
+    for (const release of releases) release();
+    expect(await settle(reads)).toEqual(['CONFLICT', 'CONFLICT']);
+  });
+
+  test('of rivals that insert into the range which they have read, exactly one commits', async () => {
+    const view = await open();
+    const results = await settle(Promise.all([a, b, c].map((key) => commit(view, key))));
+    expect(results.map(({ reason }) => reason).sort()).toEqual(['changed', 'changed', undefined]);
+    expect(await count(undefined)).toBe(1);
+  });
+
+  test('a commit holds the locks of its home from its validation on, and keeps snapshots out', async () => {
+    const view = await open();
+    const decide = hold(ViewLeaders.prototype, 'validate', 'after');
+    const first = commit(view, c);
+    await pass(50);
+    expect(await settle(commit(view, a))).toMatchObject(CHANGED);
+    expect(storeOf(3).validations.isEmpty).toBe(false);
+    decide();
+    expect(await settle(first)).toMatchObject({ ok: true });
+    expect(GROUPS.every((group) => storeOf(group).validations.isEmpty)).toBe(true);
+  });
+
+  test('a conflict is final, although its cause goes away', async () => {
+    const view = await open();
+    const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
+    const doomed = send({ checks: [check(keyIn(3), 'present')], writes: [putOf(a, '1')] });
+    await pass(50);
+    expect(await settle(commit(view, c, { identity: IDENTITY }))).toMatchObject(CHANGED);
+    decide();
+    await settle(doomed);
+    await pass(50);
+    expect(await settle(commit(view, c, { identity: IDENTITY }))).toMatchObject(CHANGED);
+    expect(await settle(commit(view, c))).toMatchObject({ ok: true });
+  });
+
+  test('duplicates of a commit get its result, although it has changed its own range', async () => {
+    const parts = { view: await open(), unchanged: [SEATS], writes: [incrementOf(a), incrementOf(b)] };
+    const results = await settle(Promise.all([1, 2].map(() => send(parts, { identity: { ...IDENTITY } }))));
+    expect(results[0].ok).toBe(true);
+    expect([results[1], await run(parts, { identity: IDENTITY })]).toEqual([results[0], results[0]]);
+    expect(await get(undefined, a, b)).toEqual(['1', '1']);
+  });
+});
+
+describe('on one node', () => {
+  beforeEach(() => start(1, 'spread', { memtableBytes: 2 ** 24, logSegmentBytes: 2 ** 24 }));
+
+  test.each([false, true])('a page depends on its gaps, and on nothing beyond it (reverse: %s)', async (reverse) => {
+    await write(putOf('seat:3', ''), putOf('seat:5', ''), putOf('seat:7', ''));
+    const [gap, beyond] = reverse ? ['seat:8', 'seat:4'] : ['seat:2', 'seat:6'];
+    const view = await open();
+    await write(putOf(beyond, ''));
+    const { entries, covered } = await settle(scan(view, { limit: 2, reverse }));
+    expect(text(entries[1].key)).toBe('seat:5');
+    const unchanged = [{ start: SEATS.end, end: SEATS.start }, covered];
+    const parts = { view, unchanged, checks: [check('none', 'absent')], writes: [putOf('result', '')] };
+    expect(await run(parts)).toMatchObject({ ok: true });
+    await write(putOf(gap, ''));
+    await write(deleteOf(gap));
+    expect(await settle(scan(view, { limit: 2, reverse }))).toMatchObject({ code: 'CONFLICT' });
+    expect(await run(parts)).toMatchObject({ ...CHANGED, index: 1 });
+    expect(await run({ ...parts, writes: [] })).toMatchObject({ ...CHANGED, index: 1 });
+    expect(await run({ ...parts, writes: [touchOf('none')] })).toMatchObject({ ...CHANGED, index: 1 });
+  });
+
+  test('a key that another transaction only checks is no conflict', async () => {
+    const view = await open();
+    hold(LeaderCalls.prototype, 'prepare', 'after');
+    void send({ checks: [check(a, 'absent')], writes: [putOf(keyIn(3), '1')] });
+    await pass(50);
+    expect(await settle(commit(view, b))).toMatchObject({ ok: true });
+  });
+
+  test('an expiry that a lock postpones is a change for the views opened meanwhile', async () => {
+    await write(putOf(a, '1', 100));
+    const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
+    const guarded = send({ checks: [check(a, 'present')], writes: [putOf(c, '1')] });
+    await pass(150);
+    await write(putOf(keyIn(1), 'advances the time'));
+    const view = await open();
+    expect(await get(view, c)).toEqual([undefined]);
+    // The tombstone of the resolve would reveal the change too, but a sweep in the same entry can replace it.
+    vi.spyOn(storeOf(1).storage, 'stageDelete').mockImplementation(() => {});
+    decide();
+    expect(await settle(guarded)).toMatchObject({ ok: true });
+    expect(await get(view, a)).toBe('CONFLICT');
+  });
+
+  test('a first read that waits for a lock gets a new view instead of a conflict', async () => {
+    const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
+    void send({ writes: [putOf(a, '1'), putOf(c, '1')] });
+    await pass(50);
+    const first = send({ openView: 'transaction', reads: [a, c] });
+    await pass(50);
+    decide();
+    expect(valuesOf(await settle(first))).toEqual(['1', '1']);
+  });
+
+  test('a view lasts 10 s, and then its anchor is released', async () => {
+    await pass(4_500);
+    const view = await open();
+    await pass(LIMITS.txnViewMsMax - 100);
+    expect(await count(view)).toBe(0);
+    await pass(5_100);
+    await expectConflicts(view, a);
+    expect((await run({ view, reads: [a] })).message).toContain('more than 10 s');
+    expect(Lsm.open.mock.settledResults[0].value.stats().oldestSnapshotMs).toBe(0);
+  });
+
+  test('a view from before a restart conflicts', async () => {
+    const view = await open();
+    const node = cluster.start('n1', { disk: cluster.nodes.n1.kill() });
+    await cluster.until(() => node.service?.status().ready);
+    expect(await count(await open())).toBe(0);
+    await expectConflicts(view, a);
+  });
+
+  test('a view whose content is garbled is refused', async () => {
+    const { clusterId } = cluster.nodes.n1.service.cluster();
+    const view = decodeView(await open(), clusterId);
+    for (const state of [new Uint8Array(0), view.state.subarray(0, 9)]) {
+      expect(await get(encodeView({ ...view, state }, clusterId), a)).toBe('INVALID_ARGUMENT');
+    }
+  });
+
+  test('a commit is refused, and unlocks its keys, if its ranges have too many', async () => {
+    await write(...Array.from({ length: 1_000 }, (_, i) => putOf(`seat:${i}`, '')));
+    await pass(50);
+    const unchanged = new Array(LIMITS.txnRangeKeysMax / 1_000).fill(SEATS);
+    const parts = { view: await open(), unchanged, writes: [incrementOf('result')] };
+    const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('more than 100000 keys') };
+    expect(await run({ ...parts, unchanged: [...unchanged, SEATS] })).toMatchObject(refusal);
+    expect(await run(parts)).toMatchObject({ writes: [{ value: 1n }] });
+  });
+});
+
+describe('on several nodes', () => {
+  const kill = (id) => {
+    cluster.nodes[id].kill();
+    running = running.filter((other) => other !== id);
+  };
+
+  test('with gathered leaders, a transaction makes no call and needs no other member', async () => {
+    await start(3, 'gathered');
+    kill(running.find((id) => id !== via));
+    const { mock } = vi.spyOn(partsOf(via).cluster.calls, 'call');
+    const view = await open();
+    expect([await get(view, a, b), await count(view)]).toEqual([[undefined, undefined], 0]);
+    expect(await settle(commit(view, a))).toMatchObject({ ok: true });
+    expect(mock.calls.filter(([, method]) => method === PEER_METHOD.transactionViews)).toEqual([]);
+  });
+
+  test('a new leader does not use the baseline of another member', async () => {
+    await start(3, 'gathered');
+    const other = running.find((id) => id !== via);
+    await settle(partsOf(other).txnViews.calls.baseline());
+    const view = await open();
+    await moveLeader(1, other);
+    await expectConflicts(view, a);
+    expect(await count(await open())).toBe(0);
+  });
+
+  test('a view survives a transfer between leaders, and still sees changes', async () => {
+    await start(3, 'spread');
+    const view = await open();
+    await write(putOf(a, '1'));
+    await moveLeader(1, leaderOf(2));
+    expect(await get(view, keyIn(1))).toEqual([undefined]);
+    await expectConflicts(view, a);
+  });
+
+  test('a baseline from before a replaced state is not used', async () => {
+    await start(3, 'spread');
+    const view = await open();
+    const { snapshots } = storeOf(1);
+    const staged = await cluster.settle(snapshots.stage(1, snapshots.take(1, storeOf(1).position(1)).read(0)));
+    await cluster.settle(staged.install());
+    expect([await count(view), await get(view, b)]).toEqual(['CONFLICT', [undefined]]);
+  });
+
+  test('a deposed leader does not validate', async () => {
+    await start(3, 'spread');
+    const deposed = leaderOf(1);
+    const { calls } = partsOf(deposed).txnViews;
+    const { baseline } = await calls.baseline();
+    running = running.filter((id) => id !== deposed);
+    cluster.partition(deposed, running);
+    await cluster.until(() => leaderOf(1) !== undefined);
+    await write(putOf(a, '1'));
+    const request = { baseline, ranges: [{ ...SEATS, groups: [1] }], timeoutMs: 1_000 };
+    expect(await settle(calls.validate(request))).toBeInstanceOf(Error);
+  });
+
+  test('a silent leader delays one view, and no transaction on a hash tag elsewhere', async () => {
+    await start(3, 'spread');
+    const prefix = keyIn(2, (i) => `user:{${i}}`);
+    await open();
+    cluster.wires.hold(leaderOf(1), via, 60_000);
+    await open();
+    const sinceMs = cluster.clock.monotonic();
+    const view = await open();
+    const { covered } = await settle(scan(view, { prefix: utf8(prefix) }));
+    const parts = { view, unchanged: [covered], writes: [putOf(`${prefix}:name`, '')] };
+    expect([await run(parts), await run(parts)]).toMatchObject([{ ok: true }, CHANGED]);
+    expect(cluster.clock.monotonic() - sinceMs).toBeLessThan(200);
+    // Leadership leaves the nodes that lack a link.
+    await pass(15_000);
+    expect(await settle(commit(await open(), a))).toMatchObject({ ok: true });
+  });
+
+  test('a node finds the leaders of groups that it has no replica of, also after they change', async () => {
+    await start(5, 'spread');
+    const members = partsOf(via).cluster.peers.membersOf(1);
+    via = running.find((id) => !members.includes(id));
+    expect(await count(await open())).toBe(0);
+    await moveLeader(1, members[2]);
+    expect(await count(await open())).toBe(0);
+    kill(leaderOf(1));
+    await cluster.until(() => GROUPS.every(leaderOf));
+    expect(await settle(commit(await open(), b))).toMatchObject({ ok: true });
+  });
+
+  test('rivals take turns, so that few runs are wasted', async () => {
+    await start(3, 'spread');
+    let runs = 0;
+    const counts = [];
+    const book = async (key) => {
+      runs++;
+      const { view } = await send({ openView: 'transaction', scanPrefix: SEATS.start });
+      const page = await scan(view, { countOnly: true }).catch(({ code }) => expect(code).toBe('CONFLICT') && null);
+      if (page && (await commit(view, key)).ok) counts.push(page.count);
+      else await book(key);
+    };
+    await cluster.settle(Promise.all(Array.from({ length: 32 }, (_, i) => book(`seat:${i}`))));
+    expect(counts).toEqual(Array.from({ length: 32 }, (_, i) => i));
+    expect(runs).toBeLessThan(3 * 32);
+  });
+});

@@ -1,5 +1,6 @@
 // `nori-io/memory`: an in-memory file system for tests that simulates power failures.
 export type { Fault, FaultRule } from './memory/faults.js';
+export { KeyStreamRecorder } from './memory/key-stream-recorder.js';
 export { MemoryFileSystem, type MemoryFileSystemOptions, type MemoryStats } from './memory/memory-file-system.js';
 export { MEMORY_PAGE_BYTES, type RandomSource } from './memory/memory-inode.js';
 export type { MemoryOperation, OperationKind } from './memory/operations.js';

@@ -4,7 +4,7 @@
 import { readlinkSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
-import { nodeFileSystem, systemClock } from 'nori-io';
+import { encryptedFileSystem, nodeFileSystem, systemClock } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
 import { runKeyDirectoryTask } from './task/key-directory-task.js';
 import { runKeyFileTask } from './task/key-file-task.js';
@@ -43,9 +43,10 @@ const host = { clock: taskClock(systemClock) };
 
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
-    if (task.kind === 'keys') return { id, result: await runKeyFileTask(nodeFileSystem, task, host) };
-    if (task.kind === 'directory') return { id, result: await runKeyDirectoryTask(nodeFileSystem, task, host) };
-    return { id, result: await runTask(nodeFileSystem, task, host) };
+    const fs = encryptedFileSystem(nodeFileSystem, task.encryptionKeys);
+    if (task.kind === 'keys') return { id, result: await runKeyFileTask(fs, task, host) };
+    if (task.kind === 'directory') return { id, result: await runKeyDirectoryTask(fs, task, host) };
+    return { id, result: await runTask(fs, task, host) };
   } catch (thrown) {
     const operation = OPERATIONS[task.kind];
     const { code, message, diagnosis, remedy, file, offset, cause } = toLsmError(thrown, operation);

@@ -1,11 +1,12 @@
 import { copyOf } from './base/bytes.js';
-import { assertObject, LsmError } from './base/errors.js';
+import { assertObject, LsmError, toLsmError } from './base/errors.js';
 import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, ScrubOptions, VerifyReport } from './base/types.js';
 import { sampleExpiries } from './compaction/expiry-sampler.js';
 import type { Database } from './db/database.js';
 import { scrubTree } from './db/integrity.js';
 import { KeyedStore } from './keyed-store.js';
 import { Keyspace } from './keyspace.js';
+import { databaseBytesByKey } from './manifest/directory-keys.js';
 import { checkKeyspaceName, checkKeyspaceSettings, nextKeyspaceId } from './manifest/keyspace-meta.js';
 import type { KeyspaceState } from './manifest/keyspace-registry.js';
 import { openDatabase } from './recovery/open.js';
@@ -222,6 +223,21 @@ export class Lsm extends KeyedStore {
     assertObject(options, 'options');
     await scrubTree(this.#database.engine.background, options);
     await this.#database.engine.keyDirectories.verify();
+  }
+
+  /**
+   * Bytes on disk by encryption key ID, or `'plaintext'`, read from each file's header. Obsolete files that still exist
+   * count too. The directory does not need a key that is absent, but its checkpoints and copies may.
+   * @throws LsmError `LSM_CLOSED`, `LSM_IO_FAILED`
+   */
+  async bytesByKey(): Promise<Record<string, number>> {
+    this.#database.assertOpen();
+    const { fs, dir, readOnly, openFiles } = this.#database.options;
+    try {
+      return await databaseBytesByKey(openFiles.withEviction(fs), dir, !readOnly);
+    } catch (error) {
+      throw toLsmError(error, `Cannot read the files of ${dir}`);
+    }
   }
 
   /** Returns current sizes and counters. */

@@ -2,10 +2,13 @@
 //
 // It takes the lock, examines all files without changing them, repairs the tables or rebuilds the manifest, and then
 // repairs the WAL. No original file is deleted (repair/lost-folder.ts). An interrupted repair can be run again.
+
 import { resolve } from 'node:path';
-import { type FileSystem, nodeFileSystem } from 'nori-io';
+import type { EncryptionKeys, FileSystem } from 'nori-io';
 import { LsmError, toLsmError } from './base/errors.js';
+import { fileSystemOf, isRealFileSystem } from './fs/encryption.js';
 import { rejectForeignStore } from './manifest/directory.js';
+import { requireDatabaseKeys } from './manifest/directory-keys.js';
 import type { KeyspaceMeta } from './manifest/keyspace-meta.js';
 import { takeLock } from './recovery/open-directory.js';
 import { buildReport } from './repair/build-report.js';
@@ -32,6 +35,8 @@ export interface RepairOptions {
   readonly dir: string;
   /** Default: the real file system. */
   readonly fs?: FileSystem;
+  /** As passed to `Lsm.open`. */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Progress callback. It must not throw. */
   readonly onProgress?: (progress: RepairProgress) => void;
 }
@@ -40,16 +45,17 @@ export interface RepairOptions {
  * Makes a corrupt database openable and keeps everything that is still readable. An intact database is not changed.
  * Files that are replaced or cannot be salvaged are moved to `lost/`. Lost entries may expose older values or deleted
  * keys; the report's `notes` state when that is possible.
- * @throws LsmError `LSM_NOT_FOUND`, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`, `LSM_LOCKED`: nothing was changed.
- *   `LSM_NO_SPACE`, `LSM_IO_FAILED`: fix the disk and run the repair again.
+ * @throws LsmError `LSM_NOT_FOUND`, `LSM_NOT_A_DATABASE`, `LSM_UNSUPPORTED_VERSION`, `LSM_LOCKED`, `LSM_KEY_MISSING`:
+ *   nothing was changed. `LSM_NO_SPACE`, `LSM_IO_FAILED`: fix the disk and run the repair again.
  */
 export const repair = async (options: RepairOptions): Promise<RepairReport> => {
-  const { fs = nodeFileSystem, onProgress } = options;
+  const { onProgress } = options;
+  const fs = fileSystemOf(options);
   if (typeof options.dir !== 'string' || options.dir === '') {
     throw new LsmError('LSM_INVALID_OPTIONS', 'dir must be a non-empty path.');
   }
   // The working directory may change during the repair.
-  const dir = fs === nodeFileSystem ? resolve(options.dir) : options.dir;
+  const dir = isRealFileSystem(fs) ? resolve(options.dir) : options.dir;
   try {
     return await whileLocked(fs, dir, async () => {
       const found = await examine(fs, dir, onProgress);
@@ -72,6 +78,8 @@ export const whileLocked = async <T>(fs: FileSystem, dir: string, body: () => Pr
     throw new LsmError('LSM_NOT_FOUND', `The directory ${dir} does not exist.`, { file: dir });
   // Check first, because the LOCK file of another store would be mistaken for ours.
   await rejectForeignStore(fs, dir);
+  // Without its key, an intact file would look destroyed.
+  await requireDatabaseKeys(fs, dir);
   const lock = await takeLock({ fs, dir });
   try {
     return await body();

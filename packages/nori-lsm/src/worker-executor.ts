@@ -6,9 +6,11 @@
 // idle, and stops on `releaseMemory` or when the last database closes.
 //
 // This file stays next to lsm-worker.ts, because it locates the worker script by a relative path.
+
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { Keyring } from 'nori-io';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
 import type { KeyDirectoryTask, KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
@@ -80,7 +82,9 @@ class Thread {
     return new Promise((resolve, reject) => {
       const id = this.#nextId++;
       this.#pending.set(id, { resolve, reject });
-      this.#worker.postMessage({ id, task } satisfies TaskRequest);
+      // Text does not depend on the runtime's support for posting a `KeyObject`.
+      const keys = task.encryptionKeys && { encryptionKeys: Keyring.from(task.encryptionKeys).reveal() };
+      this.#worker.postMessage({ id, task: keys ? { ...task, ...keys } : task } satisfies TaskRequest);
     });
   }
 

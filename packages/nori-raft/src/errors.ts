@@ -45,6 +45,8 @@ export type RaftErrorCode =
   | 'RAFT_STORAGE_FAILED'
   /** A running process, possibly this one, has the log open. */
   | 'RAFT_STORAGE_LOCKED'
+  /** The log is encrypted with a key that was not given. The message names its ID. */
+  | 'RAFT_KEY_MISSING'
   /** The log was written by a newer version, or is not a nori-raft log. */
   | 'RAFT_UNSUPPORTED_FORMAT'
   /** The log belongs to another node or another cluster. */

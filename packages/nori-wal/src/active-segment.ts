@@ -34,6 +34,10 @@ export class ActiveSegment {
   /** A group is waiting for the preallocation, so it must stop after the current slice. */
   #isWriteWaiting = false;
   #stopped = false;
+  /** Allocates the space of each group before encrypting it, so that a full disk fails before offsets are used up. */
+  allocatesFirst = false;
+  /** File offset up to which writes, even failed ones, have used the key stream. 0 without encryption. */
+  encryptedEnd = 0;
 
   constructor(file: File, allocatedEnd: number, openThrough: () => Promise<File>) {
     this.#file = file;
@@ -64,9 +68,13 @@ export class ActiveSegment {
       await this.#zeroing;
       this.#isWriteWaiting = false;
     }
+    const { encryption } = file;
+    if (this.allocatesFirst && offset + bytes > this.#allocatedEnd)
+      await this.#file.encryption?.preallocate(offset, bytes);
     // Large records are written from the caller's buffer, which may have been detached. A short write would leave a gap
     // and lose everything after it.
     if (totalBytes(pieces) !== bytes) throw detachedBuffer();
+    if (encryption) this.encryptedEnd = offset + bytes;
     await file.write(pieces, offset);
     if (offset + bytes > this.#allocatedEnd) this.#allocatedEnd = offset + bytes;
   }
@@ -112,7 +120,9 @@ export class ActiveSegment {
       for (let at = from; at < to && !this.#stopped && !this.#isWriteWaiting; at += SLICE_BYTES) {
         const bytes = Math.min(SLICE_BYTES, to - at);
         this.#allocatedEnd = at + bytes;
-        await this.#file.write([bytes === SLICE_BYTES ? zeros : zeros.subarray(0, bytes)], at);
+        // Encrypted zeros would be the key stream itself.
+        if (this.#file.encryption) await this.#file.encryption.preallocate(at, bytes);
+        else await this.#file.write([bytes === SLICE_BYTES ? zeros : zeros.subarray(0, bytes)], at);
       }
     } catch {
       // Preallocation is optional. If the error persists, the next group write reports it.

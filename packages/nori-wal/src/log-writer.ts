@@ -5,7 +5,7 @@ import { Fifo } from './fifo.js';
 import { type RecordParts, writingCodec } from './record-compression.js';
 import { BATCH_CONTINUES, BATCH_ENDS, KIND_DATA, MARKER_BYTES, RECORD_OVERHEAD_MAX } from './record-format.js';
 import { HEADER_BYTES } from './segment-format.js';
-import type { SegmentStore } from './segment-store.js';
+import { SegmentSealed, type SegmentStore } from './segment-store.js';
 import { StagingPool } from './staging-pool.js';
 import { asWalError, WalError } from './wal-error.js';
 import type { WalMetrics } from './wal-metrics.js';
@@ -304,7 +304,10 @@ export class LogWriter {
     try {
       if (this.#failure) throw this.#poisoned();
       if (group.records > 0 || group.closing) {
-        if (!store.isOpen(group.segmentId)) await store.open(group.segmentId, this.#clock.now());
+        if (!store.isOpen(group.segmentId)) {
+          this.#skipSealedSegment(group);
+          await store.open(group.segmentId, this.#clock.now());
+        }
         group.seal(store.end, store.synced);
         if (this.#canWriteThrough(group)) await this.#writeThrough(group);
         else await store.write(group.pieces(), group.bytes);
@@ -321,9 +324,18 @@ export class LogWriter {
       group.settle();
       if (group.wantsSync && !group.closing && group.bytes <= PREALLOCATED_GROUP_BYTES_MAX) store.preallocate();
     } catch (error) {
+      if (error instanceof SegmentSealed) return this.#write(group);
       if (!(error instanceof WalError)) this.#poison(error);
       group.fail(this.#failure ? this.#poisoned() : error);
     }
+  }
+
+  /** Moves `next` and all later groups on, if a failed write has sealed the segment that was planned for it. */
+  #skipSealedSegment(next: WriteGroup): void {
+    const skipped = this.#store.writableId - next.segmentId;
+    if (skipped <= 0) return;
+    for (const group of [next, ...this.#queue]) group.segmentId += skipped;
+    this.#plannedId += skipped;
   }
 
   /** Write-through applies if all earlier data is synced and no append waits for the write alone. */

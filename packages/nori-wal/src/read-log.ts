@@ -13,7 +13,9 @@
 //
 // This relies on POSIX read-after-write consistency on one machine. Corruption is reported only if a second pass finds
 // it at the same offset.
-import { type FileSystem, nodeFileSystem } from 'nori-io';
+
+import type { EncryptionKeys, FileSystem } from 'nori-io';
+import { fileSystemOf } from './encryption.js';
 import { checkSink, failureOf, guardedSink, type RecordSink } from './record-sink.js';
 import { type Inspection, inspect } from './recovery.js';
 import { segmentEnd } from './segment.js';
@@ -29,6 +31,8 @@ export interface ReadLogOptions {
   readonly dir: string;
   /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
+  /** As passed to `Wal.open`. */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Maximum record size in bytes, as passed to `Wal.open`. Default: 64 MiB. */
   readonly recordBytesMax?: number;
   /** Position of the first record passed to `onRecords`. Default: the start of the log. */
@@ -62,7 +66,8 @@ export interface LogReading {
  * `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED`
  */
 export async function readLog(options: ReadLogOptions): Promise<LogReading> {
-  const { dir, fs = nodeFileSystem, recordBytesMax = 64 * MIB, from: sinkFrom = 0, onRecords } = options;
+  const { dir, recordBytesMax = 64 * MIB, from: sinkFrom = 0, onRecords } = options;
+  const fs = fileSystemOf(options);
   checkSink(onRecords);
   const scan = async (sink?: RecordSink): Promise<LogReading> => {
     const directory = await fs.stat(dir);

@@ -16,8 +16,13 @@ import { corruptRecord, WalError } from './wal-error.js';
 
 export type ScanStep = 'record' | 'more' | 'end' | 'bad';
 
-export type ReadableFile = Pick<File, 'path' | 'read'>;
-export type SizedFile = Pick<File, 'path' | 'read' | 'sizeSync' | 'close'>;
+export type ReadableFile = Pick<File, 'path' | 'read' | 'encryption'>;
+export type SizedFile = Pick<File, 'path' | 'read' | 'sizeSync' | 'close' | 'encryption'>;
+
+/** Reads bytes as they are stored. Space that was never written is zeros there, but decrypts to noise. */
+export function readStored(file: ReadableFile, buffer: Uint8Array, position: number): Promise<number> {
+  return file.encryption ? file.encryption.readStored(buffer, position) : file.read(buffer, position);
+}
 
 /** The part of a segment to scan. */
 export interface ScanRange {

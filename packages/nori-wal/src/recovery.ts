@@ -14,8 +14,8 @@
 //
 // Data that no marker declares synced is rewritten in place and synced before it counts as recovered. After a failed
 // fdatasync the kernel marks such pages clean, so another sync alone would not write them.
-import type { File, FileSystem } from 'nori-io';
-import type { SizedFile } from './record-scanner.js';
+import { type File, type FileSystem, keyIdInHeader, keyMissing } from 'nori-io';
+import { readStored, type SizedFile } from './record-scanner.js';
 import { inDirectory, type Segment, segmentPath } from './segment.js';
 import {
   beginsAtCut,
@@ -129,6 +129,7 @@ async function trim(fs: FileSystem, segment: Segment): Promise<void> {
 
 /** Rewrites a byte range in place, to make its pages dirty. */
 async function rewrite(file: File, from: number, to: number): Promise<void> {
+  if (file.encryption) return file.encryption.rewrite(from, to);
   for (let at = from; at < to; at += CHUNK_BYTES) {
     const chunk = new Uint8Array(Math.min(CHUNK_BYTES, to - at));
     await file.read(chunk, at);
@@ -213,7 +214,10 @@ export interface ReadableHeader {
 export async function readHeader(file: SizedFile): Promise<ReadableHeader> {
   try {
     const bytes = new Uint8Array(HEADER_BYTES);
-    const read = await file.read(bytes, 0);
+    const read = await readStored(file, bytes, 0);
+    if (file.encryption && bytes.some((byte) => byte !== 0)) await file.read(bytes, 0);
+    const keyId = keyIdInHeader(bytes.subarray(0, read), file.path);
+    if (keyId !== undefined) throw keyMissing(keyId, file.path);
     return { verdict: decodeHeader(bytes.subarray(0, read), file.path), sizeBytes: file.sizeSync() };
   } finally {
     await file.close();

@@ -5,7 +5,18 @@
 // 3. otherwise at the next segment.
 //
 // Unreadable disk pages count as corruption (see `BadPageTolerantFile`).
-import { type File, type FileSystem, IoError, nodeFileSystem, readU64LE, readVarint, VarintCursor } from 'nori-io';
+
+import {
+  type EncryptionKeys,
+  type File,
+  type FileEncryption,
+  type FileSystem,
+  IoError,
+  readU64LE,
+  readVarint,
+  VarintCursor,
+} from 'nori-io';
+import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
 import {
   FLAGS_AND_CRC_BYTES,
@@ -16,7 +27,7 @@ import {
   readMarker,
   segmentSalt,
 } from './record-format.js';
-import { type ReadableFile, RecordScanner, type SizedFile } from './record-scanner.js';
+import { type ReadableFile, RecordScanner, readStored, type SizedFile } from './record-scanner.js';
 import { checkSink, type RecordSink } from './record-sink.js';
 import { type ReadableHeader, readHeader, segmentIds } from './recovery.js';
 import { segmentPath } from './segment.js';
@@ -32,6 +43,8 @@ export interface LogSalvageOptions {
   readonly dir: string;
   /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
+  /** As passed to `Wal.open`. */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Maximum record size in bytes, as passed to `Wal.open`. Default: 64 MiB. */
   readonly recordBytesMax?: number;
   /** Receives the records in order, in arrays. A returned promise is awaited. */
@@ -54,7 +67,8 @@ export interface LogSalvage {
  * @throws WalError `WAL_UNSUPPORTED_VERSION`, `WAL_UNSUPPORTED_COMPRESSION`, `WAL_IO_FAILED` if a file cannot be opened
  */
 export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage> {
-  const { dir, fs = nodeFileSystem, recordBytesMax = RECORD_BYTES_MAX, onRecords } = options;
+  const { dir, recordBytesMax = RECORD_BYTES_MAX, onRecords } = options;
+  const fs = fileSystemOf(options);
   checkSink(onRecords);
   try {
     const salvage = new Salvage(recordBytesMax, onRecords);
@@ -77,16 +91,24 @@ interface FoundSegment {
   readonly path: string;
   /** Undefined if the header is invalid. */
   readonly header: SegmentHeader | undefined;
-  readonly verdict: ReadableHeader['verdict'];
+  readonly verdict: ReadableHeader['verdict'] | 'undecryptable';
   readonly sizeBytes: number;
 }
+
+/** A segment whose encryption header is damaged or unreadable. None of its bytes can be read. */
+const UNDECRYPTABLE = { verdict: 'undecryptable', sizeBytes: 0 } as const;
 
 /** Lists the segments in order, without those dropped by `truncateAfter`. */
 async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]> {
   const found: FoundSegment[] = [];
   for (const id of segmentIds(await fs.readdir(dir))) {
     const path = segmentPath(dir, id);
-    const { verdict, sizeBytes } = await readHeader(new BadPageTolerantFile(await fs.open(path, 'read')));
+    const file = await fs.open(path, 'read').catch((error: unknown) => {
+      if (fs.encryption && error instanceof IoError && ['IO_CORRUPT', 'IO_FAILED'].includes(error.code))
+        return undefined;
+      throw error;
+    });
+    const { verdict, sizeBytes } = file ? await readHeader(new BadPageTolerantFile(file)) : UNDECRYPTABLE;
     const header = typeof verdict === 'object' && verdict.id === id ? verdict : undefined;
     while (header !== undefined && found.length > 0 && found.at(-1)!.id > header.previousId) found.pop();
     found.push({ id, path, header, verdict, sizeBytes });
@@ -110,7 +132,10 @@ class Salvage {
     if (verdict === 'foreign') {
       const message = `The file ${path} was not written by nori-wal, or its header is damaged`;
       this.problems.push(new WalError('WAL_NOT_A_LOG', message, { file: path, offset: 0 }));
-    } else if (header === undefined && (next !== undefined || sizeBytes > HEADER_BYTES)) {
+    } else if (
+      header === undefined &&
+      (next !== undefined || sizeBytes > HEADER_BYTES || verdict === 'undecryptable')
+    ) {
       const message = `The log file ${path} is damaged at offset 0: its header is invalid`;
       this.problems.push(new WalError('WAL_CORRUPT_HEADER', message, { file: path, offset: 0 }));
     }
@@ -197,11 +222,13 @@ const isDamage = (error: unknown): boolean => (error as { code?: string }).code 
 /** Reads unreadable pages as 0xff bytes, which never start a valid record. */
 class BadPageTolerantFile implements SizedFile {
   readonly path: string;
+  readonly encryption?: FileEncryption;
   readonly #file: File;
 
   constructor(file: File) {
     this.path = file.path;
     this.#file = file;
+    if (file.encryption) this.encryption = file.encryption;
   }
 
   async read(buffer: Uint8Array, position: number): Promise<number> {
@@ -287,8 +314,9 @@ function* magicsIn(chunk: Buffer): Generator<number> {
 async function isAllZeros(file: ReadableFile, from: number, to: number): Promise<boolean> {
   for (let start = from; start < to; start += CHUNK_BYTES) {
     const length = Math.min(CHUNK_BYTES, to - start);
-    const chunk = await readSome(file, start, length);
-    if (chunk.length < length || chunk.some((byte) => byte !== 0)) return false;
+    const chunk = new Uint8Array(length);
+    const count = await readStored(file, chunk, start).catch(() => 0);
+    if (count < length || chunk.some((byte) => byte !== 0)) return false;
   }
   return true;
 }

@@ -325,6 +325,8 @@ export class SegmentStore {
     const header = { id, base, previousEnd, createdMs, previousId: before?.id ?? id - 1, recycled: false };
     const { file, recycled } = await this.#create(header, cut !== undefined);
     const old = this.#file;
+    // Otherwise, each attempt on a full disk would leave an empty segment.
+    file.allocatesFirst = old !== undefined && this.#complete;
     this.#file = file;
     if (cut) this.#dropFrom(cut);
     globalThis.NORI_CHECKS && mustAscend('positions only grow', this.end, base);
@@ -391,6 +393,7 @@ export class SegmentStore {
     let file: File | undefined;
     try {
       file = await this.#fs.open(path, 'write');
+      if (file.encryption) await file.encryption.reset();
       await file.write([header], 0);
       return file;
     } catch (error) {
@@ -407,6 +410,8 @@ export class SegmentStore {
       try {
         const file = await this.#fs.open(path, 'create');
         try {
+          // A file that is longer than one header must have a valid one.
+          if (file.encryption) await file.datasync();
           await file.write([header], 0);
           return file;
         } catch (error) {
@@ -437,7 +442,10 @@ export class SegmentStore {
   async #makeSpace(segment: Segment, file: ActiveSegment, error: unknown): Promise<void> {
     if (!isNoSpace(error)) throw error;
     await this.#rollBack(segment, file);
+    // Other bytes at the failed offset would reuse the key stream.
+    if (file.encryptedEnd > segment.endOffset) this.#complete = true;
     if (!(await this.#spares.clear())) throw asWalError(error);
+    if (this.#complete) throw new SegmentSealed();
   }
 
   async #removeLeftovers(): Promise<void> {
@@ -457,6 +465,9 @@ export class SegmentStore {
     this.#spares.settle();
   }
 }
+
+/** A failed write has sealed an encrypted segment, and space has been freed since. The next segment may take it. */
+export class SegmentSealed extends Error {}
 
 /** Wraps a failure between creating a file and writing its header, after which the state on disk is unknown. */
 class CreationFailed {

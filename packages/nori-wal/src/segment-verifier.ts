@@ -9,7 +9,7 @@ import {
   readMarker,
   segmentSalt,
 } from './record-format.js';
-import { RecordScanner } from './record-scanner.js';
+import { RecordScanner, readStored } from './record-scanner.js';
 import type { RecordSink } from './record-sink.js';
 import { HEADER_BYTES, type SegmentHeader } from './segment-format.js';
 import { corruptRecord, WalError } from './wal-error.js';
@@ -227,10 +227,11 @@ export class SegmentVerifier {
     const chunk = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(0, sizeBytes - this.#badOffset)));
     const view = Buffer.from(chunk.buffer);
     for (let from = this.#badOffset; from < sizeBytes; from += CHUNK_BYTES - MARKER_BYTES + 1) {
-      const filled = await this.#file.read(chunk, from);
+      const filled = await readStored(this.#file, chunk, from);
       const used = usedBytes(view, filled);
       if (used === 0) continue;
       usedEnd = from + used;
+      if (this.#file.encryption) await this.#file.read(chunk, from);
       let at = view.indexOf(MARKER_MAGIC, MARKER_MAGIC_OFFSET);
       while (at >= 0 && at - MARKER_MAGIC_OFFSET + MARKER_BYTES <= filled) {
         const start = at - MARKER_MAGIC_OFFSET;

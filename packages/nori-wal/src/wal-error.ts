@@ -12,6 +12,8 @@ export type WalErrorCode =
   | 'WAL_NOT_A_LOG'
   /** Written by a newer nori-wal. */
   | 'WAL_UNSUPPORTED_VERSION'
+  /** A segment is encrypted with a key that was not given. The message names its ID. */
+  | 'WAL_KEY_MISSING'
   /** A live process, or this one, has the log open. */
   | 'WAL_LOCKED'
   /** The disk is full. Nothing was appended, and the append can be retried. */
@@ -82,6 +84,15 @@ export function asWalError(error: unknown): WalError {
   if (!(error instanceof IoError))
     return new WalError('WAL_IO_FAILED', `Write-ahead log failed: ${String(error)}`, { cause: error });
   const details = { file: error.path, cause: error };
+  if (error.code === 'IO_KEY_MISSING') return new WalError('WAL_KEY_MISSING', error.message, details);
+  if (error.code === 'IO_UNSUPPORTED') return new WalError('WAL_UNSUPPORTED_VERSION', error.message, details);
+  if (error.code === 'IO_CORRUPT') {
+    return new WalError('WAL_CORRUPT_HEADER', error.message, {
+      ...details,
+      offset: 0,
+      remedy: 'Restore it from a backup',
+    });
+  }
   if (error.code === 'IO_LOCKED') return new WalError('WAL_LOCKED', `The log is in use. ${error.message}`, details);
   if (error.code === 'IO_NO_SPACE')
     return new WalError('WAL_NO_SPACE', `Cannot extend the log. ${error.message}`, details);

@@ -1,6 +1,15 @@
 import { resolve } from 'node:path';
-import { type Clock, type Compression, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import {
+  baseFileSystem,
+  type Clock,
+  type Compression,
+  type EncryptionKeys,
+  type FileSystem,
+  nodeFileSystem,
+  systemClock,
+} from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
+import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
 import { writingCodec } from './record-compression.js';
 import { checkSink } from './record-sink.js';
@@ -27,6 +36,11 @@ export interface WalOptions {
   readonly dir: string;
   /** Default: `nodeFileSystem`. */
   readonly fs?: FileSystem;
+  /**
+   * Encrypts the files. The first key encrypts and all decrypt, and files of other keys are rewritten. With
+   * `'plaintext'` first, they are decrypted. Default: no encryption.
+   */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Default: `systemClock`. */
   readonly clock?: Clock;
   /** Receives metrics and events. Default: none. */
@@ -73,7 +87,7 @@ export interface WalOptions {
 }
 
 /** Options with every default filled in. */
-export type ResolvedWalOptions = Readonly<Required<Omit<WalOptions, 'fsync' | 'onRecords'>>> & {
+export type ResolvedWalOptions = Readonly<Required<Omit<WalOptions, 'fsync' | 'onRecords' | 'encryptionKeys'>>> & {
   readonly onRecords: WalOptions['onRecords'] | undefined;
   readonly durability: Durability;
 };
@@ -84,11 +98,12 @@ const COMPRESSIONS: readonly Compression[] = ['none', 'lz4', 'deflate', 'zstd'];
 
 /** Checks options and fills in the defaults. @throws WalError `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION` */
 export function resolveOptions(options: WalOptions): ResolvedWalOptions {
-  const { dir, fs = nodeFileSystem } = options ?? {};
+  const { dir } = options ?? {};
   if (typeof dir !== 'string' || dir === '') invalidOption('dir must be a path');
+  const fs = fileSystemOf(options);
   const resolved = {
     // The process may change its working directory while the log is open.
-    dir: fs === nodeFileSystem ? resolve(dir) : dir,
+    dir: baseFileSystem(fs) === nodeFileSystem ? resolve(dir) : dir,
     fs,
     clock: options.clock ?? systemClock,
     meter: options.meter ?? noopMeter,

@@ -1,9 +1,11 @@
-import { type DirectoryLock, type FileSystem, syncParents } from 'nori-io';
+import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents } from 'nori-io';
+import { rekeySegments, requireSegmentKeys } from './encryption.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
 import type { RecordParts } from './record-compression.js';
 import { failureOf, guardedSink } from './record-sink.js';
 import { type Inspection, inspect, repair } from './recovery.js';
+import { isSpareName, parseSegmentName } from './segment-format.js';
 import { SegmentStore } from './segment-store.js';
 import type { RecoveryCut } from './segment-verifier.js';
 import { findTruncationPoint } from './truncation-point.js';
@@ -107,12 +109,16 @@ export class Wal {
    * Opens the log in `options.dir` and truncates a torn tail. A log that fails verification is not modified.
    * @throws WalError `WAL_LOCKED`, `WAL_NOT_A_LOG`, `WAL_UNSUPPORTED_VERSION`, `WAL_CORRUPT_RECORD`,
    * `WAL_CORRUPT_HEADER`, `WAL_MISSING_SEGMENT`, `WAL_NO_SPACE`, `WAL_INVALID_OPTION`, `WAL_UNSUPPORTED_COMPRESSION`,
-   * `WAL_IO_FAILED`
+   * `WAL_KEY_MISSING`, `WAL_IO_FAILED`
    */
   static async open(options: WalOptions): Promise<Wal> {
     const resolved = resolveOptions(options);
     try {
       await makeDirectory(resolved.fs, resolved.dir);
+      // Recovery finds a missing key too, but only after the lock file of a killed process has been replaced.
+      if (resolved.lock && (resolved.fs.encryption || resolved.fs === nodeFileSystem)) {
+        await requireSegmentKeys(resolved.fs, resolved.dir);
+      }
       const lock = resolved.lock ? await resolved.fs.lock(`${resolved.dir}/LOCK`) : undefined;
       try {
         const { recordBytesMax, onRecordsFrom: sinkFrom } = resolved;
@@ -120,7 +126,13 @@ export class Wal {
         const found = await inspect(resolved.fs, resolved.dir, { recordBytesMax, sink, sinkFrom });
         if (found.segments.length === 0) await syncParents(resolved.fs, resolved.dir);
         const { appendable } = await repair(resolved.fs, resolved.dir, found);
-        return new Wal(resolved, lock, new SegmentStore(resolved, found.segments, appendable), found);
+        const { encryption } = resolved.fs;
+        const isRekeyed = !encryption || (await rekeySegments(resolved.fs, resolved.dir, found.segments));
+        // A spare would keep an old key in use.
+        const storeOptions = isRekeyed ? resolved : { ...resolved, spareSegmentsMax: 0 };
+        // A copy of the directory could append other records to an encrypted segment, with the same key stream.
+        const store = new SegmentStore(storeOptions, found.segments, appendable && !encryption);
+        return new Wal(resolved, lock, store, found);
       } catch (error) {
         await lock?.release();
         throw error;
@@ -233,6 +245,21 @@ export class Wal {
       this.#truncating = done.catch(() => undefined);
       return done;
     });
+  }
+
+  /**
+   * Bytes on disk by encryption key ID, or `'plaintext'`, spare files included. The log does not need a key that is
+   * absent.
+   * @throws WalError `WAL_IO_FAILED`, `WAL_CLOSED`
+   */
+  async bytesByKey(): Promise<Record<string, number>> {
+    if (this.#closing) throw closed();
+    const skip = (name: string): boolean => parseSegmentName(name) === undefined && !isSpareName(name);
+    try {
+      return await bytesByKey(this.#options.fs, this.#options.dir, { skip, sync: true });
+    } catch (error) {
+      throw asWalError(error);
+    }
   }
 
   stats(): WalStats {

@@ -1,4 +1,4 @@
-import { type Codec, crc32c, isBytes, isTaken, writeU32LE } from 'nori-io';
+import { type Codec, crc32c, isBytes, isTaken, readVarint, VarintCursor, writeU32LE } from 'nori-io';
 import { compressionFlags, compressRecord, type RecordParts } from './record-compression.js';
 import {
   beginRecord,
@@ -45,8 +45,11 @@ const partBytes = (part: Uint8Array): number => (part.length === 0 && isTaken(pa
  * order: {@link add}, {@link seal}, write {@link pieces}, {@link WriteGroup.settle} or {@link fail}, {@link release}.
  */
 export class WriteGroup {
-  readonly segmentId: number;
-  readonly #salt: number;
+  /** Can be raised before {@link seal}. */
+  segmentId: number;
+  /** The segment for which the records are checksummed. */
+  #saltedId: number;
+  #salt: number;
   readonly #pool: StagingPool;
   readonly #codec: Codec | undefined;
   readonly #chunks: Uint8Array[];
@@ -69,7 +72,7 @@ export class WriteGroup {
   closing = false;
 
   constructor(segmentId: number, pool: StagingPool, codec: Codec | undefined) {
-    this.segmentId = segmentId;
+    this.segmentId = this.#saltedId = segmentId;
     this.#codec = codec;
     this.#salt = segmentSalt(segmentId);
     this.#pool = pool;
@@ -102,6 +105,7 @@ export class WriteGroup {
   /** Sets the group's position and fills in its marker. */
   seal(position: number, syncedPosition: number): void {
     this.position = position;
+    if (this.#saltedId !== this.segmentId) this.#resalt();
     writeMarker(this.#chunks[0]!, 0, this.#salt, position, syncedPosition);
   }
 
@@ -151,6 +155,23 @@ export class WriteGroup {
     for (const chunk of this.#chunks) this.#pool.give(chunk);
     this.#chunks.length = 0;
     this.#pieces.length = 0;
+  }
+
+  /** Checksums the records again, in a copy, for another segment. The marker stays in the first chunk. */
+  #resalt(): void {
+    this.#saltedId = this.segmentId;
+    this.#salt = segmentSalt(this.segmentId);
+    const staged = Buffer.concat(this.pieces().filter((piece) => piece.length > 0));
+    // A buffer was detached, which the write reports.
+    if (staged.length !== this.bytes) return;
+    const length = new VarintCursor();
+    for (let start = MARKER_BYTES; start < staged.length; ) {
+      const crcAt = readVarint(staged, start, length) + 1;
+      finishRecord(staged, start, crcAt, length.value, this.#salt);
+      start = crcAt + 4 + length.value;
+    }
+    this.#pieces.length = 0;
+    this.#pieces.push(this.#chunks[0]!.subarray(0, MARKER_BYTES), staged.subarray(MARKER_BYTES));
   }
 
   #copy(record: RecordParts, start: number, crcAt: number, payloadBytes: number): void {

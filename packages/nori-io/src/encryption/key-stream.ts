@@ -10,7 +10,8 @@ interface Cipher {
   update(bytes: Uint8Array): Uint8Array;
 }
 
-const counter = new DataView(new ArrayBuffer(BLOCK_BYTES));
+/** Not a DataView, which `createCipheriv` of Node.js 24 rejects after many calls. */
+const counter = Buffer.alloc(BLOCK_BYTES);
 const skipped = new Uint8Array(BLOCK_BYTES);
 
 /** The AES-256-CTR key stream of one salt. The counter of a byte is its offset divided by 16. */
@@ -54,8 +55,8 @@ export class KeyStream {
 
   #cipherAt(position: number): Cipher {
     const block = Math.floor(position / BLOCK_BYTES);
-    counter.setUint32(8, Math.floor(block / 2 ** 32));
-    counter.setUint32(12, block >>> 0);
+    counter.writeUInt32BE(Math.floor(block / 2 ** 32), 8);
+    counter.writeUInt32BE(block >>> 0, 12);
     const cipher = createCipheriv('aes-256-ctr', this.#key, counter);
     if (position % BLOCK_BYTES > 0) cipher.update(skipped.subarray(0, position % BLOCK_BYTES));
     return cipher;

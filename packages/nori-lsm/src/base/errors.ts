@@ -13,6 +13,7 @@ export type LsmErrorCode =
   | 'LSM_NOT_FOUND'
   | 'LSM_EXISTS'
   | 'LSM_UNSUPPORTED_VERSION'
+  | 'LSM_KEY_MISSING'
   | 'LSM_CORRUPT_MANIFEST'
   | 'LSM_CORRUPT_TABLE'
   | 'LSM_CORRUPT_LOG'
@@ -126,6 +127,8 @@ export const toLsmError = (error: unknown, operation: string): LsmError => {
   const text = textOf(error);
   const inContext = withContext(operation, text);
   if (code.startsWith('LSM_')) return new LsmError(code as LsmErrorCode, text, details);
+  if (code.endsWith('_KEY_MISSING')) return new LsmError('LSM_KEY_MISSING', `${inContext.message}.`, details);
+  if (code === 'IO_UNSUPPORTED') return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
   if (code.startsWith('SSTABLE_UNSUPPORTED')) return new LsmError('LSM_UNSUPPORTED_VERSION', text, details);
   if (code.startsWith('SSTABLE_')) return new LsmError('LSM_CORRUPT_TABLE', inContext, details);
   if (code === 'WAL_NO_SPACE' || code === 'IO_NO_SPACE') {

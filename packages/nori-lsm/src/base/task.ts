@@ -1,6 +1,6 @@
 // Background tasks and their results. They are plain data, without functions or handles, so that they can be posted to
 // a worker thread.
-import type { Compression } from 'nori-io';
+import type { Compression, EncryptionKeys } from 'nori-io';
 import type { TableLayout } from 'nori-sstable';
 import type { CompactionFilterSpec } from './compaction-filter.js';
 import type { RangeTombstone } from './range-tombstones.js';
@@ -30,6 +30,8 @@ export interface KeyFileSettings {
 /** Fields common to all tasks. */
 export interface TaskSettings {
   readonly dir: string;
+  /** The keys for `encryptedFileSystem`, through which the task must read and write. Absent: no encryption. */
+  readonly encryptionKeys?: EncryptionKeys;
   readonly tables: TableSettings;
   /** Whether keys use the keyspace encoding. */
   readonly hasMappedKeys: boolean;
@@ -150,7 +152,7 @@ export interface ExportTask extends TaskSettings {
 export type Task = FlushTask | CompactTask | ExportTask;
 
 /** Writes the key file of an existing table. See {@link TaskExecutor.buildKeyFile}. */
-export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
+export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel' | 'encryptionKeys'> {
   readonly kind: 'keys';
   readonly meta: TableMeta;
   /** The share of the time that the task works. */
@@ -158,7 +160,7 @@ export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
 }
 
 /** Writes the key directory of an L0 run. See {@link TaskExecutor.buildKeyDirectory}. */
-export interface KeyDirectoryTask extends Pick<TaskSettings, 'dir' | 'cancel'> {
+export interface KeyDirectoryTask extends Pick<TaskSettings, 'dir' | 'cancel' | 'encryptionKeys'> {
   readonly kind: 'directory';
   /** The `largestSeq` of the run's tables. */
   readonly runSeq: number;

@@ -1,5 +1,5 @@
 // Public options, results and interfaces. The README explains how they work together.
-import type { Clock, Compression, FileSystem } from 'nori-io';
+import type { Clock, Compression, EncryptionKeys, FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import type { Bytes } from './bytes.js';
 import type { CompactionFilterOptions } from './compaction-filter.js';
@@ -54,6 +54,11 @@ export interface LsmOptions {
   readonly dir: string;
   /** Default: the real file system. */
   readonly fs?: FileSystem;
+  /**
+   * Encrypts the files. The first key encrypts and all decrypt, and files of other keys are rewritten. With
+   * `'plaintext'` first, they are decrypted. Default: no encryption.
+   */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Default: the system clock. */
   readonly clock?: Clock;
   /** Receives metrics and events. Default: none are recorded. */

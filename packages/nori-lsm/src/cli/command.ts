@@ -1,12 +1,26 @@
 // The interface of a subcommand, and argument parsing.
+
+import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { encryptedFileSystem, type FileSystem, IoError, Keyring, nodeFileSystem } from 'nori-io';
+import { codeOf } from '../base/errors.js';
 import { type ExitCode, usageFailure } from './failure.js';
 
 type OptionValue = string | boolean | undefined;
 
+const KEY_OPTION = 'encryption-key-file';
+
+/** The help line of the option that every command takes. */
+export const KEY_HELP = [
+  `--${KEY_OPTION} FILE`,
+  'one base64 key per line; the first encrypts, and all decrypt',
+] as const;
+
 /** Parsed arguments. */
 export interface Arguments {
   readonly positionals: readonly string[];
+  /** The real file system, with the keys of `--encryption-key-file`. */
+  readonly fs: FileSystem;
   /** The value of an option that takes one. */
   text(name: string): string | undefined;
   /** Whether a boolean flag was given. */
@@ -37,6 +51,7 @@ export const readArguments = (name: string, command: Command, args: readonly str
   }
   return {
     positionals,
+    fs: encryptedFileSystem(nodeFileSystem, readKeys(values[KEY_OPTION])),
     text: (option) => {
       const value = values[option];
       return typeof value === 'string' ? value : undefined;
@@ -45,12 +60,25 @@ export const readArguments = (name: string, command: Command, args: readonly str
   };
 };
 
+const readKeys = (path: OptionValue): Keyring | undefined => {
+  if (typeof path !== 'string') return undefined;
+  try {
+    return Keyring.from(readFileSync(path), `the encryption key file ${path}`);
+  } catch (error) {
+    if (error instanceof IoError) throw usageFailure(error.message);
+    // The path is left out, because it may be a key that was given in its place.
+    const reason = codeOf(error) === 'ENOENT' ? 'there is no such file' : codeOf(error);
+    throw usageFailure(`cannot read the encryption key file that --${KEY_OPTION} names: ${reason}`);
+  }
+};
+
 const parse = (
   command: Command,
   args: readonly string[],
 ): { readonly values: Readonly<Record<string, OptionValue>>; readonly positionals: readonly string[] } => {
+  const options = { ...command.options, [KEY_OPTION]: { type: 'string' as const } };
   try {
-    const { values, positionals } = parseArgs({ args: [...args], options: command.options, allowPositionals: true });
+    const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true });
     return { values: values as Record<string, OptionValue>, positionals };
   } catch (error) {
     throw usageFailure((error as Error).message.split('. ')[0]!);

@@ -13,7 +13,7 @@ export const compact: Command = {
   options: {},
   positionals: ['DIR'],
   async run(args) {
-    const db = await openToWrite(args.positionals[0]!);
+    const db = await openToWrite(args.fs, args.positionals[0]!);
     const progress = new Progress();
     const poll = setInterval(() => {
       const { compactionWrittenBytes, tableBytes } = db.stats();

@@ -42,7 +42,7 @@ export const dump: Command = {
     const encoding = encodingOf(args.text('encoding'));
     const range = rangeOf(args, encoding);
     const isJson = args.has('json');
-    const db = await openToRead(args.positionals[0]!);
+    const db = await openToRead(args.fs, args.positionals[0]!);
     try {
       const keyspace = args.text('keyspace');
       const store = keyspace === undefined ? db : db.keyspace(keyspace);

@@ -1,5 +1,5 @@
 // nori-lsm import: copies a classic-level database.
-import { nodeFileSystem } from 'nori-io';
+import { type FileSystem, nodeFileSystem } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import { LsmError } from '../base/errors.js';
 import type { BatchOperation } from '../base/types.js';
@@ -37,7 +37,7 @@ export const importCommand: Command = {
     const source = await openSource(name, from);
     let report: string;
     try {
-      report = await importInto(source, to, !args.has('no-verify'));
+      report = await importInto(source, args.fs, to, !args.has('no-verify'));
     } finally {
       await source.close();
     }
@@ -60,9 +60,9 @@ const checkPlaces = async (from: string, to: string): Promise<void> => {
 };
 
 /** Runs the import and returns the summary line. */
-const importInto = async (source: Source, dir: string, mustVerify: boolean): Promise<string> => {
+const importInto = async (source: Source, fs: FileSystem, dir: string, mustVerify: boolean): Promise<string> => {
   try {
-    const db = await Lsm.open({ dir, errorIfExists: true, durability: 'os' });
+    const db = await Lsm.open({ fs, dir, errorIfExists: true, durability: 'os' });
     try {
       const progress = new Progress();
       const copied = await copy(source, db, progress);

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The nori-lsm command: dispatches to the subcommands and sets the exit code.
 import { version } from '../../package.json';
-import { type Command, readArguments } from './command.js';
+import { type Command, KEY_HELP, readArguments } from './command.js';
 import { compact } from './compact.js';
 import { dump } from './dump.js';
 import { describe, EXIT, type ExitCode, OutputClosed, UsageFailure, usageFailure } from './failure.js';
@@ -15,10 +15,11 @@ const COMMANDS: Readonly<Record<string, Command>> = { dump, verify, stats, compa
 
 const EXIT_CODES = 'Exit codes: 0 success, 1 failure (or corruption found by verify or repair), 2 invalid usage';
 
-const helpOf = (name: string, { usage, summary, help }: Command): string => {
+const helpOf = (name: string, { usage, summary, help: own }: Command): string => {
+  const help = [...own, KEY_HELP];
   const width = Math.max(0, ...help.map(([option]) => option.length));
   const lines = help.map(([option, what]) => `  ${option.padEnd(width)}  ${what}\n`).join('');
-  return `nori-lsm ${name} ${usage}\n\n${summary}.\n${lines === '' ? '' : `\n${lines}`}\n${EXIT_CODES}\n`;
+  return `nori-lsm ${name} ${usage}\n\n${summary}.\n\n${lines}\n${EXIT_CODES}\n`;
 };
 
 const helpOfAll = (): string => {

@@ -24,6 +24,7 @@ export const repair: Command = {
     let report: RepairReport;
     try {
       report = await repairDatabase({
+        fs: args.fs,
         dir: args.positionals[0]!,
         onProgress: ({ phase, done, total }) =>
           progress.update(() => `${PHASES[phase]}: ${done}${total === undefined ? '' : ` of ${total}`}`),

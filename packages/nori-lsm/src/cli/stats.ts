@@ -17,7 +17,7 @@ export const stats: Command = {
   positionals: ['DIR'],
   async run(args) {
     const dir = args.positionals[0]!;
-    const db = await openToRead(dir);
+    const db = await openToRead(args.fs, dir);
     try {
       // In a read-only view, this only opens the key files that exist.
       await db.buildKeyFiles();

@@ -1,5 +1,5 @@
 // nori-lsm verify: checks all files without opening or changing the database, so it continues after the first error.
-import { nodeFileSystem } from 'nori-io';
+import type { FileSystem } from 'nori-io';
 import { toLsmError } from '../base/errors.js';
 import { type Examination, examine } from '../repair/examine.js';
 import { examineKeyFiles, type KeyFileFindings } from '../repair/examine-key-files.js';
@@ -16,7 +16,7 @@ export const verify: Command = {
   positionals: ['DIR'],
   async run(args) {
     const dir = args.positionals[0]!;
-    const found = await examineLocked(dir);
+    const found = await examineLocked(args.fs, dir);
     const { problems } = found;
     if (args.has('json')) {
       const report = { dir, sound: problems.length === 0, ...countsOf(found), problems: problems.map(asJson) };
@@ -28,14 +28,14 @@ export const verify: Command = {
 
 type Findings = Examination & KeyFileFindings;
 
-const examineLocked = async (dir: string): Promise<Findings> => {
+const examineLocked = async (fs: FileSystem, dir: string): Promise<Findings> => {
   const progress = new Progress();
   const show = ({ done, total }: { readonly done: number; readonly total: number | undefined }): void =>
     progress.update(() => `checked ${done} of ${total} tables`);
   try {
-    return await whileLocked(nodeFileSystem, dir, async () => {
-      const found = await examine(nodeFileSystem, dir, show);
-      return { ...found, ...(await examineKeyFiles(nodeFileSystem, dir, found)) };
+    return await whileLocked(fs, dir, async () => {
+      const found = await examine(fs, dir, show);
+      return { ...found, ...(await examineKeyFiles(fs, dir, found)) };
     });
   } catch (error) {
     throw toLsmError(error, `Cannot check ${dir}`);

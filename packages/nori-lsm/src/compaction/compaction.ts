@@ -17,6 +17,7 @@ export type CompactionReason =
   | 'ranges'
   | 'expired'
   | 'damage'
+  | 'encryption'
   | 'manual';
 
 /** An inclusive key range. */

@@ -38,8 +38,8 @@ const LAG_MS = 60_000;
  * Schedules compactions and runs them one at a time.
  *
  * 1. Pick. Exclusive callers (manual compaction, ingestion) go first. Then come damaged tables whose unreadable
- *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts) and
- *    L0 seeks (`pickForReads`).
+ *    keys were deleted (`DamageTracker`), level sizes (size-picker.ts), reclaimable space (garbage-picker.ts),
+ *    L0 seeks (`pickForReads`) and tables with an old encryption key.
  * 2. Retain the current version, which keeps the inputs on disk.
  * 3. Write the outputs. A merge runs as a task on the executor (task/run-task.ts). Moves and drops write no tables.
  * 4. Install one version edit that removes the inputs and adds the outputs.
@@ -168,7 +168,8 @@ export class Compactor {
     const latest = typeof horizon === 'number' ? horizon : horizon.reduce((a, b) => Math.max(a, b), 0);
     const hasFilter = this.#background.options.compactionFilter !== undefined;
     const ranges = versions.rangeSet(this.#background.snapshots.sequences());
-    const isDue = (table: Table): boolean => hasFilter || isGarbage(table) || mayHide(ranges, table);
+    const isDue = (table: Table): boolean =>
+      hasFilter || isGarbage(table) || mayHide(ranges, table) || versions.hasOldKey(table);
     const isGarbage = ({ meta }: Table): boolean =>
       meta.tombstones > 0 || meta.shadowed > 0 || (meta.expiring > 0 && meta.earliestExpiryMs <= latest);
     const due = versions.current
@@ -206,7 +207,19 @@ export class Compactor {
       levelTargets(version, options).base,
     );
     this.#isHeldBySnapshot = found.isHeldBySnapshot;
-    return found.pick ?? pickForReads(view, this.#l0Seeks);
+    return found.pick ?? pickForReads(view, this.#l0Seeks) ?? this.#pickOldKey(isBlocked);
+  }
+
+  /** Picks a table to rewrite with the current encryption key. The deepest go first, as they are compacted least. */
+  #pickOldKey(isBlocked: (table: Table) => boolean): Compaction | undefined {
+    const { versions, options } = this.#background;
+    if (options.fs.encryption === undefined) return undefined;
+    const isDue = (table: Table): boolean => versions.hasOldKey(table) && !table.isDamaged && !isBlocked(table);
+    for (let level = LAST_LEVEL; level >= 0; level--) {
+      const table = versions.current.tablesIn(level).find(isDue);
+      if (table !== undefined) return pickRewrite('encryption', level, table);
+    }
+    return undefined;
   }
 
   /** Picks a damaged table that can be rewritten in place without its unreadable parts, or dropped. */

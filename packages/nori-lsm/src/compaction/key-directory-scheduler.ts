@@ -3,6 +3,7 @@ import { keyDirectoryName } from '../base/table-meta.js';
 import type { KeyDirectoryTask } from '../base/task.js';
 import type { KeyDirectoryStats } from '../base/types.js';
 import type { BackgroundContext } from '../context/background.js';
+import { taskKeys } from '../fs/encryption.js';
 import type { KeyDirectories } from '../read/merged/directory-chooser.js';
 import type { DirectoryView } from '../read/merged/directory-source.js';
 import { KeyDirectory, ROWS_MAX } from '../table/key-directory.js';
@@ -167,7 +168,7 @@ export class KeyDirectoryScheduler implements KeyDirectories {
     if ((await fs.freeBytes(dir)) < this.#background.keyFileHeadroom(entriesOf(inputs) * ROW_BYTES)) return false;
     const tables = inputs.map(({ meta }) => meta.number);
     const task: KeyDirectoryTask = { kind: 'directory', dir, cancel, runSeq, tables, prefixLength };
-    await (executor.buildKeyDirectory?.(task) ??
+    await (executor.buildKeyDirectory?.({ ...task, ...taskKeys(fs) }) ??
       runKeyDirectoryTask(openFiles.withEviction(fs), task, inlineHost(clock)));
     return true;
   }

@@ -2,6 +2,7 @@ import { closedError, LsmError, toLsmError } from '../base/errors.js';
 import { keyFileNumber, type TableMeta, tableName } from '../base/table-meta.js';
 import type { KeyFileTask } from '../base/task.js';
 import type { BackgroundContext } from '../context/background.js';
+import { taskKeys } from '../fs/encryption.js';
 import type { KeyFileListener, KeyFileSet } from '../table/key-file-set.js';
 import type { Table } from '../table/table.js';
 import { inlineHost } from '../task/inline-executor.js';
@@ -170,7 +171,8 @@ export class KeyFileScheduler implements KeyFileListener {
       throw new LsmError('LSM_NO_SPACE', `Building key files needs ${neededBytes} bytes of free space in ${dir}.`);
     }
     const task: KeyFileTask = { kind: 'keys', dir, meta, cancel, dutyPercent };
-    await (executor.buildKeyFile?.(task) ?? runKeyFileTask(openFiles.withEviction(fs), task, inlineHost(clock)));
+    await (executor.buildKeyFile?.({ ...task, ...taskKeys(fs) }) ??
+      runKeyFileTask(openFiles.withEviction(fs), task, inlineHost(clock)));
   }
 
   #backOff(table: Table): void {

@@ -3,6 +3,7 @@ import { callbackError, type LsmError, toLsmError } from '../base/errors.js';
 import { keyCodecOf, PLAIN_KEYS } from '../base/key-codec.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { ExpiryHorizon, KeyFileSettings, Task, TaskResult, TaskSettings } from '../base/task.js';
+import { taskKeys } from '../fs/encryption.js';
 import { isOutOfDescriptors } from '../fs/file-cache.js';
 import type { VersionSet } from '../manifest/version-set.js';
 import type { LiveRangeTombstones } from '../read/live-range-tombstones.js';
@@ -173,8 +174,9 @@ export class BackgroundContext {
    * Runs a task. If it runs out of file descriptors, closes cached table files, which a worker cannot do, and retries
    * once.
    */
-  async run(task: Task): Promise<TaskResult> {
-    const { executor, openFiles } = this.options;
+  async run(given: Task): Promise<TaskResult> {
+    const { executor, openFiles, fs } = this.options;
+    const task = { ...given, ...taskKeys(fs) };
     let result: TaskResult;
     try {
       result = await executor.run(task);

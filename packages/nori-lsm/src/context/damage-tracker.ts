@@ -1,4 +1,5 @@
 import { basename } from 'node:path';
+import { fileKey } from 'nori-io';
 import { compareKeys } from '../base/bytes.js';
 import {
   type BoundedRange,
@@ -211,7 +212,12 @@ export class DamageTracker {
     const problem = opened instanceof Error ? opened : opened.filterProblem;
     const error = problem && toLsmError(problem, `Cannot open ${options.path}`);
     // Without a cause, the file is another table. Otherwise the open reader still has the damaged metadata.
-    const losesKeys = error !== undefined && (error.code === 'LSM_MISSING_TABLE' || error.cause === undefined);
+    let losesKeys = error !== undefined && (error.code === 'LSM_MISSING_TABLE' || error.cause === undefined);
+    if (error !== undefined && !losesKeys && fs.encryption) {
+      // No task can read a file that has lost its encryption header.
+      const found = await fileKey(options.fs, options.path).catch(() => undefined);
+      losesKeys = found?.keyId !== table.reader.encryptionKeyId;
+    }
     if (error !== undefined && !table.isDamaged) this.#background.report(error);
     table.setFileProblem(error && { error, losesKeys });
     if (losesKeys) return;

@@ -1,12 +1,13 @@
 import { resolve } from 'node:path';
 import { isUint8Array } from 'node:util/types';
-import { type Clock, type Compression, codecFor, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import { type Clock, type Compression, codecFor, type FileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import { type CompactionFilterSpec, filterSpec } from '../base/compaction-filter.js';
 import { LsmError, type LsmErrorCode } from '../base/errors.js';
 import { LEVELS } from '../base/limits.js';
 import type { TaskExecutor } from '../base/task.js';
 import type { DiskReadMode, Durability, ExpirySource, KeyFileMode, LsmOptions } from '../base/types.js';
+import { fileSystemOf, isRealFileSystem } from '../fs/encryption.js';
 import { FileCache, sharedFileCache } from '../fs/file-cache.js';
 import { inlineExecutor } from '../task/inline-executor.js';
 
@@ -72,7 +73,7 @@ export interface ResolvedOptions {
 /** @throws LsmError `LSM_INVALID_OPTIONS` naming the option and its allowed values */
 export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskExecutor): ResolvedOptions => {
   if (typeof options !== 'object' || options === null) throw invalid('options must be an object with a dir');
-  const fs = options.fs ?? nodeFileSystem;
+  const fs = fileSystemOf(options);
   const clock = options.clock ?? systemClock;
   const wal = options.wal ?? true;
   if (typeof options.dir !== 'string' || options.dir === '') throw invalid('dir must be a non-empty path');
@@ -125,7 +126,7 @@ export const resolveOptions = (options: LsmOptions, workerExecutor: () => TaskEx
     walSegmentBytesMax: integer(options, 'walSegmentBytesMax', 64 * MIB, 4 * KIB, 1024 * MIB),
     durability: checkDurability(options.durability ?? (wal ? 'batch' : 'none'), wal, 'LSM_INVALID_OPTIONS'),
     executor:
-      options.executor ?? (fs === nodeFileSystem && !readOnly ? workerExecutor() : inlineExecutor(fs, { clock })),
+      options.executor ?? (isRealFileSystem(fs) && !readOnly ? workerExecutor() : inlineExecutor(fs, { clock })),
     collectMarks: options.collectMarks,
     onDurable: options.onDurable,
     expiry: options.expiry ?? { readNowMs: () => clock.now(), durableNowMs: () => clock.now() },
@@ -148,12 +149,12 @@ const openFilesOf = (options: LsmOptions, fs: FileSystem): FileCache => {
   if (options.maxOpenFiles !== undefined) {
     return new FileCache(integer(options, 'maxOpenFiles', 0, 1, Number.MAX_SAFE_INTEGER));
   }
-  return fs === nodeFileSystem ? sharedFileCache() : new FileCache(Number.POSITIVE_INFINITY);
+  return isRealFileSystem(fs) ? sharedFileCache() : new FileCache(Number.POSITIVE_INFINITY);
 };
 
 /** Resolves a path now, because the working directory may change later. Invalid paths are returned unchanged. */
 export const absolutePath = (fs: FileSystem, path: string): string =>
-  fs === nodeFileSystem && typeof path === 'string' && path !== '' ? resolve(path) : path;
+  isRealFileSystem(fs) && typeof path === 'string' && path !== '' ? resolve(path) : path;
 
 /** @throws LsmError if the mode is unknown, or needs a WAL that the database does not have */
 export const checkDurability = (

@@ -1,4 +1,4 @@
-import { type FileSystem, syncParents } from 'nori-io';
+import { baseFileSystem, type FileSystem, syncParents } from 'nori-io';
 import { codeOf, invalid, LsmError } from '../base/errors.js';
 import { tableName } from '../base/table-meta.js';
 import { isIgnorable } from '../fs/foreign-files.js';
@@ -70,7 +70,7 @@ export const linkOrCopy = async (fs: FileSystem, from: string, to: string): Prom
   try {
     await fs.link(from, to);
   } catch {
-    await copyFile(fs, from, to);
+    await copyFile(baseFileSystem(fs), from, to);
   }
 };
 

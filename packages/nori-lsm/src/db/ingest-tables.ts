@@ -2,7 +2,7 @@
 //
 // All entries of an ingested table share one sequence number, which the manifest stores (`TableMeta.sequence`). They
 // are newer than all existing entries, so the table goes to the deepest level that is above every overlapping table.
-import type { FileSystem } from 'nori-io';
+import { baseFileSystem, type FileSystem, fileKey, requireKeys } from 'nori-io';
 import { SSTableReader, type TableProperties } from 'nori-sstable';
 import { compareKeys } from '../base/bytes.js';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
@@ -13,7 +13,7 @@ import { metaOf, type TableMeta, tableName } from '../base/table-meta.js';
 import type { BackgroundContext } from '../context/background.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { VersionSet } from '../manifest/version-set.js';
-import { linkOrCopy } from './checkpoint.js';
+import { copyFile, linkOrCopy } from './checkpoint.js';
 
 /** A table that is in the directory but not yet in a version. */
 export interface PreparedTable {
@@ -132,7 +132,10 @@ const takeTable = async (
   if ((await fs.stat(path))?.kind !== 'file') {
     throw new LsmError('LSM_NOT_FOUND', `There is no table file at ${path}. Nothing was ingested.`, { file: path });
   }
-  await linkOrCopy(fs, path, own);
+  // A table of another key, or in plaintext, is copied under the current key.
+  const keyId = fs.encryption && (await fileKey(fs, path))?.keyId;
+  if (keyId !== fs.encryption?.keys.currentId && keyId !== 'damaged') await copyFile(fs, path, own);
+  else await linkOrCopy(fs, path, own);
   const reader = await openForeign(fs, own, path);
   try {
     if (isVerified) await reader.verify();
@@ -159,7 +162,7 @@ const takeTable = async (
 const openForeign = async (fs: FileSystem, own: string, path: string): Promise<SSTableReader> => {
   try {
     // The program that wrote the file may not have synced it.
-    const file = await fs.open(own, 'read');
+    const file = await baseFileSystem(fs).open(own, 'read');
     try {
       await file.datasync();
     } finally {
@@ -168,6 +171,7 @@ const openForeign = async (fs: FileSystem, own: string, path: string): Promise<S
     return await SSTableReader.open({ fs, path: own });
   } catch (error) {
     if (codeOf(error) !== 'SSTABLE_NOT_A_TABLE') throw toLsmError(error, `Cannot ingest ${path}`);
+    await requireKeys(fs, [path]);
     throw new LsmError('LSM_INVALID_TABLE', `${path} is not an SSTable. Nothing was ingested.`, {
       file: path,
       cause: error,

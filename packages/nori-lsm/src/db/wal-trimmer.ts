@@ -6,6 +6,8 @@ import type { Engine } from './engine.js';
 const SMALL_LOG_BYTES = 4096;
 /** The WAL is trimmed once it exceeds this fraction of `memtableBytes`. */
 const MEMTABLE_SHARE = 1 / 8;
+/** An encrypted WAL gains a segment with each open that writes, however little. */
+const ENCRYPTED_SEGMENTS_MAX = 16;
 
 /**
  * Frees the space of a large WAL during a flush, including its spare segment files.
@@ -59,7 +61,8 @@ export class WalTrimmer {
   }
 
   #holdsMoreThan(bytesMax: number): boolean {
-    const { bytes, spareBytes } = this.#wal.stats();
+    const { bytes, spareBytes, segments } = this.#wal.stats();
+    if (this.#engine.background.options.fs.encryption && segments > ENCRYPTED_SEGMENTS_MAX) return true;
     return bytes + spareBytes > bytesMax;
   }
 }

@@ -1,5 +1,6 @@
 import { type File, type FileSystem, IoError, nodeFileSystem, type OpenMode } from 'nori-io';
 import { codeOf, type LsmError } from '../base/errors.js';
+import { belowEncryption } from './encryption.js';
 import { withOpening } from './with-opening.js';
 
 /** Creates the error for a file that is gone or replaced when it is reopened. */
@@ -33,6 +34,7 @@ export class FileCache {
 
   /** Wraps `fs` so that an open evicts table files and retries if the process is out of descriptors. */
   withEviction(fs: FileSystem): FileSystem {
+    if (fs.encryption) return belowEncryption(fs, (base) => this.withEviction(base));
     return withOpening(fs, {
       open: (path, mode) => this.#tryOpen(fs, path, mode),
       openSync: (path, mode) => this.#tryOpenSync(fs, path, mode),
@@ -41,6 +43,8 @@ export class FileCache {
 
   /** As {@link FileCache.withEviction}. In addition, files opened with `read` join the cache. */
   bounded(fs: FileSystem, missing: MissingFileError): FileSystem {
+    // An evicted file then keeps its derived key.
+    if (fs.encryption) return belowEncryption(fs, (base) => this.bounded(base, missing));
     return withOpening(fs, {
       open: async (path, mode) => {
         if (mode !== 'read') return this.#tryOpen(fs, path, mode);

@@ -1,4 +1,5 @@
-import { type FileSystem, nodeFileSystem } from 'nori-io';
+import type { FileSystem } from 'nori-io';
+import { isRealFileSystem } from './encryption.js';
 
 const POOL_THREADS_DEFAULT = 4;
 const POOL_THREADS_MAX = 1024;
@@ -59,7 +60,7 @@ let shared: ReadQueue | undefined;
 export const readQueueFor = (fs: FileSystem, concurrentMax: number | undefined): ReadQueue => {
   if (concurrentMax !== undefined) return new ReadQueue(concurrentMax);
   const own = new ReadQueue(defaultReadLimit(process.env.UV_THREADPOOL_SIZE));
-  return fs === nodeFileSystem ? (shared ??= own) : own;
+  return isRealFileSystem(fs) ? (shared ??= own) : own;
 };
 
 /**

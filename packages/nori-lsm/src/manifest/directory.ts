@@ -9,8 +9,9 @@
 //   LOCK             exists while the database is open
 //   lost/            files that a repair replaced or could not salvage
 //
-// CURRENT is replaced by writing CURRENT.tmp, syncing it, renaming it and syncing the directory.
-import { crc32c, type FileSystem } from 'nori-io';
+// CURRENT is replaced by writing CURRENT.tmp, syncing it, renaming it and syncing the directory. It is never
+// encrypted, so that versions without encryption can read its format, and refuse to open or repair the database.
+import { baseFileSystem, crc32c, type FileSystem } from 'nori-io';
 import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
 import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
 import { describeForeignStore, isIgnorable } from '../fs/foreign-files.js';
@@ -22,6 +23,9 @@ const CURRENT_TMP = 'CURRENT.tmp';
 export const LOCK_FILE = 'LOCK';
 /** Name of the WAL directory. */
 export const LOG_DIR = 'wal';
+
+/** The format in CURRENT while any other file may be encrypted. */
+const ENCRYPTED_VERSION = 2;
 
 /** The first line of CURRENT. */
 const OURS = /^nori-lsm (\d{1,9})\n/;
@@ -45,7 +49,12 @@ const isLockName = (name: string): boolean => name === LOCK_FILE || name.startsW
 export type DirectoryState =
   | { readonly kind: 'missing' }
   | { readonly kind: 'empty'; readonly names: readonly string[] }
-  | { readonly kind: 'database'; readonly names: readonly string[]; readonly manifest: number };
+  | {
+      readonly kind: 'database';
+      readonly names: readonly string[];
+      readonly manifest: number;
+      readonly isEncrypted: boolean;
+    };
 
 /**
  * Classifies a directory without changing it.
@@ -58,7 +67,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
     throw new LsmError('LSM_NOT_A_DATABASE', `${dir} is not a directory.`, { file: dir });
   }
   const names = await fs.readdir(dir);
-  if (names.includes(CURRENT)) return { kind: 'database', names, manifest: await readCurrent(fs, dir) };
+  if (names.includes(CURRENT)) return { kind: 'database', names, ...(await readCurrent(fs, dir)) };
   // A crash during creation leaves at most the first manifest, and no write was acknowledged.
   const others = names.filter(
     (name) =>
@@ -98,12 +107,17 @@ export const rejectForeignStore = async (fs: FileSystem, dir: string): Promise<v
 };
 
 /** Writes and syncs CURRENT.tmp, naming manifest `number`. */
-export const prepareCurrent = async (fs: FileSystem, dir: string, number: number): Promise<void> => {
-  const lines = `nori-lsm ${FORMAT_VERSION}\n${manifestName(number)}\n`;
+export const prepareCurrent = async (
+  fs: FileSystem,
+  dir: string,
+  number: number,
+  isEncrypted = false,
+): Promise<void> => {
+  const lines = `nori-lsm ${isEncrypted ? ENCRYPTED_VERSION : FORMAT_VERSION}\n${manifestName(number)}\n`;
   const text = encoder.encode(`${lines}${checksumOf(lines)}\n`);
   const temporary = `${dir}/${CURRENT_TMP}`;
   if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);
-  const file = await fs.open(temporary, 'create');
+  const file = await baseFileSystem(fs).open(temporary, 'create');
   try {
     await file.write([text], 0);
     await file.datasync();
@@ -134,9 +148,9 @@ export const readWhole = async (fs: FileSystem, path: string, bytesMax = Infinit
 const CURRENT_BYTES_MAX = 64 * 1024;
 
 const currentText = async (fs: FileSystem, dir: string): Promise<string> =>
-  decode(await readWhole(fs, `${dir}/${CURRENT}`, CURRENT_BYTES_MAX));
+  decode(await readWhole(baseFileSystem(fs), `${dir}/${CURRENT}`, CURRENT_BYTES_MAX));
 
-const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
+const readCurrent = async (fs: FileSystem, dir: string): Promise<{ manifest: number; isEncrypted: boolean }> => {
   const file = `${dir}/${CURRENT}`;
   const text = await currentText(fs, dir);
   const version = OURS.exec(text)?.[1];
@@ -157,16 +171,17 @@ const readCurrent = async (fs: FileSystem, dir: string): Promise<number> => {
   }
   const lines = text.slice(0, text.lastIndexOf('\n', text.length - 2) + 1);
   const isWhole = `${lines}${checksumOf(lines)}\n` === text;
-  if (isWhole && Number(version) !== FORMAT_VERSION) {
+  const isEncrypted = Number(version) === ENCRYPTED_VERSION;
+  if (isWhole && Number(version) !== FORMAT_VERSION && !isEncrypted) {
     throw new LsmError(
       'LSM_UNSUPPORTED_VERSION',
-      `${dir} has format version ${version}; this version reads ${FORMAT_VERSION}. Open it with a newer version.`,
+      `${dir} has format version ${version}; this version reads 1 and 2. Open it with a newer version.`,
       { file, offset: 0 },
     );
   }
   const number = manifestNumber(lines.split('\n')[1] ?? '');
   if (!isWhole || number === undefined) throw corrupt();
-  return number;
+  return { manifest: number, isEncrypted };
 };
 
 const decode = (bytes: Uint8Array): string => {

@@ -1,6 +1,7 @@
 import type { File, FileSystem } from 'nori-io';
 import { codeOf, LsmError, RESTORE_FILE, withContext, withRemedy } from '../base/errors.js';
 import { manifestName, prepareCurrent, readWhole, switchCurrent } from './directory.js';
+import { hasOldKey, needsKeys } from './directory-keys.js';
 import {
   encodeFileHeader,
   encodeRecord,
@@ -35,6 +36,8 @@ export class Manifest {
   /** Size of the header and the initial snapshot. */
   #firstBytes = 0;
   #mustRewrite = false;
+  /** Whether the last rewrite announced encryption in CURRENT. */
+  #isEncrypted = false;
   /** Files that CURRENT named, or may name after a failed switch. They are deleted after the next durable switch. */
   readonly #obsolete: number[] = [];
   /** Tables removed by edits that are not yet known to be durable. */
@@ -60,12 +63,16 @@ export class Manifest {
   /**
    * Opens manifest `number` for writing. No manifest with a higher number may exist. After an unclean shutdown it is
    * rewritten to a new file. If there is no space for that, it is readable but not {@link Manifest.isSettled settled},
-   * and the next edit or {@link Manifest.settle} tries again.
+   * and the next edit or {@link Manifest.settle} tries again. With encryption it is always rewritten, because a copy of
+   * the directory could append other edits with the same key stream.
    * @throws LsmError `LSM_CORRUPT_MANIFEST` with file and offset, `LSM_UNSUPPORTED_VERSION`
    */
   static async open(fs: FileSystem, dir: string, number: number): Promise<Manifest> {
     const { manifest, scan, path } = await Manifest.#load(fs, dir, number);
-    if (scan.isClosed && scan.tornBytes === 0) {
+    if (fs.encryption && (await hasOldKey(fs, path))) {
+      // This cannot wait for space: CURRENT must announce encryption before the WAL or a table uses it.
+      await manifest.#rewrite();
+    } else if (scan.isClosed && scan.tornBytes === 0 && !fs.encryption) {
       manifest.#file = await fs.open(path, 'write');
       manifest.#firstBytes = scan.records[0]!.payload.length + FILE_HEADER_BYTES;
     } else {
@@ -144,6 +151,13 @@ export class Manifest {
     return done;
   }
 
+  /** While encryption is being turned off, restores the format in CURRENT once no file needs a key. Never rejects. */
+  async restoreFormat(): Promise<void> {
+    if (!this.#isEncrypted || this.#fs.encryption?.keys.current !== undefined) return;
+    // After a failure, the next edit or open rewrites the manifest.
+    await (this.#queue = this.#queue.then(() => this.#rewrite()).catch(() => {}));
+  }
+
   /** Records a clean close and closes the file. */
   async close(): Promise<void> {
     await this.#queue;
@@ -198,12 +212,13 @@ export class Manifest {
     const next = this.state.copy();
     next.apply(edit);
     const record = encodeRecord(number, FILE_HEADER_BYTES, RECORD.snapshot, encodeEdit(next.snapshot()));
+    const isEncrypted = fs.encryption !== undefined && (await needsKeys(fs, this.#dir, next));
     const file = await fs.open(path, 'create');
     let maybeNamed = false;
     try {
       // Neither file has any effect until CURRENT is switched, and by then both are durable.
       const written = writeDurably(file, [encodeFileHeader(number), record]);
-      for (const each of await Promise.allSettled([written, prepareCurrent(fs, this.#dir, number)])) {
+      for (const each of await Promise.allSettled([written, prepareCurrent(fs, this.#dir, number, isEncrypted)])) {
         if (each.status === 'rejected') throw each.reason;
       }
       await fs.syncDir(this.#dir);
@@ -220,6 +235,7 @@ export class Manifest {
     await this.#file?.close().catch(() => {});
     this.#file = file;
     this.#number = number;
+    this.#isEncrypted = isEncrypted;
     this.#end = this.#firstBytes = FILE_HEADER_BYTES + record.length;
     this.#mustRewrite = false;
     this.state.apply(edit);
@@ -256,5 +272,10 @@ const readManifest = async (fs: FileSystem, path: string): Promise<Uint8Array> =
       offset: 0,
     });
   }
-  return readWhole(fs, path);
+  if (fs.encryption === undefined) return readWhole(fs, path);
+  return readWhole(fs, path).catch((cause: unknown) => {
+    if (codeOf(cause) !== 'IO_CORRUPT') throw cause;
+    const what = withRemedy(`${(cause as Error).message}.`, RESTORE_FILE);
+    throw new LsmError('LSM_CORRUPT_MANIFEST', what, { file: path, offset: 0, cause });
+  });
 };

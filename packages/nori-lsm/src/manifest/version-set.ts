@@ -2,7 +2,7 @@ import type { FileSystem } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { mustAscend } from 'nori-observe/invariants';
 import type { BlockCache, SSTableReader } from 'nori-sstable';
-import { type LsmError, toLsmError } from '../base/errors.js';
+import { LsmError, toLsmError } from '../base/errors.js';
 import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
 import { KeyFileSet } from '../table/key-file-set.js';
@@ -121,6 +121,16 @@ export class VersionSet {
     return this.#installed.levels.some((tables) => tables.has(number));
   }
 
+  /** True if the table has another encryption key than new tables get. Plaintext counts as a key. */
+  hasOldKey(table: Table): boolean {
+    const keys = this.#options.fs.encryption?.keys;
+    return keys !== undefined && table.isOpen && table.reader.encryptionKeyId !== keys.currentId;
+  }
+
+  get hasOldKeys(): boolean {
+    return this.#current.levels.some((tables) => tables.some((table) => this.hasOldKey(table)));
+  }
+
   /** Allocates `count` consecutive file numbers and returns the first. */
   allocate(count = 1): number {
     const first = this.#nextNumber;
@@ -164,6 +174,7 @@ export class VersionSet {
     if (edit.addedRanges !== undefined || edit.removedRanges !== undefined) this.#rangeSet = undefined;
     this.#installed.apply({ nextNumber: this.#nextNumber, ...edit });
     onVisible?.();
+    if (this.#options.fs.encryption && !this.hasOldKeys) await this.manifest.restoreFormat();
     before.release();
   }
 
@@ -208,6 +219,9 @@ export class VersionSet {
     try {
       const { filterProblem } = table.reader;
       if (filterProblem !== undefined) throw filterProblem;
+      if (this.hasOldKey(table)) {
+        throw new LsmError('LSM_INVALID_OPTIONS', 'The executor wrote a table without the encryptionKeys of its task.');
+      }
       return table;
     } catch (error) {
       this.#open.delete(meta.number);

@@ -12,11 +12,13 @@
 //   because neither counts without CURRENT.
 // - Without a CURRENT no write was acknowledged, so leftover files can be deleted. With one, obsolete files are deleted
 //   only after the directory sync has made that CURRENT durable.
+
 import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
 import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
 import type { ResolvedOptions } from '../context/options.js';
 import { type DirectoryState, inspectDirectory, LOCK_FILE, manifestNumber } from '../manifest/directory.js';
+import { removeOldCaches, requireDatabaseKeys } from '../manifest/directory-keys.js';
 import { Manifest } from '../manifest/manifest.js';
 
 /** For `lock: false` and read-only views. */
@@ -36,6 +38,7 @@ export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirec
   const { fs, dir } = options;
   // Validate before the first change, so that a foreign directory, or one of a newer version, is left untouched.
   const seen = await inspectWanted(options);
+  if (seen.kind === 'database' && seen.isEncrypted) await requireDatabaseKeys(fs, dir);
   if (seen.kind === 'missing') await fs.mkdir(dir);
   // Run both concurrently and wait for both, so that a failure leaves nothing in flight.
   const [named, locked] = await Promise.allSettled([
@@ -94,6 +97,7 @@ interface DerivedFiles {
  * and key directories without a run, which versions that do not know them leave behind.
  */
 export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<DerivedFiles> => {
+  if (options.fs.encryption) await removeOldCaches(options.fs, options.dir);
   const kept = await removeUnlisted(options, manifest);
   if (manifest.isSettled) return kept;
   await manifest.settle();

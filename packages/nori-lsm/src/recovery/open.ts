@@ -115,6 +115,7 @@ const recover = async (options: ResolvedOptions, manifest: Manifest, lock: Direc
     }
     engine.replayed();
     const derived = await removeOrphans(options, manifest);
+    if (fs.encryption && !versions.hasOldKeys) await manifest.restoreFormat();
     versions.keyFiles.add(derived.keyFiles);
     engine.keyDirectories.add(derived.keyDirectories);
     engine.keyFiles.begin();

@@ -57,6 +57,8 @@ export class PreopenedTables {
     try {
       this.#files.set(path, await this.#fs.open(path, 'read'));
     } catch (cause) {
+      // A damaged encryption header fails only the reads that need the table.
+      if (codeOf(cause) === 'IO_CORRUPT') return;
       const isMissing = codeOf(cause) === 'IO_NOT_FOUND';
       const what = withRemedy(`${path} is missing.`, RESTORE_FILE);
       failures.push(isMissing ? new LsmError('LSM_MISSING_TABLE', what, { file: path, cause }) : cause);

@@ -25,6 +25,7 @@
 // - `readLog` of nori-wal returns the WAL as of one moment.
 //
 // An error caused by the writer differs on the next attempt. The same error twice in a row is real corruption.
+
 import { BlockCache } from 'nori-sstable';
 import { readLog } from 'nori-wal';
 import { codeOf, LsmError, type LsmErrorCode, toLsmError } from '../base/errors.js';
@@ -33,6 +34,7 @@ import { LsmMetrics } from '../context/metrics.js';
 import type { ResolvedOptions } from '../context/options.js';
 import { Engine } from '../db/engine.js';
 import { inspectDirectory, LOG_DIR, manifestName } from '../manifest/directory.js';
+import { requireDatabaseKeys } from '../manifest/directory-keys.js';
 import { Manifest } from '../manifest/manifest.js';
 import { VersionSet } from '../manifest/version-set.js';
 import { PreopenedTables } from './preopened-tables.js';
@@ -158,6 +160,8 @@ class ViewOpener {
   async #currentManifest(): Promise<number> {
     const { fs, dir } = this.#options;
     const state = await inspectDirectory(fs, dir);
+    // With keys, opening a file reports a missing one.
+    if (state.kind === 'database' && state.isEncrypted && !fs.encryption) await requireDatabaseKeys(fs, dir);
     if (state.kind === 'database') return state.manifest;
     throw new LsmError('LSM_NOT_FOUND', `A database does not exist in ${dir}, and readOnly does not create one.`);
   }

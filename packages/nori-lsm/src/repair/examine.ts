@@ -1,7 +1,7 @@
 // Examines a database without opening or changing it: what is corrupt, what is salvageable, and whether the manifest
 // must be rebuilt. With a usable manifest it checks the listed tables, otherwise all table files. It also checks the
 // WAL.
-import type { FileSystem } from 'nori-io';
+import { type FileSystem, fileKey } from 'nori-io';
 import { salvageTable } from 'nori-sstable';
 import { salvageLog } from 'nori-wal';
 import { compareKeys } from '../base/bytes.js';
@@ -156,6 +156,7 @@ const rejectForeign = async (
   if (log.records > 0 || tables.some(({ state }) => state === 'sound' || state === 'damaged')) return;
   for (const name of names) {
     if (name !== 'CURRENT' && manifestNumber(name) === undefined) continue;
+    if (fs.encryption && (await fileKey(fs, `${dir}/${name}`))?.keyId === 'damaged') return;
     const file = await fs.open(`${dir}/${name}`, 'read');
     try {
       const bytes = new Uint8Array(8);

@@ -1,4 +1,4 @@
-import type { FileSystem } from 'nori-io';
+import { baseFileSystem, type FileSystem } from 'nori-io';
 import { copyFile, linkOrCopy } from '../db/checkpoint.js';
 import { withOpening } from '../fs/with-opening.js';
 import { LOG_DIR, LOST_DIR } from '../manifest/directory.js';
@@ -66,7 +66,7 @@ export class LostFolder {
   /** Copies a file that may be modified in place. */
   async copy(name: string): Promise<void> {
     if ((await this.#fs.stat(`${this.#dir}/${name}`)) === undefined) return;
-    await copyFile(this.#fs, `${this.#dir}/${name}`, `${this.path}/${name}`);
+    await copyFile(baseFileSystem(this.#fs), `${this.#dir}/${name}`, `${this.path}/${name}`);
     this.#moved.add(name);
   }
 

@@ -1,4 +1,4 @@
-import type { Clock, FileSystem } from 'nori-io';
+import { type Clock, encryptedFileSystem, type FileSystem } from 'nori-io';
 import type { Task, TaskExecutor, TaskResult } from '../base/task.js';
 import { taskClock } from './pacing.js';
 import { runTask, type TaskHost } from './run-task.js';
@@ -24,7 +24,7 @@ export const inlineHost = (clock: Clock | undefined): TaskHost => ({
 export const inlineExecutor = (fs: FileSystem, options: InlineExecutorOptions = {}): TaskExecutor => {
   const host = inlineHost(options.clock);
   return {
-    run: (task: Task): Promise<TaskResult> => runTask(fs, task, host),
+    run: (task: Task): Promise<TaskResult> => runTask(encryptedFileSystem(fs, task.encryptionKeys), task, host),
     acquire: () => {},
     release: () => {},
   };

@@ -422,7 +422,7 @@ test('a foreign, newer or locked directory is rejected and left unchanged', asyn
   }
   await refuses(foreign, 'LSM_NOT_A_DATABASE');
   const later = await threeTables();
-  const lines = 'nori-lsm 2\nMANIFEST-000001\n';
+  const lines = 'nori-lsm 3\nMANIFEST-000001\n';
   await overwrite(later, `${DIR}/CURRENT`, utf8(`${lines}${crc32c(utf8(lines)).toString(16).padStart(8, '0')}\n`));
   await refuses(later, 'LSM_UNSUPPORTED_VERSION');
   const used = await threeTables();

@@ -1,5 +1,12 @@
 // Options of WalStorage, their defaults and their validation.
-import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import {
+  type Clock,
+  type EncryptionKeys,
+  encryptedFileSystem,
+  type FileSystem,
+  nodeFileSystem,
+  systemClock,
+} from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import { RaftError } from '../errors.js';
 import type { NodeId } from '../multi/ports.js';
@@ -18,6 +25,11 @@ export interface WalStorageOptions {
   readonly random: () => number;
   /** Default: the real file system. */
   readonly fs?: FileSystem;
+  /**
+   * Encrypts the files. The first key encrypts and all decrypt, and files of other keys are rewritten. With
+   * `'plaintext'` first, they are decrypted. Default: no encryption.
+   */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   /** Default: the system clock. */
   readonly clock?: Clock;
   /** Receives nori-wal's metrics and events. Default: none. */
@@ -53,7 +65,7 @@ export interface WalStorageOptions {
 }
 
 /** Options with every default filled in. */
-export type ResolvedWalOptions = Readonly<Required<WalStorageOptions>>;
+export type ResolvedWalOptions = Readonly<Required<Omit<WalStorageOptions, 'encryptionKeys'>>>;
 
 /** @throws RaftError `RAFT_INVALID_OPTION` */
 export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOptions {
@@ -63,7 +75,7 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
     nodeId: options.nodeId,
     clusterId: options.clusterId ?? '',
     random: options.random,
-    fs: options.fs ?? nodeFileSystem,
+    fs: fileSystemOf(options),
     clock: options.clock ?? systemClock,
     meter: options.meter ?? noopMeter,
     segmentBytesMax,
@@ -82,6 +94,14 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
   if (!(keptBytesMax >= 0)) refuse(`keptBytesMax must be at least 0, not ${keptBytesMax}`);
   if (!(historyBytes >= 0)) refuse(`historyBytes must be at least 0, not ${historyBytes}`);
   return Object.freeze(resolved);
+}
+
+function fileSystemOf({ fs, encryptionKeys }: WalStorageOptions): FileSystem {
+  try {
+    return encryptedFileSystem(fs ?? nodeFileSystem, encryptionKeys);
+  } catch (error) {
+    return refuse((error as Error).message);
+  }
 }
 
 function refuse(what: string): never {

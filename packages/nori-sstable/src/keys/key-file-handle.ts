@@ -1,4 +1,4 @@
-import type { File } from 'nori-io';
+import type { File, FileEncryption } from 'nori-io';
 import { SSTableError } from '../errors.js';
 import type { BlockFile } from '../read/block-source.js';
 
@@ -24,9 +24,10 @@ export class KeyFileHandle implements BlockFile {
     return count === bytes.length ? bytes : bytes.subarray(0, count);
   }
 
-  async read(offset: number, bytes: Uint8Array): Promise<Uint8Array> {
+  /** @param encryption reads the bytes without decrypting them */
+  async read(offset: number, bytes: Uint8Array, encryption?: FileEncryption): Promise<Uint8Array> {
     this.assertOpen();
-    const reading = this.#file.read(bytes, offset);
+    const reading = encryption?.readStored(bytes, offset) ?? this.#file.read(bytes, offset);
     this.#reading.add(reading);
     try {
       return bytes.subarray(0, await reading);
@@ -40,7 +41,7 @@ export class KeyFileHandle implements BlockFile {
   }
 
   async warm(offset: number, scratch: Uint8Array): Promise<number> {
-    return (await this.read(offset, scratch)).length;
+    return (await this.read(offset, scratch, this.#file.encryption)).length;
   }
 
   assertOpen(): void {

@@ -17,6 +17,7 @@ import { type BlockHandle, decodeSuspectFooter, type Footer, notATable } from '.
 import { IndexBlock } from '../format/index-block.js';
 import { decodeProperties } from '../format/properties-block.js';
 import type { TableEntry, TableProperties } from '../types.js';
+import { openTableFile } from './open-file.js';
 import { corrupt } from './table-metadata.js';
 
 /** One result of {@link salvageTable}, discriminated by `type`. */
@@ -50,7 +51,7 @@ export type TableSalvageItem =
  */
 export async function* salvageTable(fs: FileSystem, path: string): AsyncGenerator<TableSalvageItem, void, undefined> {
   checkLocation({ fs, path });
-  const file = await fs.open(path, 'read');
+  const file = await openTableFile(fs, path);
   try {
     const salvage = new Salvage(file, path);
     yield* salvage.items();

@@ -11,6 +11,7 @@ import type { BlockDamage } from './block-damage.js';
 import { BLOCKING_SOURCE, type BlockSource } from './block-source.js';
 import { dumpTable, type TableDumpItem } from './dump.js';
 import { findEntry } from './find-entry.js';
+import { openTableFile, openTableFileSync } from './open-file.js';
 import { scrubTable } from './scrub.js';
 import { TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { TableFile } from './table-file.js';
@@ -82,7 +83,7 @@ export class SSTableReader {
    */
   static async open(options: SSTableReaderOptions): Promise<SSTableReader> {
     checkLocation(options);
-    const file = await options.fs.open(options.path, 'read');
+    const file = await openTableFile(options.fs, options.path);
     try {
       if (options.layout) return SSTableReader.#of(file, metadataOf(options.layout), options);
       const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
@@ -102,7 +103,7 @@ export class SSTableReader {
   /** Synchronous {@link SSTableReader.open}, for worker threads. */
   static openSync(options: SSTableReaderOptions): SSTableReader {
     checkLocation(options);
-    const file = options.fs.openSync(options.path, 'read');
+    const file = openTableFileSync(options.fs, options.path);
     try {
       if (options.layout) return SSTableReader.#of(file, metadataOf(options.layout), options);
       const steps = loadMetadata(options.path, file.sizeSync(), options.tolerateDamage);
@@ -117,6 +118,11 @@ export class SSTableReader {
       file.closeSync();
       throw error;
     }
+  }
+
+  /** The ID of the file's encryption key, or `'plaintext'`. */
+  get encryptionKeyId(): string {
+    return this.#table.encryptionKeyId;
   }
 
   static #of(file: File, metadata: TableMetadata, options: SSTableReaderOptions): SSTableReader {

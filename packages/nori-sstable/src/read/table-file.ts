@@ -1,4 +1,4 @@
-import type { File, IoError } from 'nori-io';
+import { type File, type IoError, PLAINTEXT } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
 import type { BlockCache } from '../cache/block-cache.js';
 import { SlotArray } from '../cache/cache-unit.js';
@@ -332,9 +332,13 @@ export class TableFile implements BlockFile {
 
   warm(offset: number, bytes: Uint8Array): Promise<number> {
     this.assertOpen();
-    const reading = this.#file.read(bytes, offset);
+    const reading = this.#file.encryption?.readStored(bytes, offset) ?? this.#file.read(bytes, offset);
     this.#reading.add(reading);
     return reading.finally(() => this.#reading.delete(reading));
+  }
+
+  get encryptionKeyId(): string {
+    return this.#file.encryption?.keyId ?? PLAINTEXT;
   }
 
   assertOpen(): void {

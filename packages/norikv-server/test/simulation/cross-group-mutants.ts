@@ -71,6 +71,18 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   mutant(
+    'write-ignores-shared-locks',
+    'crossWaits',
+    'A request writes a key that prepared parts have checked or read.',
+    patch('core/state-machine/group-state-machine', 'if (table.isShared(key)) return true;', '{}'),
+  ),
+  mutant(
+    'shared-lock-ignores-the-expiry',
+    'crossWaits',
+    'A key expires under shared locks, although their holders may still commit.',
+    patch('core/state-machine/group-state-machine', 'if (hasLocks) this.txns.advanceTo(timeMs);', ''),
+  ),
+  mutant(
     'restore-drops-prepared',
     'crossBackups',
     'A restore aborts a prepared part whose home has committed.',

@@ -165,7 +165,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     const [lock, sold] = [keyIn(1, 'lock:'), keyIn(2, 'sold:')];
     const writes = () => [incrementOf(sold), putOf(keyIn(3, 'row:'), '')];
     const load = saturate(() => ({ writes: writes() }));
-    const fenced = [1, 2, 3].map(() => run({ reads: [lock], writes: writes() }));
+    const fenced = [1, 2, 3].map(() => run({ writes: [putOf(lock, ''), ...writes()] }));
     await pass(150);
     expect(await load.during(put(cluster.nodes.n1.forwarder, lock, ''))).toBeLessThanOrEqual(3);
     await load.stop();

@@ -29,6 +29,7 @@ const WITHOUT_STACK: ReadonlySet<ErrorCodeName> = new Set([
   'VERSION_MISMATCH',
   'ALREADY_EXISTS',
   'CONFLICT',
+  'PERMISSION_DENIED',
 ]);
 
 /** A message may quote a field of a request, which can have megabytes, and gRPC sends it as a header. */

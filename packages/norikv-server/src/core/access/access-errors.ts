@@ -1,5 +1,11 @@
-// The errors of access control. None of them repeats a token or a key.
+// The errors of access control. None of them repeats a token. A denial names the key to the caller who sent it, so
+// its message must not be logged.
+
+import { displayKey } from '../../domain/display-text.js';
+import { excerpt } from '../../domain/excerpt.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
+import { compareKeys, prefixEnd } from '../scan/scan-range.js';
 
 const RETRY_AFTER_MS = 200;
 
@@ -51,23 +57,51 @@ export const UNCLASSIFIED = new NodeError('PERMISSION_DENIED', 'The method has n
 /** What a user can lack. */
 export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'admin';
 
-const lacking = (name: string, permission: Permission): string => {
+/** What a request names and the user has no grant for: a key, a prefix, or a range. */
+export type Denied = Uint8Array | KeyRange;
+
+/** A request is denied before its sizes are checked, and a frame may have thousands of denials. */
+const SHOWN_BYTES_MAX = 128;
+
+const shown = (key: Uint8Array): string => {
+  const text = displayKey(key.subarray(0, SHOWN_BYTES_MAX + 1));
+  const short = excerpt(text, SHOWN_BYTES_MAX);
+  const marked = short === text && key.length > SHOWN_BYTES_MAX + 1 ? `${text}…` : short;
+  return text.startsWith("$'") ? marked : `"${marked}"`;
+};
+
+const rangeText = ({ start, end }: KeyRange): string => {
+  if (start.length === 0) return end.length === 0 ? 'all keys' : `the keys before ${shown(end)}`;
+  if (end.length === 0) return `the keys from ${shown(start)} on`;
+  const after = prefixEnd(start);
+  if (after !== undefined && compareKeys(after, end) === 0) return `the prefix ${shown(start)}`;
+  return `the keys from ${shown(start)} to ${shown(end)}`;
+};
+
+const deniedText = (permission: Permission, denied: Denied | undefined): string => {
+  if (denied === undefined) return 'these keys';
+  if ('start' in denied) return rangeText(denied);
+  if (permission !== 'watch') return `the key ${shown(denied)}`;
+  return denied.length === 0 ? 'all keys' : `the key or prefix ${shown(denied)}`;
+};
+
+const lacking = (name: string, permission: Permission, operation: string, denied: Denied | undefined): string => {
   const grant = `An admin can allow it with: norikv user grant ${name}`;
+  const what = deniedText(permission, denied);
   switch (permission) {
     case 'read':
-      return `may not read this key. ${grant} --read PREFIX`;
-    case 'write':
-      return `may not write a key of this request. This attempt wrote nothing. ${grant} --write PREFIX`;
-    case 'scan':
-      return `may not scan this range: it must lie within one granted prefix. ${grant} --read PREFIX`;
-    case 'delete':
-      return `may not delete this prefix: it must lie within one write grant. ${grant} --write PREFIX`;
     case 'watch':
-      return `may not watch a key or prefix of this request: each must lie within a grant. ${grant} --read PREFIX`;
+      return `may not ${permission} ${what}. ${grant} --read PREFIX`;
+    case 'write':
+      return `may not write ${what}. This attempt wrote nothing. ${grant} --write PREFIX`;
+    case 'scan':
+      return `may not scan ${what}: a range must lie within one granted prefix. ${grant} --read PREFIX`;
+    case 'delete':
+      return `may not delete ${what}: a range must lie within one write grant. ${grant} --write PREFIX`;
     case 'admin':
-      return "is not an admin. Use the root token or an admin's token.";
+      return `is not an admin, which "${operation}" requires. Use the root token or an admin's token.`;
   }
 };
 
-export const permissionDenied = (name: string, permission: Permission): NodeError =>
-  new NodeError('PERMISSION_DENIED', `The user ${name} ${lacking(name, permission)}`);
+export const permissionDenied = (name: string, permission: Permission, operation: string, denied?: Denied): NodeError =>
+  new NodeError('PERMISSION_DENIED', `The user ${name} ${lacking(name, permission, operation, denied)}`);

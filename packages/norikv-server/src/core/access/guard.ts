@@ -2,6 +2,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { NodeError } from '../../domain/node-error.js';
 import type { UserDirectory } from '../../ports/users.js';
 import {
+  type Denied,
   DROPPED_TOKEN,
   type Permission,
   permissionDenied,
@@ -33,8 +34,6 @@ export class Guard {
   readonly #isOfUser: boolean;
   #account: Account | undefined;
   #generation = -1;
-  /** The last denial, because a stream may repeat it for every operation and a stack trace is expensive. */
-  #denial: { readonly permission: Permission; readonly error: NodeError } | undefined;
   /** The last client ID, and what {@link Guard.scopeClientId} made of it. */
   #clientId = '';
   #scopedId = '';
@@ -56,24 +55,25 @@ export class Guard {
     if (this.#generation !== accounts.generation) {
       this.#generation = accounts.generation;
       this.#account = accounts.find(this.#hash);
-      this.#denial = undefined;
       this.#clientId = '';
     }
     return this.#account;
   }
 
   /** Records that the account lacks a permission. Returns the error, or undefined if the mode lets the call proceed. */
-  deny(permission: Permission, operation: string, mode = this.#policy.mode): NodeError | undefined {
+  deny(permission: Permission, operation: string, mode = this.#policy.mode, denied?: Denied): NodeError | undefined {
     if (mode === 'off') return undefined;
     const { account } = this;
     const reason = account === undefined ? 'unauthenticated' : 'permission_denied';
     this.#policy.audit.denied(account, this.#origin, operation, reason, mode === 'require');
     if (mode === 'permissive') return undefined;
     if (account === undefined) return DROPPED_TOKEN;
-    if (this.#denial?.permission !== permission) {
-      this.#denial = { permission, error: permissionDenied(account.name, permission) };
-    }
-    return this.#denial.error;
+    return permissionDenied(account.name, permission, operation, denied);
+  }
+
+  /** {@link Guard.deny} for a missing grant. Only the error names the keys, and the audit log does not. */
+  denyKeys(permission: Permission, operation: string, denied: Denied | undefined): NodeError | undefined {
+    return this.deny(permission, operation, this.#policy.mode, denied);
   }
 
   /**

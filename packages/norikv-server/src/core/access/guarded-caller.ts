@@ -25,6 +25,8 @@ import type { ClusterWatch } from '../../ports/monitoring.js';
 import type { Trace } from '../../ports/trace.js';
 import type { UserAdmin } from '../../ports/users.js';
 import { failRequest } from '../proposals/respond.js';
+import { coveredRange } from '../scan/covered-range.js';
+import { NO_TOKEN } from '../scan/scan-range.js';
 import { BACKUP_USERS_UNCONFIRMED, USERS_UNCONFIRMED } from './access-errors.js';
 import type { Caller, EventFeed, MetricsPage, Services } from './caller.js';
 import type { Guard } from './guard.js';
@@ -52,7 +54,7 @@ class GuardedNode implements KvNode {
     maxStalenessMs?: number,
     trace?: Trace,
   ): void {
-    const error = this.#guard.account?.grants.canRead(key) ? undefined : this.#guard.deny('read', 'get');
+    const error = this.#guard.account?.grants.canRead(key) ? undefined : this.#guard.denyKeys('read', 'get', key);
     if (error === undefined) this.#operations.get(key, consistency, deadlineMs, sink, tag, maxStalenessMs, trace);
     else sink.failed(tag, error);
   }
@@ -76,7 +78,7 @@ class GuardedNode implements KvNode {
     const grants = this.#guard.account?.grants;
     for (let i = 0; i < operations.length; i++) {
       const { kind, key } = operations[i]!;
-      if (!grants?.canWrite(key)) return this.#guard.deny('write', kind);
+      if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', kind, key);
     }
     return undefined;
   }
@@ -90,19 +92,19 @@ class GuardedNode implements KvNode {
 
   #txnError({ checks, reads, writes, unchanged }: Txn): NodeError | undefined {
     const grants = this.#guard.account?.grants;
-    for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.deny('write', 'txn');
-    for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.deny('read', 'txn');
-    for (const key of reads) if (!grants?.canRead(key)) return this.#guard.deny('read', 'txn');
+    for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
+    for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
+    for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     if (grants === undefined) return this.#guard.deny('read', 'txn');
     if (unchanged === undefined) return undefined;
-    for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.deny('scan', 'txn');
+    for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.denyKeys('scan', 'txn', range);
     return undefined;
   }
 
   async scan(query: ScanQuery): Promise<ScanPage> {
     const isAllowed = this.#guard.account?.grants.canScan(query);
     const need = query.forDelete ? 'delete' : 'scan';
-    const error = isAllowed ? undefined : this.#guard.deny(need, need);
+    const error = isAllowed ? undefined : this.#guard.denyKeys(need, need, coveredRange(query, NO_TOKEN));
     if (error !== undefined) throw error;
     return this.#operations.scan(query.view === undefined ? query : { ...query, user: this.#user });
   }

@@ -25,6 +25,7 @@ test('connect codes agree with the gRPC statuses', () => {
     permission_denied: 7,
     resource_exhausted: 8,
     failed_precondition: 9,
+    aborted: 10,
     out_of_range: 11,
     unimplemented: 12,
     internal: 13,

@@ -21,6 +21,7 @@ import { type RouteContext, readJsonBody, readRouteBody, sendFailure, TIMEOUT_MS
 import { KEY_ROUTE, KEYS_ROUTE } from './routes.js';
 import { sendScan } from './scan-route.js';
 import { formatVersion } from './version-text.js';
+import { parseView } from './view-text.js';
 
 const NO_DOTS = 'The keys . and .. are removed from URLs, and are reachable only on the client port';
 
@@ -110,13 +111,18 @@ export class KvRoutes {
   }
 
   async #get(request: IncomingMessage, response: ServerResponse, key: Uint8Array, search: string): Promise<void> {
-    const freshness = freshnessOf(parseQuery(search, KEY_ROUTE.GET));
+    const query = parseQuery(search, KEY_ROUTE.GET);
+    const freshness = freshnessOf(query);
+    const view = parseView(query.get('view'));
     // A malformed If-None-Match matches no version.
     const known = request.headers['if-none-match'];
     const ifNoneMatch = known === undefined ? undefined : parseTags(known);
     const conditions = { ifMatch: headerTags(request, 'if-match'), ifNoneMatch };
     const { operations } = this.#context;
-    const found = await operations.get(key, freshness, operations.deadline(TIMEOUT_MS));
+    const deadlineMs = operations.deadline(TIMEOUT_MS);
+    const found = await (view === undefined
+      ? operations.get(key, freshness, deadlineMs)
+      : operations.getInView(view, key, freshness, deadlineMs));
     if (found === undefined) {
       sendNotFound(response);
       return;

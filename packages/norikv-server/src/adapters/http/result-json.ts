@@ -2,6 +2,7 @@
 // results of both the node and the SDK.
 import { displayKey } from '../../domain/display-text.js';
 import { excerpt } from '../../domain/excerpt.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnFailure, TxnWrite } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { Change } from '../../domain/watch/change.js';
@@ -56,16 +57,35 @@ export const stateText = (current: Version | undefined): string =>
 export const outOfBoundsText = ({ by, min, max }: Pick<Increment, 'by' | 'min' | 'max'>): string =>
   `Adding ${by} would leave the counter outside ${min ?? '-2^63'} to ${max ?? '2^63 - 1'}; it is unchanged`;
 
-export const rejectedJson = (txn: Txn, { reason, index, current }: Omit<TxnFailure, 'ok'>) => {
+export const rangeJson = ({ start, end }: KeyRange): object => ({
+  ...bytesField('start', start),
+  ...bytesField('end', end),
+});
+
+type Rejection = Omit<TxnFailure, 'ok'>;
+
+/** What has failed, as a clause and as JSON fields. */
+const failedCondition = (txn: Txn, { reason, index, current }: Rejection): [string, object] => {
+  if (reason === 'changed') {
+    const text = `unchanged[${index}] failed: the range may have changed since the view was opened`;
+    return [text, { range: rangeJson(txn.unchanged![index]!) }];
+  }
   const list = reason === 'check' ? 'checks' : 'writes';
   const { key } = txn[list][index]!;
   const cause = reason === 'bounds' ? 'would end below min or above max' : stateText(current);
+  return [`${list}[${index}] failed: the key ${excerpt(displayKey(key))} ${cause}`, bytesField('key', key)];
+};
+
+export const rejectedJson = (txn: Txn, rejection: Rejection) => {
+  const { reason, index, current, expiresAtMs } = rejection;
+  const [text, fields] = failedCondition(txn, rejection);
   return {
     ok: false,
     code: 'TXN_REJECTED',
-    message: `${list}[${index}] failed: the key ${excerpt(displayKey(key))} ${cause}. Nothing was written`,
-    failed: { reason, index, ...bytesField('key', key) },
+    message: `${text}. Nothing was written`,
+    failed: { reason, index, ...fields },
     current,
+    ...expiryField(expiresAtMs),
   };
 };
 

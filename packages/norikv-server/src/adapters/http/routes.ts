@@ -8,21 +8,35 @@ const FRESHNESS = ['consistency', 'max_staleness_ms'] as const;
 
 /** `/kv/`: scans, counts, batches and prefix deletes. */
 export const KEYS_ROUTE = {
-  GET: ['prefix', 'start', 'end', 'after', 'limit', 'reverse', 'keys_only', 'count', 'format', ...FRESHNESS],
+  GET: [
+    'prefix',
+    'start',
+    'end',
+    'after',
+    'limit',
+    'reverse',
+    'keys_only',
+    'count',
+    'format',
+    'snapshot',
+    'view',
+    ...FRESHNESS,
+  ],
   POST: ['atomic'],
   DELETE: ['prefix', 'all'],
 } as const satisfies Methods;
 
 /** `/kv/{key}`. */
 export const KEY_ROUTE = {
-  GET: FRESHNESS,
+  GET: ['view', ...FRESHNESS],
   PUT: ['ttl_ms', 'if_absent', 'if_version', 'keep_ttl'],
   DELETE: ['if_version'],
 } as const satisfies Methods;
 
-/** Transactions, and those with a single write. */
+/** Transactions, those with a single write, and those that open or close a view. */
 export const TXN_ROUTES = {
   '/txn': { POST: [] },
+  '/view': { POST: ['kind'], DELETE: ['view'] },
   '/increment/{key}': { POST: ['by', 'min', 'max', 'ttl_ms'] },
   '/touch/{key}': { POST: ['ttl_ms', 'persist', 'if_version'] },
 } as const satisfies Readonly<Record<string, Methods>>;

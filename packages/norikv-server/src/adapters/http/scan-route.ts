@@ -8,7 +8,8 @@
 // characters and invalid UTF-8.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hashTagOf, LIMITS } from 'norikv-protocol';
-import { keyProblem } from '../../core/requests/validation.js';
+import { keyProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
+import { coveredRange } from '../../core/scan/covered-range.js';
 import { decodeToken, encodeToken, NO_TOKEN } from '../../core/scan/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanQuery } from '../../ports/kv.js';
@@ -18,8 +19,10 @@ import { encodeKey, encodeLine } from './key-path.js';
 import { freshnessOf } from './operation-parameters.js';
 import { bytesParameter, choiceParameter, countParameter, parseQuery } from './query.js';
 import { disconnectSignal, JSON_TYPE, sendBytes, sendJson, sendText } from './reply.js';
+import { rangeJson } from './result-json.js';
 import type { RouteContext } from './route-context.js';
 import { KEYS_ROUTE } from './routes.js';
+import { formatView, parseView } from './view-text.js';
 
 const NO_BYTES = new Uint8Array(0);
 const SWITCH = ['true', 'false'] as const;
@@ -97,10 +100,43 @@ export async function* allPages(
   throw new NodeError('CANCELLED', 'The client disconnected');
 }
 
-const countKeys = async (pages: AsyncIterable<ScanPage>): Promise<number> => {
+const countKeys = async (pages: AsyncIterable<ScanPage>): Promise<ScanPage> => {
   let total = 0;
   for await (const { entries, count = 0 } of pages) total += count + entries.length;
-  return total;
+  return { entries: [], nextToken: NO_TOKEN, count: total };
+};
+
+interface SnapshotPage extends ScanPage {
+  /** The snapshot in which the scan continues. */
+  readonly view?: Uint8Array;
+}
+
+/** `snapshot=true`: the first page opens a snapshot, the following ones name it, and the last one closes it. */
+const readSnapshot = async (
+  response: ServerResponse,
+  query: ScanQuery,
+  operations: SingleOperations,
+  read: (query: ScanQuery) => Promise<ScanPage>,
+): Promise<SnapshotPage> => {
+  const problem = viewFreshnessProblem(query);
+  if (problem !== undefined) throw problem;
+  const isFirst = query.view === undefined;
+  if (isFirst && query.token.length > 0) {
+    throw new NodeError(
+      'INVALID_ARGUMENT',
+      'after with snapshot=true needs the view of the previous page: follow next, or use start to begin a new scan',
+    );
+  }
+  const view = query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response)));
+  // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.
+  let isDone = isFirst;
+  try {
+    const page = await read({ ...query, view });
+    if (response.req.method !== 'HEAD' && !query.signal?.aborted) isDone = page.nextToken.length === 0;
+    return { ...page, view };
+  } finally {
+    if (isDone) void operations.abandonView(view);
+  }
 };
 
 /** Serves one page, or a count. @throws NodeError */
@@ -132,24 +168,32 @@ export const sendScan = async (
     token: after === undefined ? NO_TOKEN : encodeToken(after),
     // JSON has the versions, which are stored with the values.
     keysOnly: keysOnly && format === 'text',
+    countOnly: isOn('count'),
+    view: parseView(query.get('view')),
     deadlineMs: operations.deadline(timeoutMs),
     signal: disconnectSignal(response),
   };
-  if (isOn('count')) {
-    if (keysOnly || scan.limit > 0) {
-      throw new NodeError('INVALID_ARGUMENT', 'count=true counts the whole range: omit limit and keys_only');
-    }
-    const count = await countKeys(allPages(response, { ...scan, countOnly: true }, context, timeoutMs));
+  if (scan.countOnly && (keysOnly || scan.limit > 0)) {
+    throw new NodeError('INVALID_ARGUMENT', 'count=true counts the whole range: omit limit and keys_only');
+  }
+  const read = (each: ScanQuery): Promise<ScanPage> =>
+    each.countOnly
+      ? countKeys(allPages(response, each, context, timeoutMs))
+      : firstNonEmptyPage(operations, each, timeoutMs);
+  const page: SnapshotPage = await (isOn('snapshot') ? readSnapshot(response, scan, operations, read) : read(scan));
+  // A page of the node covers only its own part of what `read` has joined.
+  const covered = scan.view && rangeJson(coveredRange(scan, page.nextToken));
+  if (scan.countOnly) {
     // With `entries`, the route has one response type in generated clients.
-    if (format === 'json') sendJson(response, 200, { count, entries: [] });
-    else sendText(response, 200, `${count}\n`);
+    if (format === 'json') sendJson(response, 200, { count: page.count, entries: [], covered });
+    else sendText(response, 200, `${page.count}\n`);
     return;
   }
-  const page = await firstNonEmptyPage(operations, scan, timeoutMs);
   const last = page.nextToken.length === 0 ? undefined : decodeToken(page.nextToken);
-  const next = last && nextPage(search, last);
+  const view = page.view && formatView(page.view);
+  const next = last && nextPage(view && !scan.view ? `${search}&view=${view}` : search, last);
   if (next !== undefined) response.setHeader('link', `<${next}>; rel="next"`);
-  const more = last === undefined ? {} : { ...bytesField('after', last), next };
+  const more = last === undefined ? { covered } : { ...bytesField('after', last), next, view, covered };
   const body = format === 'json' ? toJson(page, keysOnly, more) : toLines(page, keysOnly);
   sendBytes(response, 200, body, format === 'json' ? JSON_TYPE : TEXT_TYPE);
   if (request.method !== 'HEAD') held.count(body.length);

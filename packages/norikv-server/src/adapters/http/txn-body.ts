@@ -4,6 +4,8 @@
 //
 // The node checks the sizes of keys and values, and the rules that involve several fields.
 import { LIMITS } from 'norikv-protocol';
+import { prefixEnd } from '../../core/scan/scan-range.js';
+import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { Txn, TxnCheck, TxnWrite } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
@@ -21,8 +23,11 @@ import {
 } from './json-body.js';
 import { choiceParameter } from './query.js';
 import { parseVersion } from './version-text.js';
+import { parseView } from './view-text.js';
 
 const KEY = ['key', 'keyBase64'] as const;
+const RANGE_FIELDS = ['prefix', 'prefixBase64', 'start', 'startBase64', 'end', 'endBase64'] as const;
+const UNBOUNDED = new Uint8Array(0);
 const CONDITIONS = ['version', 'absent', 'present'] as const;
 const WRITE_FIELDS = {
   put: ['value', 'valueBase64', 'ttlMs', 'keepTtl'],
@@ -101,12 +106,32 @@ const toWrite = (given: unknown): TxnWrite => {
   }
 };
 
-/** @throws NodeError `INVALID_ARGUMENT`, which names the field */
-export const parseTxn = (text: string): Txn => {
-  const fields = knownFields(parseStrictJson(text, 'The transaction'), ['checks', 'reads', 'writes']);
+/** Either the `covered` of a page, or a prefix. */
+const toRange = (given: unknown): KeyRange => {
+  const fields = knownFields(given, RANGE_FIELDS);
+  const [prefix, start = UNBOUNDED, end = UNBOUNDED] = ['prefix', 'start', 'end'].map((name) =>
+    fields.has(name) || fields.has(`${name}Base64`) ? bytesOf(fields, name) : undefined,
+  );
+  if (fields.size === 0 || (prefix !== undefined && fields.size > 1)) {
+    throw invalid('A range needs either a prefix, or start and end as in the field covered of a page');
+  }
+  return prefix === undefined ? { start, end } : { start: prefix, end: prefixEnd(prefix) ?? UNBOUNDED };
+};
+
+/**
+ * @param allowsView whether it may have `view` and `unchanged`
+ * @throws NodeError `INVALID_ARGUMENT`, which names the field
+ */
+export const parseTxn = (text: string, allowsView = false): Txn => {
+  const names = ['checks', 'reads', 'writes', ...(allowsView ? ['view', 'unchanged'] : [])];
+  const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
+  const view = parseView(fields.get('view'));
+  const unchanged = listOf(fields, 'unchanged', LIMITS.txnOperationsMax, toRange);
   return {
     checks: listOf(fields, 'checks', LIMITS.txnOperationsMax, toCheck),
     reads: listOf(fields, 'reads', LIMITS.txnOperationsMax, (given) => bytesElement(given, 'key')),
     writes: listOf(fields, 'writes', LIMITS.txnOperationsMax, toWrite),
+    ...(view && { view }),
+    ...(unchanged.length > 0 && { unchanged }),
   };
 };

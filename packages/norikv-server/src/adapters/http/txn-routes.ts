@@ -1,19 +1,30 @@
-// `POST /txn`, and the transactions with a single write: `POST /increment/{key}` and `POST /touch/{key}`.
+// `POST /txn`, `/view`, and the transactions with a single write: `POST /increment/{key}` and `POST /touch/{key}`.
 import type { ServerResponse } from 'node:http';
 import { keyProblem } from '../../core/requests/validation.js';
 import { excerpt } from '../../domain/excerpt.js';
 import type { Txn, TxnResult, TxnSuccess } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
+import { expiryField } from './bytes-field.js';
 import { INT64_RANGE, parseInt64 } from './int64-text.js';
 import { decodeBody } from './json-body.js';
 import { decodeKey } from './key-path.js';
 import { nodeConditionOf, ttlOf } from './operation-parameters.js';
 import { choiceParameter, durationParameter, parseQuery } from './query.js';
-import { beginJson, disconnectSignal, NOT_FOUND, sendJson, setExpiry, setVersion } from './reply.js';
+import {
+  beginJson,
+  disconnectSignal,
+  errorBody,
+  NOT_FOUND,
+  sendErrorBody,
+  sendJson,
+  setExpiry,
+  setVersion,
+} from './reply.js';
 import { committedJson, outOfBoundsText, rejectedJson, stateText, writeResultJson } from './result-json.js';
 import { type RouteContext, readJsonBody, readRouteBody, sendFailure, TIMEOUT_MS } from './route-context.js';
-import { TXN_ROUTES } from './routes.js';
+import { type Methods, TXN_ROUTES } from './routes.js';
 import { parseTxn } from './txn-body.js';
+import { formatView, parseView } from './view-text.js';
 
 interface TxnTarget {
   readonly route: keyof typeof TXN_ROUTES;
@@ -31,7 +42,7 @@ const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT'
 
 /** Undefined: the path belongs to no route of this file. */
 export const txnRouteOf = (path: string): TxnTarget | undefined => {
-  if (path === '/txn') return { route: path, keyPath: '' };
+  if (path === '/txn' || path === '/view') return { route: path, keyPath: '' };
   const [prefix, name] = /^\/(increment|touch)(?:\/|$)/.exec(path) ?? [];
   if (prefix === undefined) return undefined;
   return { route: name === 'touch' ? '/touch/{key}' : '/increment/{key}', keyPath: path.slice(prefix.length) };
@@ -41,7 +52,7 @@ const run = (txn: Txn, response: ServerResponse, { operations }: RouteContext): 
   operations.txn(txn, undefined, operations.deadline(TIMEOUT_MS), disconnectSignal(response));
 
 const sendTxn = async (response: ServerResponse, context: RouteContext): Promise<void> => {
-  const txn = parseTxn(decodeBody(await readJsonBody(response, 'transaction', context)));
+  const txn = parseTxn(decodeBody(await readJsonBody(response, 'transaction', context)), true);
   const result = await run(txn, response, context);
   const body = result.ok
     ? beginJson(response, 200, committedJson(txn, result))
@@ -74,7 +85,24 @@ const sendIncrement = async (
   const write = { kind: 'increment', key, by, min, max, ttlMs: ttlOf(query) } as const;
   const result = await run({ checks: [], reads: [], writes: [write] }, response, context);
   if (result.ok) return sendWritten(response, 'increment', result);
-  throw new NodeError('OUT_OF_RANGE', outOfBoundsText(write), { current: result.current });
+  const { current, expiresAtMs = 0 } = result;
+  const retryAfterMs = expiresAtMs === 0 ? undefined : Math.max(1, Math.ceil(expiresAtMs - context.clock.now()));
+  const error = new NodeError('OUT_OF_RANGE', outOfBoundsText(write), { current, retryAfterMs });
+  setExpiry(response, expiresAtMs);
+  sendErrorBody(response, { ...errorBody(error), ...expiryField(expiresAtMs) });
+};
+
+const sendView = async (response: ServerResponse, query: Query, { operations }: RouteContext): Promise<void> => {
+  const deadlineMs = operations.deadline(TIMEOUT_MS);
+  if (response.req.method === 'POST') {
+    const kind = choiceParameter('kind', query.get('kind'), ['snapshot', 'transaction'], 'snapshot');
+    const view = await operations.openView(kind, deadlineMs, disconnectSignal(response));
+    return sendJson(response, 200, { view: formatView(view) });
+  }
+  const view = parseView(query.get('view'));
+  if (view === undefined) throw invalid('view is missing: pass the one to close in the query');
+  await operations.closeView(view, deadlineMs);
+  response.writeHead(204).end();
 };
 
 const sendTouch = async (
@@ -103,15 +131,17 @@ export const serveTxn = async (
   context: RouteContext,
 ): Promise<void> => {
   try {
-    const query = parseQuery(search, TXN_ROUTES[route].POST);
+    const methods: Methods = TXN_ROUTES[route];
+    const parameters = methods[response.req.method!]!;
+    const query = parseQuery(search, parameters);
     const { headers } = response.req;
     if (headers['if-match'] !== undefined || headers['if-none-match'] !== undefined) {
       throw invalid(`${route} takes neither If-Match nor If-None-Match: use the checks of a transaction`);
     }
     if (route === '/txn') return await sendTxn(response, context);
     const body = await readRouteBody(response, 'The body', STRAY_BODY_BYTES_MAX, context);
-    if (body.length > 0)
-      throw invalid(`${route} takes no body: pass ${TXN_ROUTES[route].POST.join(', ')} in the query`);
+    if (body.length > 0) throw invalid(`${route} takes no body: pass ${parameters.join(', ')} in the query`);
+    if (route === '/view') return await sendView(response, query, context);
     const key = decodeKey(keyPath);
     const problem = keyProblem(key);
     if (problem !== undefined) throw problem;

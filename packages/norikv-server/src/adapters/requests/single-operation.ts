@@ -1,7 +1,7 @@
 // Promise-based operations for the transports that handle one request at a time: unary RPCs and REST.
 import type { Clock } from 'nori-io';
 import { OPERATION_KIND } from 'norikv-protocol';
-import { operationProblem } from '../../core/requests/validation.js';
+import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/requests/validation.js';
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ViewKind } from '../../domain/kv/view.js';
@@ -230,6 +230,20 @@ export class SingleOperations {
     const result = await this.txn({ ...EMPTY_TXN, openView: kind }, undefined, deadlineMs, disconnect);
     if (result.ok && result.view !== undefined) return result.view;
     throw new NodeError('INTERNAL', 'The node has not opened the view.');
+  }
+
+  /** @throws NodeError */
+  async getInView(
+    view: Uint8Array,
+    key: Uint8Array,
+    freshness: ReadFreshness,
+    deadlineMs: number,
+  ): Promise<Found | undefined> {
+    const problem = keyProblem(key) ?? viewFreshnessProblem(freshness);
+    if (problem !== undefined) throw problem;
+    const result = await this.txn({ ...EMPTY_TXN, reads: [key], view }, undefined, deadlineMs, CONNECTED);
+    if (result.ok) return result.reads[0];
+    throw new NodeError('INTERNAL', 'The node has rejected a read without conditions.');
   }
 
   /** It proceeds even if the caller disconnects. @throws NodeError */

@@ -3,7 +3,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { WriteIdentity, WriteOperation } from '../../domain/kv/operation.js';
 import type { Version } from '../../domain/kv/version.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { ReadConsistency } from '../../ports/kv.js';
+import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 
 export const invalid = (message: string): NodeError => new NodeError('INVALID_ARGUMENT', message);
 
@@ -69,3 +69,9 @@ export const identityProblem = (identity: WriteIdentity): NodeError | undefined 
 /** A thousand years, which keeps every expiry a valid date. */
 export const TTL_MS_MAX = 31_536_000_000_000;
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
+
+/** A view decides which state a read sees. */
+export const viewFreshnessProblem = ({ consistency, maxStalenessMs }: ReadFreshness): NodeError | undefined =>
+  consistency === 'stale_ok' || maxStalenessMs > 0
+    ? invalid('A read in a snapshot or transaction is never stale. Omit stale_ok and the maximum staleness.')
+    : undefined;

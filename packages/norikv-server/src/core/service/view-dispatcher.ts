@@ -5,7 +5,7 @@ import type { FeatureGate } from '../../ports/feature-gate.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { SnapshotViews, TransactionViews } from '../../ports/views.js';
 import { PlainTxn } from '../requests/plain-txn.js';
-import { freshnessProblem, invalid } from '../requests/validation.js';
+import { invalid, viewFreshnessProblem } from '../requests/validation.js';
 import { decodeView, encodeView } from '../requests/view-envelope.js';
 import { coveredRange } from '../scan/covered-range.js';
 
@@ -45,10 +45,7 @@ export class ViewDispatcher {
   }
 
   async scan(bytes: Uint8Array, query: ScanQuery): Promise<ScanPage> {
-    if (query.consistency === 'stale_ok') {
-      throw invalid('A scan in a snapshot or transaction cannot have the consistency stale_ok. Remove that option.');
-    }
-    const problem = freshnessProblem(query.consistency, query.maxStalenessMs);
+    const problem = viewFreshnessProblem(query);
     if (problem !== undefined) throw problem;
     const view = await this.#admit(bytes, query.user);
     if (view.kind === 'transaction' && query.withExpiry) {

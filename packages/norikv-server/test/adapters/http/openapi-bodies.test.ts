@@ -14,11 +14,13 @@ const ajv = new Ajv({ strict: false, validateFormats: false, validateSchema: fal
 const PARSERS = {
   Operation: (item) => parseBatch(Buffer.from(JSON.stringify([item]))),
   TxnWrite: (item) => parseTxn(JSON.stringify({ writes: [item] })),
+  KeyRange: (item) => parseTxn(JSON.stringify({ unchanged: [item] }), true),
   TxnCheck: (item) => parseTxn(JSON.stringify({ checks: [item] })),
 };
 const VALUES = {
   ...{ key: 'a', keyBase64: 'YQ==', value: 'b', valueBase64: 'Yg', ttlMs: 5, keepTtl: true, by: 1, min: 0, max: 9 },
   ...{ ifAbsent: true, ifVersion: '1.2', consistency: 'stale_ok', maxStalenessMs: 5 },
+  ...{ prefix: 'a', prefixBase64: 'YQ', start: 'a', startBase64: 'YQ', end: 'b', endBase64: 'Yg' },
   ...{ version: '1.2', absent: true, present: true },
 };
 
@@ -39,6 +41,7 @@ test.each([
   ...['get', 'put', 'delete'].map((op) => ['Operation', { op }]),
   ...['put', 'delete', 'increment', 'touch'].map((type) => ['TxnWrite', { type }]),
   ['TxnCheck', {}],
+  ['KeyRange', {}],
 ])('every set of fields of %s %j', (name, kind) => {
   const items = [kind];
   for (const field of Object.keys(openapi.components.schemas[name].properties)) {

@@ -86,12 +86,12 @@ let secured: (typeof server)[];
 
 beforeAll(async () => {
   server = await startHttpPort();
-  // The memory node neither rejects a touch nor sends a first batch by itself.
+  // The memory node does not reject a touch, open a view or send a first batch by itself.
   const txn = server.node.txn.bind(server.node);
   server.node.txn = async (request) =>
     Buffer.from(request.txn.writes[0]?.key ?? []).toString() === 'none'
       ? { ok: false, reason: 'absent', index: 0, current: undefined }
-      : txn(request);
+      : { ...(await txn(request)), view: Uint8Array.of(1) };
   const watch = server.node.watch.bind(server.node);
   server.node.watch = (query) => {
     const feed = watch(query);
@@ -136,6 +136,7 @@ const VALID: Readonly<Record<string, { readonly body?: string; readonly search?:
   'PUT /kv/{key}': { body: '1' },
   'POST /txn': { body: '{"reads":["there"]}' },
   'POST /touch/{key}': { search: '?persist=true' },
+  'DELETE /view': { search: '?view=AAAA' },
   'GET /watch': { search: '?key=there' },
   'POST /watch': { body: '{"keys":["there"]}' },
 };
@@ -144,7 +145,10 @@ const VALID: Readonly<Record<string, { readonly body?: string; readonly search?:
 const FAILURES: readonly ErrorCodeName[] = ['RESOURCE_EXHAUSTED', 'INTERNAL', 'UNAVAILABLE', 'DEADLINE_EXCEEDED'];
 const FAILURES_OF_PATH: Readonly<Record<string, readonly ErrorCodeName[]>> = {
   'PUT /kv/{key}': ['UNIMPLEMENTED'],
-  '/txn': ['UNIMPLEMENTED', 'NOT_A_NUMBER'],
+  'GET /kv/': ['UNIMPLEMENTED', 'CONFLICT', 'COMPACTED'],
+  'GET /kv/{key}': ['UNIMPLEMENTED', 'CONFLICT', 'COMPACTED'],
+  '/view': ['UNIMPLEMENTED'],
+  '/txn': ['UNIMPLEMENTED', 'NOT_A_NUMBER', 'COMPACTED'],
   '/increment/{key}': ['UNIMPLEMENTED', 'NOT_A_NUMBER', 'OUT_OF_RANGE'],
   '/touch/{key}': ['UNIMPLEMENTED'],
   '/watch': ['UNIMPLEMENTED', 'COMPACTED'],

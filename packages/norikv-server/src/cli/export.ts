@@ -7,6 +7,7 @@ import { parseTempDir } from './transfer/temp-dir.js';
 
 interface ExportFlags {
   readonly prefix?: string;
+  readonly snapshot?: boolean;
   readonly from?: string;
   readonly at?: string;
   readonly tempDir?: string;
@@ -16,15 +17,16 @@ export const exportCommand = (): Command =>
   new Command('export')
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
+    .option('--snapshot', "read the cluster's keys at one instant; a backup always has one instant")
     .option('--from <DEST>', 'read this backup repository instead of the cluster')
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
     .option('--temp-dir <DIR>', "with --from: where to unpack the backup (default: the system's temporary directory)")
-    .action(async ({ prefix = '', from, at, tempDir }: ExportFlags, command: Command) => {
+    .action(async ({ prefix = '', snapshot, from, at, tempDir }: ExportFlags, command: Command) => {
       const session = sessionOptions(command);
       if (at !== undefined && from === undefined) {
         throw usageFailure('--at requires --from DEST, because only a backup has earlier states');
       }
       const backup = from === undefined ? undefined : { from, at, tempDir: parseTempDir(tempDir) };
       const { runExport } = await import('./transfer/run-export.js');
-      await runExport(prefix, backup, session);
+      await runExport(prefix, backup ?? (snapshot ? 'snapshot' : 'scan'), session);
     });

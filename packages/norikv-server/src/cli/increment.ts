@@ -5,7 +5,7 @@ import { outOfBoundsText, writeResultJson } from '../adapters/http/result-json.j
 import { formatVersion } from '../adapters/http/version-text.js';
 import { parseAmount, parseDurationMs, takeText } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { keyCell, writeResult } from './output.js';
+import { expiryText, keyCell, writeResult } from './output.js';
 import { sessionOptions, withClient } from './session.js';
 
 interface IncrementFlags {
@@ -32,7 +32,10 @@ export const incrementCommand = (): Command =>
       const write = { type: 'increment', key, by, min, max, ttlMs } as const;
       // Unlike `increment`, a transaction also returns the version and the expiry.
       const result = await withClient(session, (client) => client.txn({ writes: [write] }));
-      if (!result.ok) throw new CommandFailure('OUT_OF_RANGE', `${outOfBoundsText(write)}.`);
+      if (!result.ok) {
+        const expiry = result.expiresAtMs ? ` It expires at ${expiryText(result.expiresAtMs)}.` : '';
+        throw new CommandFailure('OUT_OF_RANGE', `${outOfBoundsText(write)}.${expiry}`);
+      }
       const written = result.writes[0]!;
       await writeResult(session.output, {
         json: { key, ...writeResultJson('increment', written) },

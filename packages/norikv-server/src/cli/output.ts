@@ -10,10 +10,31 @@ import { displayKey, displayLine, displayLines, escapeCharacter, escapeControls 
 /** `plain`, the default, is meant for shell scripts. */
 export type OutputFormat = 'plain' | 'json' | 'table';
 
+let cleanUp: (() => Promise<void>) | undefined;
+let exiting: Promise<never> | undefined;
+
+/** Ends the process while a command is running. It first waits for the step of {@link withExitCleanup}. */
+export const exitEarly = (exitCode: number): void => {
+  if (cleanUp === undefined) process.exit(exitCode);
+  const exit = (): never => process.exit(exitCode);
+  exiting ??= cleanUp().then(exit, exit);
+};
+
+/** Runs `use`. After {@link exitEarly} it never settles, so that a failure which `step` causes is not reported. */
+export const withExitCleanup = async <T>(step: () => Promise<void>, use: () => Promise<T>): Promise<T> => {
+  cleanUp = step;
+  try {
+    return await use();
+  } finally {
+    await exiting;
+    cleanUp = undefined;
+  }
+};
+
 /** Exits quietly with 0 when stdout is closed, as in `norikv scan | head`. */
 export const endOnBrokenPipe = (): void => {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(0);
+    if (error.code === 'EPIPE') exitEarly(0);
   });
   process.stderr.on('error', () => undefined);
 };

@@ -1,5 +1,6 @@
 // norikv scan: keys and values in byte order, written as they arrive.
 
+import { constants } from 'node:os';
 import { Command } from 'commander';
 import type { NoriClient, ScanOptions } from 'norikv-client';
 import { bytesField } from '../adapters/http/bytes-field.js';
@@ -9,8 +10,9 @@ import type { ScanEntry } from '../domain/kv/read.js';
 import { parseInteger, takePrefix } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
-import { bytesCell, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
-import { sessionOptions, withClient } from './session.js';
+import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
+import { sessionOptions, withClient, withSnapshotClient } from './session.js';
+import { StopSignal } from './stop-signal.js';
 
 interface ScanFlags extends FreshnessFlags {
   readonly prefix?: string;
@@ -18,6 +20,7 @@ interface ScanFlags extends FreshnessFlags {
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
   readonly count?: boolean;
+  readonly snapshot?: boolean;
 }
 
 const PLAIN_CHUNK_BYTES = 64 * 1024;
@@ -30,6 +33,7 @@ export const scanCommand = (): Command =>
     .option('--reverse', 'descending order')
     .option('--keys-only', 'omit the values')
     .option('--count', 'print only the number of keys')
+    .option('--snapshot', 'read all keys at one instant')
     .action(async (flags: ScanFlags, command: Command) => {
       const session = sessionOptions(command);
       const limit =
@@ -39,11 +43,16 @@ export const scanCommand = (): Command =>
         ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }),
         ...(limit === undefined ? {} : { limit }),
         ...(flags.reverse ? { reverse: true } : {}),
+        ...(flags.snapshot ? { snapshot: true } : {}),
       };
       if (flags.count && flags.keysOnly) throw usageFailure('--count and --keys-only are mutually exclusive');
+      if (flags.snapshot && query.consistency === 'stale_ok') {
+        throw usageFailure('--snapshot and --consistency stale_ok are mutually exclusive');
+      }
+      if (flags.snapshot) void new StopSignal().received.then((name) => exitEarly(128 + constants.signals[name]));
       const { output } = session;
       const keysOnly = flags.keysOnly === true;
-      await withClient(session, async (client) => {
+      await (flags.snapshot ? withSnapshotClient : withClient)(session, async (client) => {
         if (flags.count) return writeCount(await countKeys(client, query), output);
         if (output === 'plain')
           return (process.stdout.isTTY ? writeQuoted : writePlain)(client.scan({ ...query, keysOnly }));

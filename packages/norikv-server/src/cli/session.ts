@@ -5,7 +5,7 @@ import type { Credentials, NoriClient } from 'norikv-client';
 import { trimmed } from '../config/text.js';
 import { parseChoice, parseEndpoints, parseInteger, parsePath, parseScheme } from './arguments.js';
 import { usageFailure } from './failure.js';
-import type { OutputFormat } from './output.js';
+import { type OutputFormat, withExitCleanup } from './output.js';
 
 const TIMEOUT_DEFAULT_MS = 10_000;
 const TIMEOUT_MAX_MS = 3_600_000;
@@ -111,3 +111,12 @@ export const withClient = async <T>(options: SessionOptions, use: (client: NoriC
     await client.close();
   }
 };
+
+/** {@link withClient} for a command that opens a snapshot. An early exit closes the client, and thus the snapshot. */
+export const withSnapshotClient: typeof withClient = (options, use) =>
+  withClient(options, (client) =>
+    withExitCleanup(
+      () => client.close(),
+      () => use(client),
+    ),
+  );

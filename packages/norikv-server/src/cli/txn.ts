@@ -36,7 +36,7 @@ export const txnCommand = (): Command =>
       const txn = parseTxn(await readDocument(source));
       const result = await withClient(session, (client) => client.txn(toClientTxn(txn)));
       if (!result.ok) {
-        const rejected = rejectedJson(txn, { ...result.failed, current: result.current });
+        const rejected = rejectedJson(txn, { ...result, ...result.failed });
         if (session.output === 'json') await writeJson(rejected);
         throw new CommandFailure(rejected.code, `${rejected.message}.`);
       }

@@ -2,6 +2,9 @@
 import { bytesField } from '../../adapters/http/bytes-field.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 
+/** Ends an export of a snapshot that has failed. It is not a valid row, so no release imports the file. */
+export const INCOMPLETE_LINE = '{"incompleteExport":true}\n';
+
 const CHUNK_CHARS = 64 * 1024;
 /** JSON allows these unescaped, but terminals act on them, and editors drop them or break the line. */
 const FRAGILE = /[\u007f-\u009f\u2028\u2029\ufeff]/g;

@@ -29,6 +29,8 @@ const kindOf = (value: JsonValue): string => {
 };
 
 const unknownField = (name: string): string => {
+  if (name === 'incompleteExport')
+    return 'the export that wrote this input has failed; export again, or remove this line';
   const hint = /ttl|expir/i.test(name)
     ? 'give the expiry as expiresAtMs, in Unix milliseconds'
     : `the fields are ${[...FIELDS].join(', ')}`;

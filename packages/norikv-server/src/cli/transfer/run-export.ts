@@ -1,24 +1,25 @@
 // Runs `norikv export`. Rows go to stdout in every output format, so the count goes to stderr.
 import { nodeFileSystem, systemClock } from 'nori-io';
 import type { KeyRow } from '../../backup/key-row.js';
-import { exportLines } from '../../backup/transfer/export-lines.js';
+import { exportLines, INCOMPLETE_LINE } from '../../backup/transfer/export-lines.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure, describeFailure } from '../failure.js';
-import { writeOut } from '../output.js';
-import { type SessionOptions, withClient } from '../session.js';
+import { exitEarly, writeOut } from '../output.js';
+import { type SessionOptions, withClient, withSnapshotClient } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { withOutcome } from './outcome.js';
 import { withTempDir } from './temp-dir.js';
 
 const INCOMPLETE = 'The export is incomplete.';
 
-/** Exits at once: stdout may be a pipe that nobody reads, and temporary files are removed on exit. */
-const exitOnStopSignal = (progress: ProgressLine): void =>
+/** Does not wait for stdout, which may be a pipe that nobody reads. Temporary files are removed on exit. */
+const exitOnStopSignal = (progress: ProgressLine, onStop: () => void): void =>
   void new StopSignal().received.then((name) => {
     const { line, exitCode } = describeFailure(new CommandFailure('CANCELLED', `Stopped by ${name}. ${INCOMPLETE}`));
     progress.note(line);
-    process.exit(exitCode);
+    onStop();
+    exitEarly(exitCode);
   });
 
 const writeRows = (text: string): Promise<void> =>
@@ -26,28 +27,43 @@ const writeRows = (text: string): Promise<void> =>
     throw new CommandFailure('OUTPUT_FAILED', `Cannot write to stdout (${error.message}).`);
   });
 
-/** @param backup undefined to read the cluster */
+/** @param source a backup, or how to read the cluster */
 export const runExport = async (
   prefix: string,
-  backup: BackupChoice | undefined,
+  source: BackupChoice | 'scan' | 'snapshot',
   session: SessionOptions,
 ): Promise<void> => {
   const progress = new ProgressLine();
-  exitOnStopSignal(progress);
+  const snapshot = source === 'snapshot';
+  let output: 'empty' | 'started' | 'ended' = 'empty';
+  const write = async (text: string): Promise<void> => {
+    if (output === 'ended') return;
+    output = 'started';
+    await writeRows(text);
+  };
+  // A part of a snapshot would otherwise look like a consistent state.
+  const markIncomplete = (): void => {
+    if (snapshot && output === 'started') writeOut(INCOMPLETE_LINE).catch(() => {});
+    output = 'ended';
+  };
+  exitOnStopSignal(progress, markIncomplete);
   const print = async (entries: AsyncIterable<ScanEntry>): Promise<number> => {
     // Progress would garble rows that go to a terminal.
     const onProgress = process.stdout.isTTY ? undefined : (count: number) => progress.update(`Exported ${count} keys`);
     try {
-      return await exportLines(entries, writeRows, onProgress);
+      return await exportLines(entries, write, onProgress);
     } catch (error) {
+      markIncomplete();
       throw withOutcome(error, INCOMPLETE);
     } finally {
       progress.end();
     }
   };
-  const keys = await (backup === undefined
-    ? withClient(session, (client) => print(client.scan({ prefix, withExpiry: true })))
-    : withBackupKeys(backup, prefix, print));
+  const keys = await (typeof source === 'string'
+    ? (snapshot ? withSnapshotClient : withClient)(session, (client) =>
+        print(client.scan({ prefix, withExpiry: true, snapshot })),
+      )
+    : withBackupKeys(source, prefix, print));
   progress.note(session.output === 'json' ? JSON.stringify({ keys }) : `Exported ${keys} key${keys === 1 ? '' : 's'}.`);
 };
 

@@ -267,6 +267,66 @@ describe.each(['leader', 'forwarding node'] as const)('on the %s', (place) => {
   });
 });
 
+describe('views', () => {
+  const send = async (token: string | undefined, method: string, path: string, body?: object) => {
+    const { http } = places['forwarding node'].tls;
+    const { status, text } = await http.fetch(method, path, { body: JSON.stringify(body) }, token);
+    return `${status} ${text}`;
+  };
+  const open = async (token: string | undefined, kind: string): Promise<string> =>
+    JSON.parse((await send(token, 'POST', `/view?kind=${kind}`)).slice(4)).view;
+  const applied = (revision: bigint) =>
+    createClient(Users, places.leader.tls.rpc.transport(GRPC)).awaitUsers({ revision }, asRoot());
+
+  test('a snapshot serves only its user, with the grants that the user has at each read', async () => {
+    await batchAsRoot([{ op: 'put', key: 'audit:1', value: 'one' }]);
+    await applied(await changeUser('viewer', { case: 'grant', value: grant('audit:', false) }));
+    const view = await open(tokens.viewer, 'snapshot');
+    const [get, scan] = [`/kv/audit:1?view=${view}`, `/kv/?prefix=audit:&view=${view}`];
+    for (const [method, path] of [
+      ['GET', get],
+      ['GET', scan],
+      ['DELETE', `/view?view=${view}`],
+    ]) {
+      expect(await send(tokens.admin, method, path)).toMatch(/^403 .*another user/);
+    }
+    for (const path of [get, scan]) expect(await send(tokens.viewer, 'GET', path)).toMatch(/^200 .*one/s);
+    expect(await send(tokens.viewer, 'GET', `/kv/first?view=${view}`)).toMatch(/^403 .*read the key ..first/);
+    await applied(await changeUser('viewer', { case: 'revoke', value: grant('audit:', false) }));
+    for (const path of [get, scan]) expect(await send(tokens.viewer, 'GET', path)).toMatch(/^403 .*audit:/);
+    expect(await send(tokens.viewer, 'DELETE', `/view?view=${view}`)).toBe('204 ');
+  });
+
+  test('each unchanged range needs a grant, and reaches the leader', async () => {
+    const view = await open(tokens.writer, 'transaction');
+    const writes = [{ type: 'put', key: 'shop:seat:1', value: '' }];
+    const commit = (...unchanged: object[]) => send(tokens.writer, 'POST', '/txn', { view, unchanged, writes });
+    const own = { prefix: 'shop:seat:' };
+    for (const wide of [{ prefix: 'shop' }, { start: 'shop:' }, { end: 'shop;' }, { start: 'shop:', end: 'shop;\0' }]) {
+      expect(await commit(own, wide)).toMatch(/^403 /);
+    }
+    expect(await commit(own)).toMatch(/^200 /);
+    expect(await commit(own)).toMatch(/^412 .*"reason":"changed"/);
+  });
+});
+
+test.each(
+  [
+    ['GET /kv/other:1', 'may not read the key "other:1".'],
+    ['PUT /kv/shop:%1B%FF', "may not write the key $'shop:\\x1b\\xff'."],
+    [`GET /kv/${'x'.repeat(5000)}`, 'xxx…". An admin can'],
+    ['GET /kv/', 'may not scan all keys:'],
+    ['GET /kv/?start=a&end=z', 'may not scan the keys from "a" to "z":'],
+    ['DELETE /kv/?prefix=shop:', 'may not delete the prefix "shop:":'],
+    ['GET /watch?key=shop:1&prefix=other:', 'may not watch the key or prefix "other:".'],
+    ['GET /meta/contention', 'is not an admin, which "/meta/contention" requires.'],
+  ].map(([request, text]) => [text, request]),
+)('a denial says: %s', async (expected, request) => {
+  const [method, path] = request.split(' ');
+  const { text } = await places.leader.tls.http.fetch(method, path, {}, tokens.reader);
+  expect(JSON.parse(text).message).toContain(expected);
+});
+
 test('every node accepts a new token after at most one retry', async () => {
   const token = await addUser('new', {});
   for (const { tls } of Object.values(places)) {

@@ -1,6 +1,6 @@
 // The specification of access control: for each RPC method and HTTP route, sample requests and who may make them.
 import { create, toBinary } from '@bufbuild/protobuf';
-import { OPERATION_KIND, ScanRequestSchema, TxnRequestSchema } from 'norikv-protocol';
+import { OPERATION_KIND, ScanRequestSchema, TxnRequestSchema, ViewKind } from 'norikv-protocol';
 
 /** `stranger` may write another prefix than `shop:`, and `viewer` has no grants. */
 const USERS = ['viewer', 'stranger', 'reader', 'writer', 'admin', 'root'] as const;
@@ -38,6 +38,8 @@ const utf8 = (text: string) => new TextEncoder().encode(text);
 /** A key in the same shard that only admins may write together with `key`. */
 const foreign = (key: string) => key.replace('shop:', 'other:');
 const value = utf8('new');
+/** Grants are checked first, so only an allowed caller learns that it is malformed. */
+const view = utf8('view');
 
 const frame = (kind: keyof typeof OPERATION_KIND, ...keys: string[]) => ({
   kinds: new Uint8Array(keys.length).fill(OPERATION_KIND[kind]),
@@ -91,6 +93,13 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
   'norikv.v1.Kv/Txn': [
     { name: 'read', allowed: 'read', request: (key) => ({ reads: [utf8(key)] }) },
     { name: 'write', allowed: 'write', writes: true, request: putTxn },
+    { name: 'first read', allowed: 'read', request: (key) => ({ reads: [utf8(key)], openView: ViewKind.TRANSACTION }) },
+    {
+      name: 'wide range',
+      allowed: 'admin',
+      result: 'INVALID_ARGUMENT',
+      request: (key) => ({ ...putTxn(key), view, unchanged: [{ start: utf8('shop:') }] }),
+    },
     {
       name: 'foreign check',
       allowed: 'admin',
@@ -98,6 +107,8 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
       request: (key) => ({ ...putTxn(key), checks: [{ kind: 2, key: utf8(foreign(key)) }] }),
     },
   ],
+  'norikv.v1.Kv/OpenView': [{ allowed: 'user', request: () => ({ kind: ViewKind.TRANSACTION }) }],
+  'norikv.v1.Kv/CloseView': [{ allowed: 'user', result: 'INVALID_ARGUMENT', request: () => ({ view }) }],
   'norikv.v1.Kv/Watch': [
     { name: 'key', allowed: 'read', request: (key) => ({ keys: [utf8(key)] }) },
     { name: 'wide', allowed: 'admin', request: () => ({ prefixes: [utf8('shop')] }) },
@@ -194,6 +205,8 @@ export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[
       request: (key) => json({ reads: [foreign(key)], writes: [jsonPut(key)] }),
     },
   ],
+  'POST /view': [{ allowed: 'user', request: () => ({ search: '?kind=transaction' }) }],
+  'DELETE /view': [{ allowed: 'user', result: 'HTTP 400', request: () => ({ search: '?view=AAAA' }) }],
   // The key holds no number.
   'POST /increment/{key}': [{ allowed: 'write', result: 'HTTP 409', request: () => ({}) }],
   'POST /touch/{key}': [{ allowed: 'write', request: () => ({ search: '?persist=true' }) }],

@@ -1,0 +1,228 @@
+// Snapshots and transaction views through the REST API, the unary calls and the CLI, on a real node.
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { Code, createClient } from '@connectrpc/connect';
+import { createConnectTransport, createGrpcTransport, Http2SessionManager } from '@connectrpc/connect-node';
+import { MemoryFileSystem } from 'nori-io/memory';
+import { inlineExecutor } from 'nori-lsm';
+import { freePorts } from 'nori-testkit';
+import { Kv, ViewKind } from 'norikv-protocol';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ViewDispatcher } from '../../src/core/service/view-dispatcher.js';
+import { type RunningNode, startNode } from '../../src/node.js';
+import { silentLogger } from '../../src/ports/logger.js';
+import { testConfig } from '../../src/testing/test-config.js';
+import { launch, norikv } from './norikv.js';
+
+let node: RunningNode;
+const scans = vi.spyOn(ViewDispatcher.prototype, 'scan');
+
+beforeAll(async () => {
+  const [rpc, http, peer, gossip] = await freePorts(4);
+  const config = { ...testConfig([{ rpc, http, peer, gossip }], 0, 'n1', '/data', undefined), replicationGroups: 4 };
+  const fs = new MemoryFileSystem();
+  node = await startNode(config, { logger: silentLogger, fs, executor: inlineExecutor(fs) });
+});
+
+afterAll(async () => {
+  scans.mockRestore();
+  await node.stop('the test has ended');
+});
+
+const send = async (method: string, path: string, json?: object) => {
+  const response = await fetch(`http://${node.httpAddress}${path}`, { method, body: JSON.stringify(json) });
+  const { status, headers } = response;
+  const body = await response.text();
+  return { status, headers, body, ...(body.startsWith('{') && JSON.parse(body)) };
+};
+const get = (path: string) => send('GET', path);
+const put = (value: string, ...keys: string[]) =>
+  send(
+    'POST',
+    '/kv/',
+    keys.map((key) => ({ op: 'put', key, value })),
+  );
+const open = async (kind: string): Promise<string> => (await send('POST', `/view?kind=${kind}`)).view;
+const lastScannedView = (): string => Buffer.from(scans.mock.lastCall[0]).toString('base64url');
+const expectClosed = (view = lastScannedView()) =>
+  expect.poll(() => get(`/kv/a?view=${view}`), { timeout: 10_000 }).toMatchObject({ status: 410, code: 'COMPACTED' });
+
+describe('snapshots over REST', () => {
+  test.each(['json', 'text'])('pages in %s stay in the snapshot, and the last one closes it', async (format) => {
+    const keys = [1, 2, 3, 4, 5].map((n) => `${format}:${n}`);
+    await put('old', ...keys);
+    let bodies = '';
+    for (let path = `/kv/?prefix=${format}:&limit=2&snapshot=true&format=${format}`; path; ) {
+      await send('HEAD', path);
+      const { body, headers } = await get(path);
+      bodies += body;
+      await put('new', ...keys, `${format}:9`);
+      path = headers.get('link')?.match(/<(.*)>/)[1];
+    }
+    expect(bodies.match(/(?<=["\t])(old|new)/g)).toEqual(keys.map(() => 'old'));
+    await expectClosed();
+  });
+
+  test('a count, a HEAD and a failed first page close their snapshot', async () => {
+    await put('', 'count:1', 'count:2');
+    expect(await get('/kv/?prefix=count:&snapshot=true&count=true')).toMatchObject({ count: 2 });
+    await expectClosed();
+    await send('HEAD', '/kv/?prefix=count:&snapshot=true&limit=1');
+    await expectClosed();
+    expect(await get(`/kv/?prefix=${'x'.repeat(2000)}&snapshot=true`)).toMatchObject({ status: 400 });
+    await expectClosed();
+  });
+
+  test('an opened view serves all reads until it is closed', async () => {
+    await put('old', 'open:1');
+    const view = await open('snapshot');
+    await put('new', 'open:1', 'open:2');
+    expect((await get(`/kv/?prefix=open:&view=${view}`)).entries).toMatchObject([{ value: 'old' }]);
+    expect((await get(`/kv/?prefix=open:&count=true&view=${view}`)).count).toBe(1);
+    expect((await get(`/kv/open:1?view=${view}`)).body).toBe('old');
+    expect((await get(`/kv/open:2?view=${view}`)).status).toBe(404);
+    expect((await send('POST', '/txn', { view, reads: ['open:1', 'open:2'] })).reads).toMatchObject([
+      { value: 'old' },
+      null,
+    ]);
+    for (const _ of [1, 2]) expect((await send('DELETE', `/view?view=${view}`)).status).toBe(204);
+    await expectClosed(view);
+  });
+
+  test('a request that cannot be served in its view is refused', async () => {
+    const view = await open('snapshot');
+    const writes = [{ type: 'put', key: 'refused', value: '' }];
+    const unchanged = [{ prefix: 'a' }];
+    for (const [request, message] of [
+      ['/kv/?snapshot=true&after=a', 'needs the view of the previous page'],
+      ['/kv/?snapshot=true&consistency=stale_ok', 'never stale'],
+      [`/kv/?view=${view}&consistency=stale_ok`, 'never stale'],
+      [`/kv/a?view=${view}&consistency=stale_ok`, 'never stale'],
+      ['/kv/?view=', 'view is empty'],
+      ['/kv/a?view=undefined', 'malformed'],
+      [`/kv/a?view=${view.slice(0, -4)}`, 'malformed'],
+      [{ view: null, reads: ['a'] }, 'malformed'],
+      [{ view, writes }, 'allows only reads'],
+      [{ view, writes, reads: ['a'] }, 'Read first'],
+      [{ view, unchanged }, 'at least one check or write'],
+      [{ writes, unchanged }, 'need the transaction view'],
+      [{ view, writes, unchanged: [{ start: 'x'.repeat(1026) }] }, 'Range 0: A bound has 1026 bytes'],
+      [{ view, writes, unchanged: new Array(1000).fill(unchanged[0]) }, 'has 1001 checks, reads, writes and ranges'],
+    ]) {
+      const response = await (typeof request === 'string' ? get(request) : send('POST', '/txn', request));
+      expect(response).toMatchObject({ status: 400, message: expect.stringContaining(message) });
+    }
+    expect((await get('/kv/refused')).status).toBe(404);
+  });
+});
+
+describe('transactions over REST', () => {
+  test('a commit is rejected by a new key in what a page has covered, and not by one beyond it', async () => {
+    await put('', 'seat:2', 'seat:4', 'seat:6');
+    const view = await open('transaction');
+    const { covered } = await get(`/kv/?prefix=seat:&limit=2&view=${view}`);
+    expect(covered).toEqual({ start: 'seat:', end: 'seat:4\0' });
+    const commit = (value: string) =>
+      send('POST', '/txn', {
+        view,
+        unchanged: [{ prefix: 'none:' }, covered],
+        writes: [{ type: 'put', key: 'sold', value }],
+      });
+    await put('', 'seat:5');
+    expect(await commit('first')).toMatchObject({ status: 200 });
+    await put('', 'seat:1');
+    expect(await commit('second')).toMatchObject({
+      status: 412,
+      failed: { reason: 'changed', index: 1, range: covered },
+    });
+    expect((await get('/kv/sold')).body).toBe('first');
+    expect(await get(`/kv/seat:1?view=${view}`)).toMatchObject({ status: 409, code: 'CONFLICT' });
+  });
+
+  test('a refused increment says when its counter expires', async () => {
+    const { expiresAtMs } = await send('POST', '/increment/rate?max=1&ttl_ms=3600000');
+    const refused = await send('POST', '/increment/rate?max=1');
+    expect(refused).toMatchObject({ status: 409, expiresAtMs });
+    expect(refused.headers.get('retry-after')).toMatch(/^3[56]\d\d$/);
+    const writes = [{ type: 'increment', key: 'rate', max: 1 }];
+    expect(await send('POST', '/txn', { writes })).toMatchObject({ status: 412, expiresAtMs });
+    expect((await send('POST', '/increment/lasting?max=0')).headers.has('retry-after')).toBe(false);
+  });
+});
+
+test.each([
+  ['gRPC', createGrpcTransport],
+  ['Connect', createConnectTransport],
+])('the unary calls of %s carry views', async (name, createTransport) => {
+  const baseUrl = `http://${node.rpcAddress}`;
+  const sessionManager = new Http2SessionManager(baseUrl);
+  onTestFinished(() => sessionManager.abort());
+  const kv = createClient(Kv, createTransport({ baseUrl, httpVersion: '2', sessionManager }));
+  const key = new TextEncoder().encode(name);
+  const { view } = await kv.openView({ kind: ViewKind.SNAPSHOT });
+  const first = await kv.txn({ openView: ViewKind.TRANSACTION, reads: [key] });
+  await kv.put({ key });
+  const { entries, covered } = await kv.scan({ prefix: key, view });
+  expect([entries, [...covered.start]]).toEqual([[], [...key]]);
+  await expect(kv.scan({ prefix: key, view: first.view })).rejects.toMatchObject({ code: Code.Aborted });
+  const writes = [{ kind: 1, key }];
+  for (const call of [
+    () => kv.openView({}),
+    () => kv.closeView({}),
+    () => kv.scan({ view: first.view, withExpiry: true }),
+    () => kv.txn({ openView: ViewKind.TRANSACTION, writes }),
+    () => kv.txn({ view, closeView: true, writes }),
+  ]) {
+    await expect(call()).rejects.toMatchObject({ code: Code.InvalidArgument });
+  }
+  await kv.closeView({ view });
+  await expectClosed(Buffer.from(view).toString('base64url'));
+});
+
+describe('--snapshot', () => {
+  const keys = Array.from({ length: 40 }, (_, i) => `big:${10 + i}`);
+  const value = 'x'.repeat(150_000);
+  beforeAll(() => Promise.all(keys.map((key) => put(value, key))));
+
+  /** Resolves when the command has begun to write. It then waits for its reader, with most pages still to come. */
+  const stalled = async (command: string) => {
+    const child = launch([command, '--snapshot', '--prefix', 'big:', '--endpoints', node.rpcAddress]);
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const ended = Promise.all([once(child, 'exit').then(([code]) => code), text(child.stderr)]);
+    await once(child.stdout, 'readable');
+    return { child, ended };
+  };
+
+  test('an export has the keys of its start', async () => {
+    const { child, ended } = await stalled('export');
+    await put('late', 'big:49', 'big:99');
+    const rows = (await text(child.stdout))
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    expect(rows.map((row) => row.value === value && row.key)).toEqual(keys);
+    expect(await ended).toEqual([0, 'Exported 40 keys.\n']);
+    await expectClosed();
+  });
+
+  test.each([
+    ['scan', 'SIGINT', 130, ''],
+    ['export', 'SIGINT', 1, 'norikv: CANCELLED: Stopped by SIGINT. The export is incomplete.\n'],
+    ['export', 'a broken pipe', 0, ''],
+  ])('%s closes its snapshot after %s', async (command, cause, ...expected) => {
+    const { child, ended } = await stalled(command);
+    if (cause === 'SIGINT') child.kill(cause);
+    else child.stdout.destroy();
+    expect(await ended).toEqual(expected);
+    await expectClosed();
+  });
+
+  test('an export that loses its snapshot fails, and its output cannot be imported', async () => {
+    const { child, ended } = await stalled('export');
+    await send('DELETE', `/view?view=${lastScannedView()}`);
+    const input = Buffer.from(await text(child.stdout));
+    expect(await ended).toEqual([9, expect.stringMatching(/COMPACTED: .*The export is incomplete/)]);
+    const { code, stderr } = await norikv(['import', '-', '--endpoints', node.rpcAddress], { input });
+    expect([code, stderr]).toEqual([1, expect.stringContaining('the export that wrote this input has failed')]);
+  });
+});

@@ -6,6 +6,8 @@
  * - `BACKUP_NOT_FOUND`: no backup matches.
  * - `BACKUP_CORRUPT`: an object or manifest is missing or damaged.
  * - `BACKUP_FAILED`: the cluster could not provide a backup.
+ * - `KEY_MISSING`: the backup is encrypted, and the command does not have its key.
+ * - `BACKUP_UNENCRYPTED`: the command would write or trust plaintext, although encryption is in use.
  * - `DESTINATION_FULL`, `DESTINATION_DENIED`, `DESTINATION_UNAVAILABLE`: the object store has failed.
  * - `RESTORE_REFUSED`, `RESTORE_FAILED`: the data directory is in use or not empty; it could not be written.
  * - `RECOVERY_REFUSED`: a recovery would be unsafe or is not needed.
@@ -18,6 +20,8 @@ export type BackupErrorCode =
   | 'BACKUP_NOT_FOUND'
   | 'BACKUP_CORRUPT'
   | 'BACKUP_FAILED'
+  | 'KEY_MISSING'
+  | 'BACKUP_UNENCRYPTED'
   | 'DESTINATION_FULL'
   | 'DESTINATION_DENIED'
   | 'DESTINATION_UNAVAILABLE'

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { asWord, shown } from '../config/text.js';
 import { parseInteger, parseNumber } from './arguments.js';
+import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { listCommand } from './backup/list.js';
 import { pruneCommand } from './backup/prune.js';
 import type { BackupRequest } from './backup/take.js';
@@ -14,7 +15,7 @@ const SUBCOMMANDS = ['list', 'prune'];
 const OTHER_VERBS =
   /^(?:ls|show|status|info|create|take|run|start|stop|full|follow|verify|check|restore|delete|rm|help)$/;
 
-interface BackupFlags {
+interface BackupFlags extends BackupKeyFlags {
   readonly full?: true;
   readonly follow?: true;
   readonly intervalS: string;
@@ -24,7 +25,7 @@ interface BackupFlags {
 }
 
 export const backupCommand = (): Command =>
-  new Command('backup')
+  addKeyOptions(new Command('backup'), 'write')
     .description('Back up a running cluster; list and prune backups')
     .usage('[options] <DEST> | list <DEST> | prune [options] <DEST>')
     .argument('<DEST>', 'directory or s3://BUCKET/PREFIX; created if it does not exist')
@@ -52,7 +53,8 @@ const forwardOptions = (backup: Command, subcommand: Command): void => {
     const name = option.attributeName();
     if (backup.getOptionValueSource(name) !== 'cli') continue;
     if (!subcommand.options.some(({ long }) => long === option.long)) {
-      throw usageFailure(`${option.long} is not an option of \`norikv backup ${subcommand.name()}\``);
+      const why = name.startsWith('encryptionKey') ? ', which needs no key' : '';
+      throw usageFailure(`${option.long} is not an option of \`norikv backup ${subcommand.name()}\`${why}`);
     }
     subcommand.setOptionValueWithSource(name, backup.getOptionValue(name), 'cli');
   }
@@ -90,6 +92,7 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
   }
   const { keepDays } = flags;
   return {
+    keyFlags: flags,
     isFull: flags.full === true,
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),

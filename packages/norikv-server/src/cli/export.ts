@@ -1,11 +1,12 @@
 // norikv export: the keys of a cluster or a backup, as JSON Lines on stdout.
 import { Command } from 'commander';
 import { takePrefix } from './arguments.js';
+import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
 import { sessionOptions } from './session.js';
 import { parseTempDir } from './transfer/temp-dir.js';
 
-interface ExportFlags {
+interface ExportFlags extends BackupKeyFlags {
   readonly prefix?: string;
   readonly snapshot?: boolean;
   readonly from?: string;
@@ -14,19 +15,22 @@ interface ExportFlags {
 }
 
 export const exportCommand = (): Command =>
-  new Command('export')
+  addKeyOptions(new Command('export'), 'read')
     .description('Print keys with their values and expiry as JSON Lines, from the cluster or from a backup')
     .option('--prefix <TEXT>', 'export only keys with this prefix', takePrefix)
     .option('--snapshot', "read the cluster's keys at one instant; a backup always has one instant")
     .option('--from <DEST>', 'read this backup repository instead of the cluster')
     .option('--at <ID|TIME>', 'with --from: this backup, or the last one at or before this time (default: the latest)')
     .option('--temp-dir <DIR>', "with --from: where to unpack the backup (default: the system's temporary directory)")
-    .action(async ({ prefix = '', snapshot, from, at, tempDir }: ExportFlags, command: Command) => {
+    .action(async ({ prefix = '', snapshot, from, at, tempDir, ...keyFlags }: ExportFlags, command: Command) => {
       const session = sessionOptions(command);
       if (at !== undefined && from === undefined) {
         throw usageFailure('--at requires --from DEST, because only a backup has earlier states');
       }
-      const backup = from === undefined ? undefined : { from, at, tempDir: parseTempDir(tempDir) };
+      if (from === undefined && (keyFlags.encryptionKeyFile ?? keyFlags.encryptionKeyCommand) !== undefined) {
+        throw usageFailure('an encryption key requires --from DEST; it decrypts a backup, and the export is plaintext');
+      }
+      const backup = from === undefined ? undefined : { ...keyFlags, from, at, tempDir: parseTempDir(tempDir) };
       const { runExport } = await import('./transfer/run-export.js');
       await runExport(prefix, backup ?? (snapshot ? 'snapshot' : 'scan'), session);
     });

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { trimmed } from '../config/text.js';
 import { refuseToken } from './arguments.js';
+import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { usageFailure } from './failure.js';
 import { quoted } from './output.js';
 import { sessionOptions } from './session.js';
@@ -9,7 +10,7 @@ import { sessionOptions } from './session.js';
 /** The global options that the printed next command must repeat, by attribute name. */
 const CONNECTION_FLAGS = { endpoints: '--endpoints', certsDir: '--certs-dir', tokenFile: '--token-file' };
 
-interface RecoverFlags {
+interface RecoverFlags extends BackupKeyFlags {
   readonly lost?: readonly string[];
   readonly yes?: true;
   readonly allowEmpty?: true;
@@ -17,7 +18,7 @@ interface RecoverFlags {
 }
 
 export const recoverCommand = (): Command =>
-  new Command('recover')
+  addKeyOptions(new Command('recover'), 'write')
     .description("Store the survivors' data as a backup after a permanent loss of quorum")
     .argument('[dest]', "directory or s3://BUCKET/PREFIX; use that of the cluster's backups, if it has any")
     .option('--lost <NODE,...>', 'all nodes that are permanently lost, or single workers such as db1~3', addNodeIds)
@@ -40,6 +41,7 @@ export const recoverCommand = (): Command =>
         lost,
         isConfirmed: flags.yes === true,
         allowEmpty: flags.allowEmpty === true,
+        keyFlags: flags,
         connectionFlags: connectionFlagsOf(command),
       });
     });

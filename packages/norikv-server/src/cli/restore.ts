@@ -1,12 +1,14 @@
 // norikv restore: writes the data directory of a new one-node cluster from a backup.
 import { randomBytes } from 'node:crypto';
 import { Command } from 'commander';
+import type { Keyring } from 'nori-io';
 import type { Backup, BackupReader } from '../backup/repository/backup.js';
 import type { DoubtfulTxn } from '../backup/restore/prepared-txns.js';
 import type { LoadedConfig, SettingSource } from '../config/load.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { toHex } from '../domain/codec/hex.js';
 import { displayKey } from '../domain/display-text.js';
+import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
 import { CommandFailure } from './failure.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { writeResult } from './output.js';
@@ -14,8 +16,10 @@ import { outputFormatOf } from './session.js';
 import { StopSignal } from './stop-signal.js';
 import { formatBytes } from './units.js';
 
-interface RestoreFlags extends Readonly<Record<string, unknown>> {
+interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, unknown>> {
   readonly at?: string;
+  readonly dataEncryptionKeyFile?: string;
+  readonly dataEncryptionKeyCommand?: string;
   readonly replace?: boolean;
 }
 
@@ -44,20 +48,25 @@ const DOUBTS_SHOWN_MAX = 20;
 const KEYS_SHOWN_MAX = 3;
 
 export const restoreCommand = (): Command =>
-  addSettingOptions(new Command('restore'), ['data-dir', 'node-id'])
+  addSettingOptions(addKeyOptions(new Command('restore'), 'read'), ['data-dir', 'node-id'])
     .description('Write the data directory of a new one-node cluster from a backup')
     .argument('<DEST>', 'the backups: a directory, or s3://BUCKET/PREFIX')
     .option('--at <ID|TIME>', 'the backup with this ID, or the last one at or before this time (default: the latest)')
     .option('--replication-groups <N>', "number of Raft groups, 1 to 1024 (default: the backup's, but 24 for 1024)")
     .option('--replace', 'let running clients of the former cluster accept the new one')
+    .option('--data-encryption-key-file <FILE>', "encrypts the new directory (default: the node's encryption-key-file)")
+    .option('--data-encryption-key-command <COMMAND>', "prints those keys (default: the node's encryption-key-command)")
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
       // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
-      const loaded = await loadNodeConfig({ ...flags, insecure: true });
+      const loaded = await loadNodeConfig({
+        ...flags,
+        encryptionKeyFile: undefined,
+        encryptionKeyCommand: undefined,
+        insecure: true,
+      });
       const { withBackup } = await import('./backup/reader.js');
-      const { restored, ownerNote } = await withBackup(destination, flags.at, (reader) =>
-        restore(reader, flags, loaded),
-      );
+      const { restored, ownerNote } = await withBackup(destination, flags, (reader) => restore(reader, flags, loaded));
       const { backup, time, nodeId, clusterId, groups, bytes, users } = restored;
       await writeResult(output, {
         json: restored,
@@ -80,7 +89,7 @@ const restore = async (
   loaded: LoadedConfig,
 ): Promise<{ readonly restored: Restored; readonly ownerNote: string | undefined }> => {
   const { formatTime } = await import('./backup/time.js');
-  const { nodeFileSystem: fs, systemClock: clock } = await import('nori-io');
+  const { encryptedFileSystem, nodeFileSystem, systemClock: clock } = await import('nori-io');
   const { limitGarbage } = await import('../adapters/process/garbage-limit.js');
   const { restoreBackup } = await import('../backup/restore/restore.js');
   const { successorId } = await import('../domain/cluster/cluster-id.js');
@@ -91,6 +100,8 @@ const restore = async (
   const { dataDir, nodeId } = loaded.config;
   const groupCount = groupCountOf(backup, loaded);
   const clusterId = flags.replace ? successorId(backup.clusterId, randomBytes) : toHex(randomBytes(16));
+  const dataKeys = await loadDataKeys(flags, loaded);
+  const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);
   limitGarbage();
@@ -105,6 +116,9 @@ const restore = async (
       `Changing the number of Raft groups from ${backup.groupCount} to ${groupCount}. ` +
         `--replication-groups ${backup.groupCount} would keep it.`,
     );
+  }
+  if (backup.keyId !== undefined && dataKeys?.current === undefined) {
+    line.note(`WARNING: The backup is encrypted, but ${dataDir} will not be. --data-encryption-key-file encrypts it.`);
   }
   const startMs = clock.monotonic();
   const { bytes, users, doubtfulTxns } = await restoreBackup({
@@ -138,6 +152,14 @@ const restore = async (
   return { restored, ownerNote: ownerNoteOf(dataDir, owner?.uid) };
 };
 
+const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Promise<Keyring | undefined> => {
+  const { keySourceOf, loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
+  const source = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
+  const options = { outside: config.dataDir };
+  const given = await loadEncryptionKeys(source, { ...options, option: 'data-encryption-key' });
+  return given ?? loadEncryptionKeys(keySourceOf(config), options);
+};
+
 const sourceOf = ({ resolved }: LoadedConfig, key: string): SettingSource['kind'] =>
   resolved.find(({ setting }) => setting.key === key)!.source.kind;
 
@@ -159,6 +181,8 @@ const startCommandOf = (loaded: LoadedConfig, flags: RestoreFlags): string => {
     ...(flags.config === undefined ? [] : ['--config', loaded.file!]),
     ...(sourceOf(loaded, 'data-dir') === 'file' ? [] : ['--data-dir', dataDir]),
     ...(['flag', 'env'].includes(sourceOf(loaded, 'node-id')) ? ['--node-id', nodeId] : []),
+    ...(flags.dataEncryptionKeyFile === undefined ? [] : ['--encryption-key-file', flags.dataEncryptionKeyFile]),
+    ...(flags.dataEncryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
   ];
   return ['norikv', 'start', ...words.map(quoted)].join(' ');
 };

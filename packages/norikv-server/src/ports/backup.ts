@@ -31,6 +31,8 @@ export interface ClusterLayout {
   readonly members: readonly MemberId[];
   /** The time of the cluster's latest backup, if the node knows of one. */
   readonly lastBackupMs?: number | undefined;
+  /** Whether the node that responded encrypts its data directory. */
+  readonly isEncrypted?: boolean;
 }
 
 /** One committed position per group. Together they describe the whole cluster at one instant. */

@@ -61,6 +61,7 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
   });
   service.open({
     clusterId: cluster.clusterId,
+    isEncrypted: deps.fs.encryption?.keys.current !== undefined,
     meta,
     peers,
     holds,

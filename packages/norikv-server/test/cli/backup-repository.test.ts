@@ -94,7 +94,7 @@ test('a reader pins its backup, and tells the next writer of damage', () =>
   withDirectory(async (dir) => {
     await unpackGolden(GOLDEN, dir);
     const store = new RecordingStore(nodeFileSystem, dir);
-    const reading = withBackup(dir, 'b2', async (reader) => {
+    const reading = withBackup(dir, { at: 'b2' }, async (reader) => {
       const writer = await openSystemWriter(store);
       expect(await writer.prune(() => 3).finally(() => writer.close())).toMatchObject({ removedBackups: 1 });
       for (const { name } of await store.all('objects/')) await store.delete(name);

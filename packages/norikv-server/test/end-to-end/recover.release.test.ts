@@ -22,6 +22,7 @@ import type { BackupSource } from '../../src/ports/backup.js';
 import { directoryWith, nodeFiles, ROOT_TOKEN, recordedLog } from '../adapters/support/certs-dir.js';
 import { RecordingStore } from '../backup/repository/archive.js';
 import { norikv } from '../cli/norikv.js';
+import { idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 
 const TIMEOUT_MS = 120_000;
 const KEYS = Array.from({ length: 100 }, (_, i) => `shop:${i}`);
@@ -129,6 +130,31 @@ test('two of three nodes are lost, and a running client follows to the restored 
   }
   expect(JSON.parse(readFileSync(join(dir, 'db3/NORIKV'), 'utf8')).clusterId).toBe(formerId);
   expect(await eventually(() => client.getString(KEYS[0]!), WAIT)).toBe('after');
+});
+
+test('a recovery builds on an encrypted backup that is ahead of the survivor', { timeout: TIMEOUT_MS }, async () => {
+  const { dir, endpoints, start, stop } = await planNodes(3);
+  const keysDir = directoryWith({ a: KEY_A, b: KEY_B, ba: `${KEY_B}\n${KEY_A}` });
+  const key = (name) => ['--encryption-key-file', join(keysDir, name)];
+  const dest = join(dir, 'backups');
+  const run = (...args) => norikv(args, { env: { NORIKV_ENDPOINTS: endpoints.join() } });
+  const client = await connect({ endpoints });
+  await putAll(client, 'before');
+  await stop('db1');
+  await putAll(client, 'after');
+  expect(await run('backup', dest, ...key('a'))).toMatchObject({ code: 0 });
+  await stop('db2', 'db3');
+  await start('db1');
+
+  const recovery = ['recover', dest, '--lost', 'db2,db3'];
+  for (const flags of [[], ['--unencrypted'], key('b'), key('ba')]) {
+    const refused = { code: 1, stderr: expect.stringContaining(idOf(KEY_A)) };
+    expect(await run(...recovery, '--yes', ...flags)).toMatchObject(refused);
+  }
+  expect(existsSync(join(dir, 'db1/store-0/fence'))).toBe(false);
+  expect((await run(...recovery, ...key('a'))).text).toContain(`${key('a').join(' ')} --yes`);
+  expect((await run(...recovery, '--yes', ...key('a'))).text).toContain(`${key('a').join(' ')} --at b2`);
+  expect((await run('export', '--from', dest, '--at', 'b2', ...key('a'))).text.match(/after/g)).toHaveLength(100);
 });
 
 test('two of five nodes are lost, and the survivors stay fenced until the cancellation', {

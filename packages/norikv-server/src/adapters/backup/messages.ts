@@ -246,10 +246,8 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
 /** A `BackupSource` that sends its calls as messages. Data in the results is a view of the response, not a copy. */
 export const backupClient = (call: BackupCall): BackupSource => ({
   async layout() {
-    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members, lastBackupMs } = await call(
-      'getLayout',
-      {},
-    );
+    const { nodeId, clusterId, featureLevel, groupOfShard, groupCount, members, lastBackupMs, isEncrypted } =
+      await call('getLayout', {});
     return {
       nodeId,
       clusterId,
@@ -258,6 +256,7 @@ export const backupClient = (call: BackupCall): BackupSource => ({
       groupCount,
       members,
       lastBackupMs: lastBackupMs === undefined ? undefined : Number(lastBackupMs),
+      ...(isEncrypted && { isEncrypted }),
     };
   },
   async startGroups() {

@@ -3,24 +3,36 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { Backup } from './backup.js';
 import { asDamage, blockOf, DamageError, type ListedBackup } from './layout.js';
-import { type GroupState, isWholeGroup, type LogExtension, type Manifest, readManifest } from './manifest.js';
-import { bytesOfPieces } from './pieces.js';
+import {
+  type EncryptionFields,
+  type GroupState,
+  isWholeGroup,
+  type LogExtension,
+  type Manifest,
+  readManifest,
+} from './manifest.js';
+import { bytesOfPieces, digestOf } from './pieces.js';
 import { readAhead } from './read-ahead.js';
 
-export interface BackupState extends Backup, ListedBackup {
+export interface BackupState extends Backup, ListedBackup, EncryptionFields {
   readonly groups: ReadonlyMap<GroupId, GroupState>;
   /** The sequence number of the base manifest that it builds on, which may be its own. */
   readonly baseSequence: number;
 }
 
-export const extendGroup = (group: GroupState, { position, checksum, timeMs, log }: LogExtension): GroupState => ({
+export const extendGroup = (
+  group: GroupState,
+  { position, checksum, encryptedChecksum, timeMs, log }: LogExtension,
+): GroupState => ({
   ...group,
   position,
   checksum,
+  encryptedChecksum,
   timeMs,
   logBytes: group.logBytes + bytesOfPieces(log),
   logPieces: group.logPieces + log.length,
   log: group.log.concat(log),
+  ...(group.digest !== undefined && { digest: digestOf({ snapshot: [], log }, group.digest) }),
 });
 
 /** @param parent the state of `manifest.parent` */
@@ -35,6 +47,8 @@ export const applyManifest = (
   const layout = manifest.layout ?? parent;
   if (layout === undefined || users === undefined) throw malformed('it lacks the shard map or the users');
   if (parent !== undefined && parent.clusterId !== clusterId) throw malformed('its parent is of another cluster');
+  const { keyId, mac, encryptedUsers = parent?.encryptedUsers } = manifest;
+  if (parent !== undefined && parent.keyId !== keyId) throw malformed('its parent has another encryption key');
   const { groupCount, groupOfShard } = layout;
   const groups = new Map(parent?.groups);
   for (const [id, group] of manifest.groups) {
@@ -46,7 +60,8 @@ export const applyManifest = (
   }
   if (listed.kind !== 'recovery' && groups.size !== groupCount) throw malformed('it lacks groups');
   const baseSequence = parent?.baseSequence ?? listed.sequence;
-  return { ...listed, clusterId, featureLevel, verified, groupCount, groupOfShard, users, groups, baseSequence };
+  const header = { clusterId, featureLevel, verified, groupCount, groupOfShard, users };
+  return { ...listed, ...header, keyId, mac, encryptedUsers, groups, baseSequence };
 };
 
 /**

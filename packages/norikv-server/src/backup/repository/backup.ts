@@ -19,6 +19,8 @@ export interface BackupSummary {
   readonly kind: 'full' | 'incremental' | 'recovery';
   /** The bytes that this backup added to the repository. */
   readonly addedBytes: number;
+  /** The ID of its encryption key. Undefined if it has none, or its manifest was not read. */
+  readonly keyId?: string | undefined;
 }
 
 /** A group in a backup: a snapshot, and the log from there to `position`. */
@@ -109,8 +111,10 @@ export type Retention = (backups: readonly BackupSummary[]) => number;
 
 /** Holds the repository's lock, and renews it until `close`. */
 export interface BackupWriter {
-  /** Undefined if there is none, or it was found damaged. A commit updates it. */
+  /** Undefined if there is none, it was found damaged, or it has another key. A commit updates it. */
   readonly latest: Backup | undefined;
+  /** Whether the repository's latest backup has another encryption key than the next, or only one of them has any. */
+  readonly changesKey: boolean;
   /** Whether {@link check} will soon have to wait for a verification, unless {@link verify} comes first. */
   readonly isVerificationDue: boolean;
   /** Whether a backup at this cluster time may build on `latest`. Verifies it if that was last done too long ago. */

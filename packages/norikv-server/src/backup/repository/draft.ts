@@ -1,4 +1,4 @@
-import { crc32c } from 'nori-io';
+import { crc32c, type EncryptionKey } from 'nori-io';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { timestampOf } from '../../domain/kv/timed-position.js';
 import type { LogEntry, LogPosition } from '../../ports/backup.js';
@@ -19,6 +19,8 @@ export interface DraftTarget {
   /** The backup that the draft continues. */
   readonly parent: BackupState | undefined;
   readonly pool: BufferPool;
+  /** Undefined for a plaintext backup. It is also the parent's key. */
+  readonly key: EncryptionKey | undefined;
   putObject(serial: number, bytes: Uint8Array): Promise<StoredObject>;
   /** Writes the manifest. `addedBytes` counts the objects. @param isFull whether it inherits no group */
   publish(
@@ -60,7 +62,7 @@ export class Draft implements BackupDraft {
 
   constructor(target: DraftTarget) {
     this.#target = target;
-    this.#packer = new Packer(target.pool, (bytes) => this.#put(bytes));
+    this.#packer = new Packer(target.pool, (bytes) => this.#put(bytes), target.key);
     this.#inherited = new Map(target.parent?.groups);
     for (const { index, snapshot, log } of this.#inherited.values()) {
       for (const object of [index, snapshot.at(-1)?.object, log.at(-1)?.object]) {

@@ -1,8 +1,9 @@
-import type { Clock } from 'nori-io';
+import type { Clock, EncryptionKey } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { CLOCK_TOLERANCE_MS, type Verification } from './backup.js';
 import { type BackupState, loadState } from './backup-state.js';
+import { checkDigest, decryptState, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup, listBackups, objectName } from './layout.js';
 import type { Lease } from './lease.js';
 import { deleteNotes, listNotes, noteDamage } from './notes.js';
@@ -22,6 +23,8 @@ const PROOF_MS = 60_000;
 
 export interface LatestBackupOptions {
   readonly clock: Clock;
+  /** Without its key, an encrypted backup is verified only by its hashes. */
+  readonly keys?: readonly EncryptionKey[] | undefined;
   /** A backup builds only on objects that were written or verified within this time. Default: 20 hours. */
   readonly verifyAgeMs?: number | undefined;
   readonly onNotice?: (message: string) => void;
@@ -120,10 +123,11 @@ export class LatestBackup {
   /** Makes the newest whole backup the one to build on. */
   async fallBack(): Promise<void> {
     const began = this.#now();
-    const id = await newestWholeId(this.#store, { onProgress: () => this.#lease.assertHeld() });
+    const { keys } = this.#options;
+    const id = await newestWholeId(this.#store, { keys, onProgress: () => this.#lease.assertHeld() });
     const listing = await listBackups(this.#store);
     const listed = listing.findLast((each) => each.id === id);
-    this.#state = listed && (await loadState(this.#store, listed, listing));
+    this.#state = listed && decryptState(this.#store, await loadState(this.#store, listed, listing), keys);
     this.#verified = began;
   }
 
@@ -138,9 +142,9 @@ export class LatestBackup {
   }
 
   async #inspect(listed: ListedBackup, listing: readonly ListedBackup[]): Promise<BackupState | undefined> {
-    const { clock } = this.#options;
+    const { clock, keys } = this.#options;
     for (const name of (await listNotes(this.#store, clock.now())).damage) this.#notes.add(name);
-    const found = await loadWithSizes(this.#store, listed, listing).catch(asDamage);
+    const found = await loadWithSizes(this.#store, listed, listing, keys).catch(asDamage);
     if (found instanceof DamageError) await this.#reject(listed, found, this.#generation);
     const { perBackupMs, minMs, maxMs } = INSPECT_PAUSE;
     this.#inspectAtMs = clock.monotonic() + Math.min(maxMs, minMs + perBackupMs * listing.length);
@@ -148,7 +152,7 @@ export class LatestBackup {
   }
 
   async #verify(): Promise<void> {
-    const { clock, onVerifying } = this.#options;
+    const { clock, keys, onVerifying } = this.#options;
     const [state, generation, notes] = [this.#state, this.#generation, [...this.#notes]];
     if (state === undefined) return;
     const began = this.#now();
@@ -156,7 +160,7 @@ export class LatestBackup {
       this.#lease.assertHeld();
       onVerifying?.(readBytes);
     };
-    const damage = await verifyRepository(this.#store, { id: state.id, onProgress }).then(
+    const damage = await verifyRepository(this.#store, { id: state.id, keys, onProgress }).then(
       (report) => report.damage.find(({ affects }) => affects !== undefined),
       (error: unknown) => (isNotFound(error) ? { file: state.name, problem: 'is missing' } : Promise.reject(error)),
     );
@@ -164,7 +168,8 @@ export class LatestBackup {
     if (generation !== this.#generation || this.#state === undefined) return;
     this.#verified = began;
     this.#proof = { sequence: state.sequence, untilMs: clock.monotonic() + PROOF_MS };
-    await this.#settle(notes);
+    // A note may be about damage that only the key reveals.
+    if (state.keyId === undefined || keyOf(state, keys) !== undefined) await this.#settle(notes);
   }
 
   async #reject(
@@ -204,15 +209,16 @@ const loadWithSizes = async (
   store: ObjectStore,
   listed: ListedBackup,
   listing: readonly ListedBackup[],
+  keys: readonly EncryptionKey[] | undefined,
 ): Promise<BackupState> => {
   const state = await loadState(store, listing.findLast(({ name }) => name === listed.name) ?? listed, listing);
   const sizes = await listObjects(store);
-  for (const chain of (await resolveChains(store, state.groups)).values()) {
-    let { damage } = chain;
+  for (const [group, chain] of await resolveChains(store, state.groups)) {
+    let damage = chain.damage ?? checkDigest(store, state, group, chain);
     for (const { object } of chain.snapshot.concat(chain.log)) {
       damage ??= checkSize(store, object, sizes.get(objectName(object.sha256)));
     }
     if (damage !== undefined) throw damage;
   }
-  return state;
+  return decryptState(store, state, keys);
 };

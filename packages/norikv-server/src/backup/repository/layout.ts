@@ -36,11 +36,12 @@ export const listedBackup = (facts: Omit<ListedBackup, 'id' | 'name'>): ListedBa
   return { id: `b${sequence}`, timeMs, kind, addedBytes, sequence, name };
 };
 
-export const summaryOf = ({ id, timeMs, kind, addedBytes }: BackupSummary): BackupSummary => ({
+export const summaryOf = ({ id, timeMs, kind, addedBytes, keyId }: BackupSummary): BackupSummary => ({
   id,
   timeMs,
   kind,
   addedBytes,
+  ...(keyId !== undefined && { keyId }),
 });
 
 /** Undefined if it is not the name of a manifest. */

@@ -3,18 +3,8 @@ import { shown } from '../../config/text.js';
 import { BackupError } from '../backup-error.js';
 import { isLitter } from '../stores/litter.js';
 import { type ObjectStore, UnreadableError } from '../stores/object-store.js';
-import {
-  asDamage,
-  DamageError,
-  isObjectName,
-  LOCKS,
-  listBackups,
-  MARKER,
-  NOTES,
-  parseManifestName,
-  SMALL_FILE,
-} from './layout.js';
-import { readManifest } from './manifest.js';
+import { asDamage, DamageError, isObjectName, LOCKS, MARKER, NOTES, parseManifestName, SMALL_FILE } from './layout.js';
+import { newestManifest } from './manifest.js';
 import { asClusterId, type Fields, parseJson, refuseNewerFormat, seal, unseal } from './sealed-json.js';
 
 export interface Marker {
@@ -38,11 +28,8 @@ export const readMarker = async (store: ObjectStore): Promise<Marker | undefined
     return { clusterId: unseal(store, MARKER, bytes, ({ clusterId }) => asClusterId(clusterId)), damage: undefined };
   } catch (error) {
     const damage = asDamage(error);
-    for (const listed of (await listBackups(store)).reverse()) {
-      const manifest = await readManifest(store, listed).catch(asDamage);
-      if (!(manifest instanceof DamageError)) return { clusterId: manifest.clusterId, damage };
-    }
-    return undefined;
+    const manifest = await newestManifest(store);
+    return manifest && { clusterId: manifest.clusterId, damage };
   }
 };
 

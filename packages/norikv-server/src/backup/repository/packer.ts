@@ -1,4 +1,5 @@
-import { crc32c } from 'nori-io';
+import { crc32c, type EncryptionKey } from 'nori-io';
+import { encrypt } from '../../adapters/backup/cipher.js';
 import type { Piece, StoredObject } from './pieces.js';
 
 /** A reader holds a few pieces in memory at a time. */
@@ -33,13 +34,15 @@ export class BufferPool {
 export class Packer {
   readonly #pool: BufferPool;
   readonly #put: (bytes: Uint8Array) => Promise<StoredObject>;
+  readonly #key: EncryptionKey | undefined;
   readonly #uploads = new Set<Promise<void>>();
   #open: { readonly buffer: Uint8Array; readonly pieces: OpenPiece[]; length: number } | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(pool: BufferPool, put: (bytes: Uint8Array) => Promise<StoredObject>) {
+  constructor(pool: BufferPool, put: (bytes: Uint8Array) => Promise<StoredObject>, key?: EncryptionKey) {
     this.#pool = pool;
     this.#put = put;
+    this.#key = key;
   }
 
   /** Copies `bytes`, and appends their pieces to `stream`. The pieces are complete after {@link flush}. */
@@ -87,7 +90,11 @@ export class Packer {
     if (this.#open === undefined) return;
     const { buffer, pieces, length } = this.#open;
     this.#open = undefined;
-    for (const piece of pieces) piece.checksum = crc32c(buffer, piece.offset, piece.offset + piece.bytes);
+    for (const piece of pieces) {
+      const bytes = buffer.subarray(piece.offset, piece.offset + piece.bytes);
+      if (this.#key !== undefined) piece.seal = encrypt(this.#key, bytes);
+      piece.checksum = crc32c(bytes);
+    }
     const upload: Promise<void> = this.#put(buffer.subarray(0, length))
       .then((object) => {
         for (const piece of pieces) piece.object = object;

@@ -9,7 +9,7 @@ import { checkObject, getObject } from './objects.js';
 import { type GroupPieces, type PieceChain, PieceDecoder, PieceEncoder, type StoredObject } from './pieces.js';
 import { asFields, asList, seal, unseal } from './sealed-json.js';
 
-/** A piece takes at most 150 bytes, with the name of its object. */
+/** A piece takes at most 220 bytes, with the name of its object. */
 const INDEX_PIECES_MAX = 50_000;
 
 /** Moves the pieces of `chains` to index objects, and returns each group's latest index object. */

@@ -1,4 +1,5 @@
-import { crc32c } from 'nori-io';
+import { crc32c, type EncryptionKey } from 'nori-io';
+import { decrypt } from '../../adapters/backup/cipher.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { DamageError, objectName, readFile } from './layout.js';
 import { inWriteOrder, type Piece, type StoredObject } from './pieces.js';
@@ -46,11 +47,10 @@ export class PieceReader {
   }
 
   /** The verified bytes of a piece, which belong to the caller. @throws DamageError */
-  async read(piece: Piece): Promise<Uint8Array> {
-    const bytes = await this.#fetch(piece);
-    const damage = checkPiece(this.#store, piece, bytes);
-    if (damage !== undefined) throw damage;
-    return bytes!;
+  async read(piece: Piece, key?: EncryptionKey): Promise<Uint8Array> {
+    const bytes = openPiece(this.#store, piece, await this.#fetch(piece), key);
+    if (bytes instanceof DamageError) throw bytes;
+    return bytes;
   }
 
   async #fetch(piece: Piece): Promise<Uint8Array | undefined> {
@@ -91,13 +91,19 @@ const canJoin = (span: Span, { object, offset, bytes }: Piece): boolean =>
   offset - (span.offset + span.bytes) < SMALL_BYTES &&
   offset + bytes - span.offset <= SPAN_BYTES_MAX;
 
-/** @param found undefined if the object does not exist */
-export const checkPiece = (
+/**
+ * Checks a piece, and decrypts it if `key` is given.
+ * @param found undefined if the object does not exist
+ */
+export const openPiece = (
   store: ObjectStore,
-  { object, offset, bytes, checksum }: Piece,
+  { object, offset, bytes, checksum, seal }: Piece,
   found: Uint8Array | undefined,
-): DamageError | undefined => {
-  if (found?.length === bytes && crc32c(found) === checksum) return undefined;
-  const problem = found?.length === bytes ? `is damaged in the ${bytes} bytes at offset ${offset}` : 'is truncated';
-  return new DamageError(store, objectName(object.sha256), found === undefined ? 'is missing' : problem);
+  key: EncryptionKey | undefined,
+): Uint8Array | DamageError => {
+  const damage = (problem: string): DamageError => new DamageError(store, objectName(object.sha256), problem);
+  if (found?.length !== bytes) return damage(found === undefined ? 'is missing' : 'is truncated');
+  if (crc32c(found) !== checksum) return damage(`is damaged in the ${bytes} bytes at offset ${offset}`);
+  if (key === undefined) return found;
+  return decrypt(key, found, seal) ?? damage(`fails authentication in the ${bytes} bytes at offset ${offset}`);
 };

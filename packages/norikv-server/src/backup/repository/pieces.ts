@@ -1,4 +1,5 @@
 // A group's snapshot and its log are two byte streams. Each is stored as a list of pieces: ranges of objects.
+import { sha256 } from '../../adapters/process/sha256.js';
 import { asCount, asList, asText } from './sealed-json.js';
 
 export const OBJECT_BYTES_MAX = 16 * 2 ** 20;
@@ -16,6 +17,8 @@ export interface Piece {
   readonly bytes: number;
   /** CRC-32C, so that a piece can be read and checked without the rest of its object. */
   readonly checksum: number;
+  /** Only if the piece is encrypted: see adapters/backup/cipher.ts. */
+  readonly seal?: string;
 }
 
 /** Consecutive pieces of a group's two streams. */
@@ -30,6 +33,18 @@ export interface PieceChain extends GroupPieces {
 }
 
 export const bytesOfPieces = (pieces: readonly Piece[]): number => pieces.reduce((sum, { bytes }) => sum + bytes, 0);
+
+/** A hash chain over all that locates and authenticates the pieces. It continues `before`, if that is given. */
+export const digestOf = (pieces: GroupPieces, before = ''): string => {
+  let digest = before;
+  for (const stream of ['snapshot', 'log'] as const) {
+    for (const { object, offset, bytes, checksum, seal } of pieces[stream]) {
+      const link = [digest, stream, object.serial, object.sha256, object.bytes, offset, bytes, checksum, seal];
+      digest = sha256(Buffer.from(JSON.stringify(link)));
+    }
+  }
+  return digest;
+};
 
 /** Sorts pieces as they were written. This keeps the order within each stream. */
 export const inWriteOrder = (a: Piece, b: Piece): number => a.object.serial - b.object.serial || a.offset - b.offset;
@@ -48,9 +63,15 @@ export class PieceEncoder {
     return [...this.#objects.values()].map(({ serial, sha256, bytes }) => [serial, sha256, bytes]);
   }
 
-  #pieces(pieces: readonly Piece[]): number[][] | undefined {
+  #pieces(pieces: readonly Piece[]): unknown[][] | undefined {
     if (pieces.length === 0) return undefined;
-    return pieces.map(({ object, offset, bytes, checksum }) => [this.#serialOf(object), offset, bytes, checksum]);
+    return pieces.map(({ object, offset, bytes, checksum, seal }) => [
+      this.#serialOf(object),
+      offset,
+      bytes,
+      checksum,
+      ...(seal === undefined ? [] : [seal]),
+    ]);
   }
 
   #serialOf(object: StoredObject): number {
@@ -82,10 +103,11 @@ export class PieceDecoder {
   }
 
   #piece(value: unknown): Piece {
-    const [serial, start, bytes, checksum] = asList(value);
+    const [serial, start, bytes, checksum, seal] = asList(value);
     const object = this.#object(serial);
     const offset = asCount(start);
-    return { object, offset, bytes: asCount(bytes, 1, object.bytes - offset), checksum: asCount(checksum) };
+    const piece = { object, offset, bytes: asCount(bytes, 1, object.bytes - offset), checksum: asCount(checksum) };
+    return seal === undefined ? piece : { ...piece, seal: asText(seal, /^[A-Za-z0-9+/]{64}$/) };
   }
 
   #object(serial: unknown): StoredObject {

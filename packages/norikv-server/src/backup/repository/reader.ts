@@ -1,8 +1,10 @@
+import type { EncryptionKey } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupReader, EntryRun } from './backup.js';
 import type { BackupState } from './backup-state.js';
+import { checkDigest } from './encrypted-backup.js';
 import { DamageError, type ListedBackup } from './layout.js';
 import { LogDecoder } from './log-stream.js';
 import { type ResolvedChain, resolveChains } from './piece-index.js';
@@ -19,9 +21,12 @@ interface Contents {
 export class StoredBackup implements BackupReader {
   readonly backup: BackupState;
   readonly #store: ObjectStore;
+  readonly #key: EncryptionKey | undefined;
   #contents: Promise<Contents> | undefined;
 
-  constructor(store: ObjectStore, backup: BackupState) {
+  /** @param key that of an encrypted backup, whose state must be authenticated */
+  constructor(store: ObjectStore, backup: BackupState, key?: EncryptionKey) {
+    this.#key = key;
     this.#store = store;
     this.backup = backup;
   }
@@ -29,7 +34,7 @@ export class StoredBackup implements BackupReader {
   async *snapshot(group: GroupId): AsyncGenerator<Uint8Array> {
     try {
       const { chains, pieces } = await this.#load();
-      const read = (piece: Piece): Promise<Uint8Array> => pieces.read(piece);
+      const read = (piece: Piece): Promise<Uint8Array> => pieces.read(piece, this.#key);
       yield* readAhead(this.#chainOf(group, chains).snapshot, read, ({ bytes }) => bytes);
     } catch (error) {
       throw await explainDamage(this.#store, this.backup, error);
@@ -44,7 +49,10 @@ export class StoredBackup implements BackupReader {
         .sort((a, b) => inWriteOrder(a.piece, b.piece));
       const states = this.backup.groups;
       const decoders = new Map(groups.map((group) => [group, new LogDecoder(states.get(group)!.snapshotPosition)]));
-      const read = async ({ group, piece }: (typeof wanted)[number]) => ({ group, bytes: await pieces.read(piece) });
+      const read = async ({ group, piece }: (typeof wanted)[number]) => ({
+        group,
+        bytes: await pieces.read(piece, this.#key),
+      });
       for await (const { group, bytes } of readAhead(wanted, read, ({ piece }) => piece.bytes)) {
         const entries = this.#checked(group, () => decoders.get(group)!.push(bytes));
         if (entries.length > 0) yield { group, entries };
@@ -57,6 +65,9 @@ export class StoredBackup implements BackupReader {
 
   #load(): Promise<Contents> {
     this.#contents ??= resolveChains(this.#store, this.backup.groups).then((chains) => {
+      for (const [group, chain] of chains) {
+        chains.set(group, { ...chain, damage: chain.damage ?? checkDigest(this.#store, this.backup, group, chain) });
+      }
       const all = [...chains.values()].flatMap(({ snapshot, log }) => snapshot.concat(log));
       return { chains, pieces: new PieceReader(this.#store, all) };
     });

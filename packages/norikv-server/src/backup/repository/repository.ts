@@ -1,9 +1,13 @@
+import type { EncryptionKey } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupReader, BackupSummary } from './backup.js';
 import { loadState } from './backup-state.js';
+import { decryptState, keyMissing, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
+import { readManifest } from './manifest.js';
 import { noRepository, readMarker } from './marker.js';
+import { readAhead } from './read-ahead.js';
 import { explainDamage, StoredBackup } from './reader.js';
 
 /**
@@ -34,8 +38,29 @@ export class Repository {
     return this.#listing.map(summaryOf);
   }
 
-  /** @throws BackupError `BACKUP_NOT_FOUND`, `BACKUP_CORRUPT`, `REPOSITORY_NEWER_FORMAT` */
-  async read(id: string): Promise<BackupReader> {
+  /**
+   * Like {@link list}, with the IDs of the encryption keys. An incremental backup has the key of the one before it, so
+   * this reads only the other manifests. If any backup is encrypted, an unreadable one has the ID `unknown`.
+   */
+  async listWithKeys(): Promise<BackupSummary[]> {
+    const listing = await listBackups(this.#store);
+    const starts = listing.filter(({ kind }, at) => at === 0 || kind !== 'incremental');
+    const read = async (listed: ListedBackup): Promise<[ListedBackup, string | undefined]> => [
+      listed,
+      (await readManifest(this.#store, listed).catch(() => ({ keyId: 'unknown' }))).keyId,
+    ];
+    const keyIds = new Map<ListedBackup, string | undefined>();
+    for await (const [listed, keyId] of readAhead(starts, read)) keyIds.set(listed, keyId);
+    if ([...keyIds.values()].every((id) => id === undefined || id === 'unknown')) return listing.map(summaryOf);
+    let keyId: string | undefined;
+    return listing.map((listed) => {
+      if (keyIds.has(listed)) keyId = keyIds.get(listed);
+      return { ...summaryOf(listed), keyId };
+    });
+  }
+
+  /** @throws BackupError `BACKUP_NOT_FOUND`, `BACKUP_CORRUPT`, `KEY_MISSING`, `REPOSITORY_NEWER_FORMAT` */
+  async read(id: string, keys: readonly EncryptionKey[] = []): Promise<BackupReader> {
     const store = this.#store;
     if (!this.#listing.some((each) => each.id === id)) this.#listing = await listBackups(store);
     const listed = backupWithId(store, this.#listing, id);
@@ -43,7 +68,9 @@ export class Repository {
     // A prune may have turned an increment into a base, and removed its parents, after the increment was read.
     if (state instanceof DamageError) state = await loadState(store, listed, this.#listing).catch(asDamage);
     if (state instanceof DamageError) throw await explainDamage(store, listed, state);
-    return new StoredBackup(store, state);
+    const key = keyOf(state, keys);
+    if (state.keyId !== undefined && key === undefined) throw keyMissing(state, keys);
+    return new StoredBackup(store, decryptState(store, state, keys), key);
   }
 }
 

@@ -4,7 +4,8 @@ import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { DamageError } from './layout.js';
 
-export const REPOSITORY_FORMAT = 1;
+/** The newest format. Only the manifests of encrypted backups have it, so older releases still read the others. */
+export const REPOSITORY_FORMAT = 2;
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -13,7 +14,7 @@ const HEAD_BYTES = headOf('').length + 64;
 
 /** The document's first field is the SHA-256 of all bytes after that field. */
 export const seal = (fields: Fields): Uint8Array => {
-  const body = Buffer.from(`${JSON.stringify({ format: REPOSITORY_FORMAT, ...fields }).slice(1)}\n`);
+  const body = Buffer.from(`${JSON.stringify({ format: 1, ...fields }).slice(1)}\n`);
   return Buffer.concat([Buffer.from(headOf(sha256(body))), body]);
 };
 

@@ -1,11 +1,13 @@
+import type { EncryptionKey } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import type { BackupSummary } from './backup.js';
+import { checkDigest, decryptGroup, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup, listBackups, summaryOf } from './layout.js';
 import { LogDecoder } from './log-stream.js';
 import { noRepository, readMarker } from './marker.js';
 import { checkObject, getObject } from './objects.js';
-import { checkPiece } from './piece-reader.js';
+import { openPiece } from './piece-reader.js';
 import { inWriteOrder, type Piece, type StoredObject } from './pieces.js';
 import { readAhead } from './read-ahead.js';
 import { backupWithId } from './repository.js';
@@ -32,6 +34,8 @@ export interface VerifyReport {
 export interface VerifyOptions {
   /** The backup to check. Default: all. */
   readonly id?: string | undefined;
+  /** An encrypted backup whose key is not among these is checked only by its hashes. */
+  readonly keys?: readonly EncryptionKey[] | undefined;
   readonly onProgress?: (readBytes: number) => void;
 }
 
@@ -44,7 +48,7 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
   const marker = await readMarker(store);
   if (marker === undefined) throw noRepository(store);
   const listing = await listBackups(store);
-  const verifier = new Verifier(store);
+  const verifier = new Verifier(store, options.keys);
   if (marker.damage !== undefined) verifier.record(marker.damage);
   const backups = options.id === undefined ? listing : [backupWithId(store, listing, options.id)];
   const load = async (step: Step) => ({
@@ -53,7 +57,8 @@ export const verifyRepository = async (store: ObjectStore, options: VerifyOption
   });
   const bytesOf = (step: Step): number => (step.kind === 'object' ? step.object.bytes : 0);
   let readBytes = 0;
-  for await (const { step, bytes } of readAhead(stepsOf(walkBackups(store, backups, listing)), load, bytesOf)) {
+  const steps = stepsOf(walkBackups(store, backups, listing, options.keys));
+  for await (const { step, bytes } of readAhead(steps, load, bytesOf)) {
     if (step.kind === 'begin') verifier.begin(step.backup);
     else if (step.kind === 'end') await verifier.end(step.backup);
     else await verifier.check(step, bytes);
@@ -115,6 +120,11 @@ interface Shared {
 interface GroupCheck extends Shared {
   /** Undefined once the group is damaged. Its later objects are then checked only by their checksums. */
   streams: { readonly snapshot: SnapshotCheck; readonly log: LogDecoder } | undefined;
+  readonly key: EncryptionKey | undefined;
+  /** It is encrypted, and the key is missing. */
+  readonly isOpaque: boolean;
+  /** Of its pieces so far, if it is encrypted. */
+  digest?: string | undefined;
 }
 
 interface Finding {
@@ -126,12 +136,14 @@ interface Finding {
 /** Follows each group through the backups, oldest first. A backup is whole if its manifests and all its groups are. */
 class Verifier {
   readonly #store: ObjectStore;
+  readonly #keys: readonly EncryptionKey[] | undefined;
   readonly #groups = new Map<GroupId, GroupCheck>();
   /** By file. Only the first problem of each is reported. */
   readonly #findings = new Map<string, Finding>();
   readonly #backups: { readonly listed: ListedBackup; readonly isWhole: boolean }[] = [];
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, keys: readonly EncryptionKey[] | undefined) {
+    this.#keys = keys;
     this.#store = store;
   }
 
@@ -143,12 +155,16 @@ class Verifier {
 
   begin({ listed, state, changes }: WalkedBackup): void {
     if (state instanceof DamageError) return;
-    for (const [group, { isFromStart, damage }] of changes) {
-      if (isFromStart) {
+    const key = keyOf(state, this.#keys);
+    for (const [group, change] of changes) {
+      if (change.isFromStart) {
         const { snapshotBytes, snapshotPosition } = state.groups.get(group)!;
         const streams = { snapshot: new SnapshotCheck(snapshotBytes), log: new LogDecoder(snapshotPosition) };
-        this.#groups.set(group, { last: listed, streams });
+        this.#groups.set(group, { last: listed, streams, key, isOpaque: state.keyId !== key?.id });
       }
+      const check = this.#groups.get(group)!;
+      const damage = change.damage ?? checkDigest(this.#store, state, group, change, check.digest);
+      check.digest = state.groups.get(group)!.digest;
       if (damage !== undefined) this.#breakGroup(group, listed, damage);
     }
   }
@@ -161,10 +177,10 @@ class Verifier {
     const objectDamage = checkObject(this.#store, object, found);
     if (objectDamage !== undefined) this.record(objectDamage);
     for (const { group, stream, piece } of pieces) {
-      const bytes = found?.subarray(piece.offset, piece.offset + piece.bytes);
-      const damage = checkPiece(this.#store, piece, bytes);
-      if (damage !== undefined) this.#breakGroup(group, listed, damage);
-      else await this.#decode(group, listed, stream, (streams) => streams[stream].push(bytes!));
+      const stored = found?.subarray(piece.offset, piece.offset + piece.bytes);
+      const bytes = openPiece(this.#store, piece, stored, this.#groups.get(group)!.key);
+      if (bytes instanceof DamageError) this.#breakGroup(group, listed, bytes);
+      else await this.#decode(group, listed, stream, (streams) => streams[stream].push(bytes));
     }
   }
 
@@ -174,9 +190,11 @@ class Verifier {
       this.#backups.push({ listed, isWhole: false });
       return;
     }
+    const key = keyOf(state, this.#keys);
     for (const group of changes.keys()) {
+      const end = state.groups.get(group)!;
       await this.#decode(group, listed, 'snapshot', ({ snapshot }) => snapshot.expectEnd());
-      await this.#decode(group, listed, 'log', ({ log }) => log.expectEnd(state.groups.get(group)!));
+      await this.#decode(group, listed, 'log', ({ log }) => log.expectEnd(key ? decryptGroup(key, end) : end));
     }
     let isWhole = true;
     for (const group of state.groups.keys()) {
@@ -184,7 +202,7 @@ class Verifier {
       check.last = listed;
       isWhole &&= check.streams !== undefined;
     }
-    this.#backups.push({ listed, isWhole });
+    this.#backups.push({ listed: { ...listed, keyId: state.keyId }, isWhole });
   }
 
   /** @param remaining the manifests that exist now */
@@ -204,9 +222,9 @@ class Verifier {
     stream: 'snapshot' | 'log',
     run: (streams: NonNullable<GroupCheck['streams']>) => unknown,
   ): Promise<void> {
-    const { streams } = this.#groups.get(group)!;
+    const { streams, isOpaque } = this.#groups.get(group)!;
     try {
-      if (streams !== undefined) await run(streams);
+      if (streams !== undefined && !isOpaque) await run(streams);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       const problem = `has a broken ${stream} for group ${group} (${error.message})`;

@@ -1,8 +1,10 @@
 // Walks backups from oldest to newest, and finds what each adds to the one before. Prune and verify thereby handle each
 // manifest and piece once, however many backups share it.
+import type { EncryptionKey } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { applyManifest, type BackupState, loadState } from './backup-state.js';
+import { checkMac, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup } from './layout.js';
 import { type GroupState, type Manifest, readManifest } from './manifest.js';
 import { type ResolvedChain, resolveChains } from './piece-index.js';
@@ -23,11 +25,15 @@ export interface WalkedBackup {
   readonly changes: ReadonlyMap<GroupId, GroupChange>;
 }
 
-/** @param listing all backups of the repository */
+/**
+ * @param listing all backups of the repository
+ * @param keys authenticate the backups that have one of them
+ */
 export async function* walkBackups(
   store: ObjectStore,
   backups: readonly ListedBackup[],
   listing: readonly ListedBackup[],
+  keys?: readonly EncryptionKey[],
 ): AsyncGenerator<WalkedBackup> {
   let last: Pick<WalkedBackup, 'listed' | 'state'> | undefined;
   let readable: BackupState | undefined;
@@ -38,16 +44,21 @@ export async function* walkBackups(
     if (before instanceof DamageError) throw before;
     return applyManifest(store, listed, manifest, before);
   };
+  const authenticated = (state: BackupState): BackupState | DamageError => {
+    const key = keyOf(state, keys);
+    return (key && checkMac(store, key, state)) ?? state;
+  };
   const read = async (listed: ListedBackup) => ({
     listed,
     manifest: await readManifest(store, listed).catch(asDamage),
   });
   for await (const { listed, manifest } of readAhead(backups, read)) {
-    const state = await stateOf(listed, manifest).catch(asDamage);
+    const stored = await stateOf(listed, manifest).catch(asDamage);
+    const state = stored instanceof DamageError ? stored : authenticated(stored);
     const parent = manifest instanceof DamageError ? undefined : manifest.parent;
     const changes = state instanceof DamageError ? new Map() : await changesOf(store, state, readable);
     yield { listed, parent, state, changes };
-    last = { listed, state };
+    last = { listed, state: stored };
     if (!(state instanceof DamageError)) readable = state;
   }
 }
@@ -60,7 +71,7 @@ const changesOf = async (
   const known = new Map<GroupId, GroupState>();
   const fresh = new Map<GroupId, GroupState>();
   for (const [id, group] of state.groups) {
-    const before = previous?.groups.get(id);
+    const before = previous?.keyId === state.keyId ? previous?.groups.get(id) : undefined;
     if (before !== group) (before === undefined ? fresh : known).set(id, group);
   }
   const changes = new Map<GroupId, GroupChange>();
@@ -90,7 +101,9 @@ const startsWith = (pieces: readonly Piece[], start: readonly Piece[]): boolean 
   start.every((a, at) => {
     const b = pieces[at];
     if (a === b) return true;
-    return (
-      a.object.sha256 === b?.object.sha256 && a.offset === b.offset && a.bytes === b.bytes && a.checksum === b.checksum
-    );
+    if (a.object.sha256 !== b?.object.sha256 || a.seal !== b.seal) return false;
+    // The digest of an encrypted group covers these too.
+    if (a.seal !== undefined && (a.object.serial !== b.object.serial || a.object.bytes !== b.object.bytes))
+      return false;
+    return a.offset === b.offset && a.bytes === b.bytes && a.checksum === b.checksum;
   });

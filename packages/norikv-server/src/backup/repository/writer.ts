@@ -1,3 +1,4 @@
+import type { EncryptionKey } from 'nori-io';
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import {
@@ -8,12 +9,13 @@ import {
   type PruneReport,
   type Retention,
 } from './backup.js';
-import { applyManifest } from './backup-state.js';
+import { applyManifest, type BackupState } from './backup-state.js';
 import { Draft, type DraftTarget } from './draft.js';
+import { encryptManifest, macOf } from './encrypted-backup.js';
 import { LatestBackup, type LatestBackupOptions } from './latest-backup.js';
 import { type ListedBackup, listBackups, listedBackup, MARKER } from './layout.js';
 import { Lease, type LeaseOptions } from './lease.js';
-import { encodeManifest } from './manifest.js';
+import { encodeManifest, type Manifest } from './manifest.js';
 import { createMarker, encodeMarker, noRepository, readMarker } from './marker.js';
 import { putObject } from './objects.js';
 import { BufferPool } from './packer.js';
@@ -26,6 +28,8 @@ const VERIFY_EARLY_SHARE = 0.75;
 export interface WriterOptions extends LeaseOptions, LatestBackupOptions {
   /** As hex. If it is given, the repository must be of this cluster, and is created if there is none. */
   readonly clusterId?: string | undefined;
+  /** Encrypts the new backups. It must be among `keys`. */
+  readonly key?: EncryptionKey | undefined;
   /** The size of a full object. Default: 8 MiB. */
   readonly objectBytes?: number;
 }
@@ -64,7 +68,7 @@ export const openWriter = async (store: ObjectStore, options: WriterOptions): Pr
   }
 };
 
-interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice'> {
+interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 'key'> {
   readonly store: ObjectStore;
   readonly lease: Lease;
   readonly pool: BufferPool;
@@ -77,6 +81,7 @@ interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice'> {
  * - A manifest is written after all its objects are durable, and only while the lease is confirmed.
  * - A sequence number is used once, even if writing its manifest fails, because that write may have taken effect.
  * - No backup builds on one that is known to be damaged, and no backup is deleted before a kept one is verified.
+ * - A backup builds only on one with the same encryption key.
  * - A prune never overlaps a draft or a commit, whose objects it would take for garbage. It abandons an open draft.
  */
 class Writer implements BackupWriter {
@@ -96,8 +101,13 @@ class Writer implements BackupWriter {
     this.#last = last ?? { sequence: 0, timeMs: 0 };
   }
 
-  get latest(): Backup | undefined {
-    return this.#latest.state;
+  get latest(): BackupState | undefined {
+    return this.changesKey ? undefined : this.#latest.state;
+  }
+
+  get changesKey(): boolean {
+    const { state } = this.#latest;
+    return state !== undefined && state.keyId !== this.#dependencies.key?.id;
   }
 
   get isVerificationDue(): boolean {
@@ -121,15 +131,16 @@ class Writer implements BackupWriter {
   }
 
   begin(): BackupDraft {
-    const { store, lease, pool, clusterId, clock } = this.#dependencies;
+    const { store, lease, pool, clusterId, clock, key } = this.#dependencies;
     const beganMs = Math.floor(clock.now());
     this.#assertIdle();
     this.#abandonDraft();
     const draft: Draft = new Draft({
       clusterId,
       pool,
+      key,
       sequence: this.#last.sequence + 1,
-      parent: this.#latest.state,
+      parent: this.latest,
       putObject: async (serial, bytes) => {
         lease.assertHeld();
         return putObject(store, serial, bytes);
@@ -193,17 +204,21 @@ class Writer implements BackupWriter {
   }
 
   async #publish(beganMs: number, ...[facts, content, isFull]: Parameters<DraftTarget['publish']>): Promise<Backup> {
-    const { store, lease, onNotice } = this.#dependencies;
-    const [parent, last] = [this.#latest.state, this.#last];
+    const { store, lease, key, onNotice } = this.#dependencies;
+    const [parent, last] = [this.latest, this.#last];
     if (!isFull && parent === undefined) {
       throw new BackupError('BACKUP_FAILED', 'The backup was not stored, because it builds on a damaged one.');
     }
     const timeMs = Math.floor(facts.timeMs);
-    const manifest = {
-      ...content,
+    let manifest: Manifest = {
+      ...(key === undefined ? content : encryptManifest(key, content)),
       verified: isFull ? { writerMs: beganMs, clusterMs: timeMs } : this.#latest.verified,
     };
     const identity = { sequence: last.sequence + 1, timeMs, kind: facts.kind };
+    if (key !== undefined) {
+      const unnamed = listedBackup({ ...identity, addedBytes: 0 });
+      manifest = { ...manifest, mac: macOf(key, applyManifest(store, unnamed, manifest, manifest.parent && parent)) };
+    }
     const bytes = encodeManifest(identity, manifest);
     const listed = listedBackup({ ...identity, addedBytes: facts.addedBytes + bytes.length });
     const state = applyManifest(store, listed, manifest, manifest.parent && parent);

@@ -1,3 +1,4 @@
+import { encryptedFileSystem, generateEncryptionKey } from 'nori-io';
 import { loadKeyHasher } from 'norikv-protocol';
 import { OWNER_ONLY } from '../../adapters/storage/data-dir.js';
 import { Router } from '../../core/requests/router.js';
@@ -30,9 +31,11 @@ export interface ReadKeysOptions extends RestoreEnvironment {
  * @throws BackupError
  */
 export async function* readKeys(options: ReadKeysOptions): AsyncGenerator<readonly KeyRow[], void> {
-  const { reader, prefix, fs, signal } = options;
+  const { reader, prefix, signal } = options;
   const { backup } = reader;
   checkFeatureLevel(backup);
+  // This key is never stored, so the tables that a killed command leaves behind are unreadable.
+  const fs = encryptedFileSystem(options.fs, backup.keyId && generateEncryptionKey());
   const only = prefix && new Router(await loadKeyHasher(), backup.groupOfShard).groupOfPrefix(prefix);
   const groups = only === undefined ? allGroups(backup.groupCount).reverse() : [only];
   const dir = `${options.tempDir}/replay`;
@@ -43,7 +46,7 @@ export async function* readKeys(options: ReadKeysOptions): AsyncGenerator<readon
       let replay: GroupReplay | undefined;
       try {
         await fs.mkdir(dir, OWNER_ONLY);
-        replay = await GroupReplay.run({ ...options, txns }, dirs, batch);
+        replay = await GroupReplay.run({ ...options, fs, txns }, dirs, batch);
         for (const group of batch) {
           for (const rows of rowsOf(replay.liveKeys(group, prefix))) {
             signal?.throwIfAborted();

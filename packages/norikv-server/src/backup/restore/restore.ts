@@ -1,6 +1,8 @@
+import { baseFileSystem } from 'nori-io';
 import { version as VERSION } from '../../../package.json';
 import { AtomicFile } from '../../adapters/storage/atomic-file.js';
 import { identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
+import { withCurrentKey } from '../../adapters/storage/data-keys.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
@@ -71,7 +73,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
   const { reader, dataDir, nodeId, groupCount, clusterId, fs, clock, signal } = options;
   const { backup } = reader;
   checkFeatureLevel(backup);
-  const target = new TargetDir(fs, dataDir);
+  const target = new TargetDir(baseFileSystem(fs), dataDir);
   try {
     const users = UserTable.decode(backup.users);
     const regrouping = hasLayout(backup, groupCount) ? undefined : new Regrouping(backup, groupCount);
@@ -79,7 +81,7 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
     await checkFreeSpace(options, regrouping);
     const groups = groupCount === SHARD_COUNT ? {} : { groups: groupCount };
     const identity = { clusterId, createdAtMs: clock.now(), phase: 'formed', members: [nodeId], ...groups } as const;
-    const dirs = await target.begin(identityOf(nodeId, identity));
+    const dirs = await target.begin(identityOf(nodeId, { ...identity, encryptionKeyIds: withCurrentKey(fs) }));
     const txns = new PreparedTxns(backup);
     const { bytes, level } = await writeTables({ ...withProgress(options, regrouping), txns }, dirs, regrouping);
     await new AtomicFile(fs, dirs.lastBackup).save(encodeLastBackup(backup.timeMs));

@@ -4,11 +4,20 @@ import type { ArchivedGroup, Backup } from '../repository/backup.js';
 
 /**
  * - `first`, `requested`, `recovery`: there is no previous backup; `--full`; the previous backup is not a cut.
+ * - `key`: the previous backup has another encryption key, or none.
  * - `diverged`: the cluster's logs do not continue the previous backup.
  * - `compacted`: no replica's log reaches back to the previous backup.
  * - `log-size`, `log-pieces`: the archived log would make a restore slow.
  */
-export type SnapshotReason = 'first' | 'requested' | 'recovery' | 'diverged' | 'compacted' | 'log-size' | 'log-pieces';
+export type SnapshotReason =
+  | 'first'
+  | 'requested'
+  | 'recovery'
+  | 'key'
+  | 'diverged'
+  | 'compacted'
+  | 'log-size'
+  | 'log-pieces';
 
 /** This much log, over all groups, replays within seconds and never justifies a snapshot. */
 const LOG_BYTES_MIN = 256 * 1024 * 1024;
@@ -25,8 +34,13 @@ const PIECES_MAX = 8640;
 export const planSnapshots = (
   previous: Backup | undefined,
   groups: readonly GroupId[],
-  { isFull, bytesMax }: { readonly isFull: boolean; readonly bytesMax: number },
+  {
+    isFull,
+    changesKey,
+    bytesMax,
+  }: { readonly isFull: boolean; readonly changesKey?: boolean; readonly bytesMax: number },
 ): Map<GroupId, SnapshotReason> => {
+  if (changesKey) return new Map(groups.map((group) => [group, 'key']));
   if (previous === undefined || isFull || previous.kind === 'recovery') {
     const reason = previous === undefined ? 'first' : isFull ? 'requested' : 'recovery';
     return new Map(groups.map((group) => [group, reason]));
@@ -60,6 +74,7 @@ const EXPLANATIONS: Readonly<Record<SnapshotReason, string>> = {
   first: 'the repository has no whole backup to continue',
   requested: '--full was given',
   recovery: 'the previous backup is a recovery, which no log continues',
+  key: 'the encryption key has changed',
   diverged: "the cluster's history differs from the previous backup, as after a rollback to copied data directories",
   compacted:
     'the nodes no longer retain the log since the previous backup; ' +

@@ -187,9 +187,9 @@ export class BackupRun {
 
   #makePlan(layout: ClusterLayout): Plan {
     const { writer, isFull = false } = this.#options;
-    const { latest } = writer;
+    const { latest, changesKey } = writer;
     const groups = Array.from({ length: layout.groupCount }, (_, index) => groupIdAt(index));
-    const snapshots = planSnapshots(latest, groups, { isFull, bytesMax: this.#snapshotBytesMax });
+    const snapshots = planSnapshots(latest, groups, { isFull, changesKey, bytesMax: this.#snapshotBytesMax });
     const previous = isFull || latest?.kind === 'recovery' ? undefined : latest;
     return {
       layout,

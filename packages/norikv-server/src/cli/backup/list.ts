@@ -25,7 +25,7 @@ export const listCommand = (): Command =>
       const format = outputFormatOf(command);
       const { Repository } = await import('../../backup/repository/repository.js');
       const repository = await Repository.open(await openDestination(destination));
-      const backups = await repository.list();
+      const backups = await repository.listWithKeys();
       if (format === 'json') await writeJson({ clusterId: repository.clusterId, backups: backups.map(backupJson) });
       else if (backups.length === 0) writeError('The repository has no completed backup.');
       else await writeOut(formatListing(backups, flags.all === true));
@@ -37,12 +37,13 @@ export const listCommand = (): Command =>
       );
     });
 
-export const backupJson = ({ id, timeMs, kind, addedBytes }: BackupSummary): Record<string, unknown> => ({
+export const backupJson = ({ id, timeMs, kind, addedBytes, keyId }: BackupSummary): Record<string, unknown> => ({
   id,
   time: formatTime(timeMs),
   timeMs,
   kind,
   addedBytes,
+  ...(keyId !== undefined && { keyId }),
 });
 
 /** `b1`, or `b1..b9`. */
@@ -59,11 +60,12 @@ export const formatListing = (backups: readonly BackupSummary[], showsAll: boole
     if (isCondensed && isInRun && gapMs === undefined) runs.at(-1)!.members.push(backup);
     else runs.push({ members: [backup], gapMs });
   }
+  const hasKeys = backups.some(({ keyId }) => keyId !== undefined);
   const rows = runs.flatMap(({ members, gapMs }) => [
     ...(gapMs === undefined ? [] : [['', `(no backup for ${formatDuration(gapMs)})`]]),
-    rowOf(members),
+    [...rowOf(members), ...(hasKeys ? [members[0]!.keyId ?? 'plaintext'] : [])],
   ]);
-  return formatTable([['ID', 'TIME', 'KIND', 'ADDED'], ...rows]);
+  return formatTable([['ID', 'TIME', 'KIND', 'ADDED', ...(hasKeys ? ['KEY'] : [])], ...rows]);
 };
 
 const rowOf = (run: readonly BackupSummary[]): string[] => {

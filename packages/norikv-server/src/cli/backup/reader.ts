@@ -5,16 +5,18 @@ import type { BackupReader } from '../../backup/repository/backup.js';
 import { deleteNotes, noteDamage, PIN_MS, pinBackup } from '../../backup/repository/notes.js';
 import { Repository } from '../../backup/repository/repository.js';
 import { openDestination } from './destination.js';
+import { type BackupKeyFlags, loadBackupKeys, refusePlaintext } from './keys.js';
 import { parseAt, selectBackup } from './time.js';
 
 /** Pins the backup against prunes while `use` runs, and reports any damage to the next backup command. */
 export const withBackup = async <T>(
   destination: string,
-  at: string | undefined,
+  { at, ...keyFlags }: BackupKeyFlags & { readonly at?: string | undefined },
   use: (reader: BackupReader) => Promise<T>,
 ): Promise<T> => {
   if (at !== undefined) parseAt(at);
   const store = await openDestination(destination);
+  const keys = await loadBackupKeys(keyFlags, store);
   const repository = await Repository.open(store);
   const { id } = await selectBackup(repository, at);
   const pin = (): Promise<string | undefined> => pinBackup(store, id, Date.now(), randomBytes(8).toString('hex'));
@@ -22,7 +24,9 @@ export const withBackup = async <T>(
   const renewal = setInterval(() => pins.push(pin()), PIN_MS / 3);
   try {
     await pins[0];
-    return await use(await repository.read(id));
+    const reader = await repository.read(id, keys.keys);
+    refusePlaintext(keys, reader.backup);
+    return await use(reader);
   } catch (error) {
     if (error instanceof BackupError && error.code === 'BACKUP_CORRUPT') await noteDamage(store, id);
     throw error;

@@ -18,6 +18,7 @@ import type { SessionOptions } from '../session.js';
 import { StopSignal } from '../stop-signal.js';
 import { formatBytes, formatDuration } from '../units.js';
 import { openDestinationToWrite } from './destination.js';
+import { type BackupKeyFlags, checkKeysToWrite, loadBackupKeys } from './keys.js';
 import { backupJson } from './list.js';
 import { describeTransfer, ProgressLine } from './progress.js';
 import { withBackupSource } from './remote-source.js';
@@ -30,6 +31,7 @@ const STOP_TIMEOUT_MS = 8000;
 const REPEAT_MS = 3_600_000;
 
 export interface BackupRequest {
+  readonly keyFlags: BackupKeyFlags;
   readonly isFull: boolean;
   /** Set with `--follow`. */
   readonly intervalMs: number | undefined;
@@ -44,6 +46,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond, yieldsToClients } = request;
   if (yieldsToClients) lowerPriority();
   const store = await openDestinationToWrite(dest);
+  const keys = await loadBackupKeys(request.keyFlags, store);
   const stop = new AbortController();
   const { signal } = stop;
   const timedOut = new StopSignal().received.then(async (name) => {
@@ -55,8 +58,12 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
   const line = new ProgressLine();
   const work = withBackupSource(session, async (source) => {
     // Nothing is created at the destination before the cluster has responded.
-    const { clusterId, lastBackupMs } = await abortable(source.layout(), signal);
+    const layout = await abortable(source.layout(), signal);
+    const { clusterId, lastBackupMs } = layout;
+    await checkKeysToWrite(keys, store, layout);
     const writer = await openSystemWriter(store, clusterId, signal, {
+      key: keys.current,
+      keys: keys.keys,
       verifyAgeMs,
       onNotice: (message) => line.note(intervalMs === undefined ? message : `${formatTime(clock.now())} ${message}`),
       onVerifying: (bytes) => {
@@ -182,8 +189,8 @@ const followOutput = (store: ObjectStore, output: OutputFormat, line: ProgressLi
 const describeProgress = ({ copiedBytes, totalBytes }: BackupProgress, startedMs: number): string =>
   `Copied ${describeTransfer(copiedBytes, totalBytes, clock.monotonic() - startedMs)}`;
 
-const describeBackup = ({ id, kind, timeMs, addedBytes }: Backup): string =>
-  `${id} ${formatTime(timeMs)} ${kind}, ${formatBytes(addedBytes)} added`;
+const describeBackup = ({ id, kind, timeMs, addedBytes, keyId }: Backup): string =>
+  `${id} ${formatTime(timeMs)} ${kind}, ${formatBytes(addedBytes)} added${keyId ? `, encrypted with key ${keyId}` : ''}`;
 
 const describePruning = ({ removedBackups, keptBackups, freedBytes }: PruneReport): string =>
   `Pruned ${removedBackups} of ${removedBackups + keptBackups} backups, and freed ${formatBytes(freedBytes)}.`;

@@ -16,7 +16,7 @@ export const openSystemWriter = async (
   store: ObjectStore,
   clusterId?: string,
   signal?: AbortSignal,
-  options?: Pick<WriterOptions, 'verifyAgeMs' | 'onNotice' | 'onVerifying'>,
+  options?: Pick<WriterOptions, 'key' | 'keys' | 'verifyAgeMs' | 'onNotice' | 'onVerifying'>,
 ): Promise<BackupWriter> =>
   openWriter(store, {
     clusterId,

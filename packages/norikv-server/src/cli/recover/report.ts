@@ -5,7 +5,7 @@ import type { BackupSummary } from '../../backup/repository/backup.js';
 import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
 import { distinctHosts, hostOf, wholeHosts } from '../../domain/cluster/hosts.js';
 import { formatTime } from '../backup/time.js';
-import { formatTable, quoted } from '../output.js';
+import { formatTable } from '../output.js';
 import { formatBytes } from '../units.js';
 
 const RANGES_SHOWN_MAX = 12;
@@ -113,10 +113,11 @@ export const describePlan = (plan: RecoveryPlan, command: string): string => {
   ].join('\n');
 };
 
-export const restoreCommandOf = ({ layout }: RecoveryPlan, { id }: BackupSummary, destination: string): string =>
-  `norikv restore ${quoted(destination)} --at ${id} --replace --node-id ${hostOf(layout.nodeId)} --data-dir NEW_DIR`;
+/** @param source the destination and the flags for its keys, quoted for the shell */
+export const restoreCommandOf = ({ layout }: RecoveryPlan, { id }: BackupSummary, source: string): string =>
+  `norikv restore ${source} --at ${id} --replace --node-id ${hostOf(layout.nodeId)} --data-dir NEW_DIR`;
 
-export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, destination: string): string => {
+export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, source: string): string => {
   const nodeId = hostOf(plan.layout.nodeId);
   const { lost, survivors } = nodeNames(plan);
   return [
@@ -125,7 +126,7 @@ export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, dest
     `1. Stop ${survivors.join(', ')}, and make sure that ${lost.join(', ')} cannot start again.`,
     '   Keep the old data directories until you have checked the restored cluster.',
     `2. On the machine of ${nodeId}, restore into a new, empty directory:`,
-    `     ${restoreCommandOf(plan, backup, destination)}`,
+    `     ${restoreCommandOf(plan, backup, source)}`,
     `3. Start ${nodeId} as usual, but with --data-dir NEW_DIR.`,
     `4. Start the other nodes with empty data directories, and with ${nodeId} in --join.`,
     '5. Back up the new cluster to a new destination.',

@@ -11,6 +11,7 @@ import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { sleep } from '../../core/time/waiting.js';
 import type { BackupSource } from '../../ports/backup.js';
 import { openDestinationToWrite } from '../backup/destination.js';
+import { type BackupKeyFlags, type BackupKeys, checkKeysToWrite, keyFlagsOf, loadBackupKeys } from '../backup/keys.js';
 import { describeTransfer, ProgressLine } from '../backup/progress.js';
 import { withBackupSource } from '../backup/remote-source.js';
 import { formatTime } from '../backup/time.js';
@@ -38,16 +39,22 @@ export interface RecoverRequest {
   /** False: only print the plan. */
   readonly isConfirmed: boolean;
   readonly allowEmpty: boolean;
+  readonly keyFlags: BackupKeyFlags;
   /** Quoted for the shell. */
   readonly connectionFlags: readonly string[];
 }
 
 export const runRecover = async (session: SessionOptions, request: RecoverRequest): Promise<void> => {
   const store = await openDestinationToWrite(request.dest);
+  const keys = await loadBackupKeys(request.keyFlags, store);
+  const restoreSource = [quoted(store.location), ...keyFlagsOf(request.keyFlags)].join(' ');
   const isJson = session.output === 'json';
   await withBackupSource(session, async (source) => {
-    const { clusterId } = await source.layout();
-    const latest = await readLatest(store, clusterId);
+    const layout = await source.layout();
+    const { clusterId } = layout;
+    await checkKeysToWrite(keys, store, layout);
+    const latest = await readLatest(store, clusterId, keys);
+    if (latest !== undefined && latest.keyId !== keys.current?.id) throw otherKey(latest);
     // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.
     const allowEmpty = request.allowEmpty || !request.isConfirmed;
     const preview = await previewRecovery({ source, lost: request.lost, allowEmpty, latest, clock, randomBytes });
@@ -56,19 +63,27 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
       if (isJson) return writeJson({ ...planJson(preview), backup: null, nextCommand });
       return writeOut(describePlan(preview, nextCommand));
     }
-    const { plan, backup } = await carryOut(source, store, clusterId, request);
-    if (!isJson) return writeOut(describeRecovery(plan, backup, store.location));
+    const { plan, backup } = await carryOut(source, store, clusterId, request, keys);
+    if (!isJson) return writeOut(describeRecovery(plan, backup, restoreSource));
     const { id, timeMs, addedBytes } = backup;
     return writeJson({
       ...planJson(plan),
       backup: { id, time: formatTime(timeMs), timeMs, addedBytes },
-      nextCommand: restoreCommandOf(plan, backup, store.location),
+      nextCommand: restoreCommandOf(plan, backup, restoreSource),
     });
   });
 };
 
+const otherKey = ({ id, keyId }: Backup): BackupError =>
+  new BackupError(
+    'RECOVERY_REFUSED',
+    `A recovery builds on backup ${id}, so it cannot change the encryption. Nothing was changed. ` +
+      (keyId === undefined ? 'Give --unencrypted and no key' : `Put key ${keyId} first in the encryption key file`) +
+      ', or use a new destination if the survivors have all Raft groups.',
+  );
+
 /** The newest whole backup. Writes nothing to the destination. */
-const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup | undefined> => {
+const readLatest = async (store: ObjectStore, clusterId: string, { keys }: BackupKeys): Promise<Backup | undefined> => {
   const line = new ProgressLine();
   try {
     const repository = await Repository.open(store);
@@ -81,9 +96,9 @@ const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup
     }
     const last = (await repository.list()).at(-1);
     const onProgress = (bytes: number): void => line.update(() => `Verified ${formatBytes(bytes)}`);
-    const id = await newestWholeId(store, { onProgress }).finally(() => line.end());
+    const id = await newestWholeId(store, { keys, onProgress }).finally(() => line.end());
     if (id !== last?.id) line.note(`WARNING: The latest backup is damaged. The newest whole one is: ${id ?? 'none'}.`);
-    if (id !== undefined) return (await repository.read(id)).backup;
+    if (id !== undefined) return (await repository.read(id, keys)).backup;
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     if (error.code === 'BACKUP_CORRUPT') line.note(`The latest backup cannot be used. ${error.message}`);
@@ -93,10 +108,16 @@ const readLatest = async (store: ObjectStore, clusterId: string): Promise<Backup
   return undefined;
 };
 
-const confirmingCommandOf = (plan: RecoveryPlan, store: ObjectStore, { connectionFlags }: RecoverRequest): string =>
+const confirmingCommandOf = (
+  plan: RecoveryPlan,
+  store: ObjectStore,
+  { connectionFlags, keyFlags }: RecoverRequest,
+): string =>
   [
     ...['norikv recover', quoted(store.location), '--lost', quoted(nodeNames(plan).lost.join()), ...connectionFlags],
     ...(groupsFrom(plan, 'missing').length > 0 ? ['--allow-empty'] : []),
+    ...keyFlagsOf(keyFlags),
+    ...(keyFlags.unencrypted ? ['--unencrypted'] : []),
     '--yes',
   ].join(' ');
 
@@ -105,6 +126,7 @@ const carryOut = async (
   store: ObjectStore,
   clusterId: string,
   { lost, allowEmpty }: RecoverRequest,
+  { current: key, keys }: BackupKeys,
 ): Promise<Recovery> => {
   const stop = new AbortController();
   const { signal } = stop;
@@ -120,7 +142,7 @@ const carryOut = async (
     line.update(() => `Copied ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startedMs)}`);
   const work = async (): Promise<Recovery> => {
     // Taking the lock proves that the destination is writable, before any node is fenced.
-    const writer = await openSystemWriter(store, clusterId, signal);
+    const writer = await openSystemWriter(store, clusterId, signal, { key, keys });
     try {
       line.update('Fencing the survivors');
       return await recover({ source, writer, lost, allowEmpty, clock, randomBytes, onProgress, signal });

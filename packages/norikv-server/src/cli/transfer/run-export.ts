@@ -3,6 +3,7 @@ import { nodeFileSystem, systemClock } from 'nori-io';
 import type { KeyRow } from '../../backup/key-row.js';
 import { exportLines, INCOMPLETE_LINE } from '../../backup/transfer/export-lines.js';
 import type { ScanEntry } from '../../domain/kv/read.js';
+import type { BackupKeyFlags } from '../backup/keys.js';
 import { ProgressLine } from '../backup/progress.js';
 import { CommandFailure, describeFailure } from '../failure.js';
 import { exitEarly, writeOut } from '../output.js';
@@ -68,7 +69,7 @@ export const runExport = async (
 };
 
 /** The source of `norikv export --from`. */
-interface BackupChoice {
+interface BackupChoice extends BackupKeyFlags {
   readonly from: string;
   readonly at: string | undefined;
   readonly tempDir: string;
@@ -80,7 +81,7 @@ async function* flatten(batches: AsyncIterable<readonly KeyRow[]>): AsyncGenerat
 
 /** Runs `use` with the keys of a backup. */
 const withBackupKeys = async <T>(
-  { from, at, tempDir }: BackupChoice,
+  { from, tempDir, ...choice }: BackupChoice,
   prefix: string,
   use: (keys: AsyncIterable<KeyRow>) => Promise<T>,
 ): Promise<T> => {
@@ -88,7 +89,7 @@ const withBackupKeys = async <T>(
     import('../backup/reader.js'),
     import('../../backup/restore/read-keys.js'),
   ]);
-  return withBackup(from, at, (reader) =>
+  return withBackup(from, choice, (reader) =>
     withTempDir(tempDir, (dir) =>
       use(
         flatten(

@@ -25,6 +25,7 @@ export interface BackupMember extends BackupNode {
 /** What exists only once the node has opened its store and knows the meta state. */
 export interface BackupBackend {
   readonly clusterId: string;
+  readonly isEncrypted: boolean;
   readonly meta: { readonly state: MetaState; readonly users: UserTable };
   readonly peers: Pick<GroupPeers, 'initialMembersOf'>;
   readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
@@ -73,7 +74,7 @@ export class BackupService implements BackupSource {
   }
 
   async layout(): Promise<ClusterLayout> {
-    const { clusterId, meta, lastBackup } = this.#opened();
+    const { clusterId, meta, lastBackup, isEncrypted } = this.#opened();
     const { level, groupOfShard, groups, nodes } = meta.state;
     const members = [...nodes.keys()].sort();
     return {
@@ -84,6 +85,7 @@ export class BackupService implements BackupSource {
       groupCount: groups.length,
       members,
       lastBackupMs: lastBackup.timeMs,
+      ...(isEncrypted && { isEncrypted }),
     };
   }
 

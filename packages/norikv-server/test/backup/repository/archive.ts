@@ -1,4 +1,5 @@
 // A repository on a memory file system, with a model of what each of its backups must contain.
+import { Keyring } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { expect } from 'vitest';
@@ -123,6 +124,8 @@ export class Archive {
   readonly models = new Map<string, ModelBackup>();
   /** The time of the latest commit. Each is one second after the one before. */
   timeMs = 0;
+  key;
+  keys;
   readonly #groupOfShard: Uint16Array;
   #sequence = 0;
 
@@ -136,12 +139,17 @@ export class Archive {
     this.#groupOfShard = evenRanges(SHARD_COUNT, groupCount);
   }
 
+  /** Sets the encryption keys of later writers and readers. */
+  withKeys(...lines) {
+    ({ current: this.key, keys: this.keys } = Keyring.from(lines));
+    return this;
+  }
+
   /** The same models on another file system, such as the result of a crash. */
   on(fs: MemoryFileSystem): Archive {
     const archive = new Archive(this.groups.length, this.rng.fork(), fs);
     for (const [id, model] of this.models) archive.models.set(id, model);
-    archive.timeMs = this.timeMs;
-    return archive;
+    return Object.assign(archive, { timeMs: this.timeMs, key: this.key, keys: this.keys });
   }
 
   /** By default, it takes every earlier writer for dead. */
@@ -153,6 +161,8 @@ export class Archive {
       holder: { host: 'here', pid: 1, isAlive: () => false },
       onNotice: (message) => this.notices.push(message),
       objectBytes: 1000,
+      key: this.key,
+      keys: this.keys,
       ...options,
     });
     this.#sequence = Number((await this.ids()).at(-1)?.slice(1) ?? 0);
@@ -187,7 +197,7 @@ export class Archive {
 
   /** Reads a backup completely, and compares it with its model. */
   async check(id: string): Promise<void> {
-    const reader = await (await Repository.open(this.store)).read(id);
+    const reader = await (await Repository.open(this.store)).read(id, this.keys);
     const groups = new Map<GroupId, ModelGroup & { readonly entries: LogEntry[] }>();
     for (const [group, { position, snapshotBytes }] of reader.backup.groups) {
       const snapshot = Buffer.concat(await collect(reader.snapshot(group)));

@@ -4,14 +4,15 @@ import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
 import { BackupError } from '../../../src/backup/backup-error.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
+import { KEY_A } from '../../encryption-keys.js';
 import { Archive, DIR, olderThan, snapshotOf } from './archive.js';
 
 const [G1, G2] = [asGroupId(1), asGroupId(2)];
 const seed = seedFromEnv();
 
 /** Three backups, after which the next is the last of its block. */
-const prepare = async (): Promise<Archive> => {
-  const archive = new Archive(2, new Rng(seed));
+const prepare = async (key): Promise<Archive> => {
+  const archive = new Archive(2, new Rng(seed)).withKeys(key);
   await (await archive.open()).close();
   const placeholder = 'backups/0000000123-0-full-0.json';
   await archive.store.put(placeholder, new Uint8Array(0));
@@ -25,7 +26,7 @@ const prepare = async (): Promise<Archive> => {
 };
 
 interface Scenario {
-  readonly start: () => Promise<Archive>;
+  readonly start: (key: string) => Promise<Archive>;
   /** Keeps `promised` up to date: the backups that must survive from then on. */
   readonly run: (archive: Archive, promised: string[]) => Promise<void>;
 }
@@ -42,7 +43,7 @@ const backUpTwice: Scenario['run'] = async (archive, promised) => {
 };
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
-  'the first backups': { start: async () => new Archive(2, new Rng(seed)), run: backUpTwice },
+  'the first backups': { start: async (key) => new Archive(2, new Rng(seed)).withKeys(key), run: backUpTwice },
   'an increment and a base': { start: prepare, run: backUpTwice },
   'a prune': {
     start: prepare,
@@ -72,9 +73,14 @@ const expectSound = async (archive: Archive, promised: readonly string[]): Promi
   expect((await Promise.all(folders)).map(({ length }) => length)).toEqual([4, 1, 1, 0]);
 };
 
-describe.each(Object.entries(SCENARIOS))(`%s (NORI_SEED=${seed})`, (_, { start, run }) => {
+const CASES = Object.entries(SCENARIOS).flatMap(([name, scenario]) => [
+  [name, scenario, 'plaintext'],
+  [`${name}, encrypted`, scenario, KEY_A],
+]);
+
+describe.each(CASES)(`%s (NORI_SEED=${seed})`, (_, { start, run }, key) => {
   test('a kill or power failure at any step leaves whole backups', async () => {
-    const archive = await start();
+    const archive = await start(key);
     const promised: string[] = [];
     const outcomes: { readonly fs: MemoryFileSystem; readonly promised: string[] }[] = [];
     const rng = new Rng(seed);
@@ -94,7 +100,7 @@ describe.each(Object.entries(SCENARIOS))(`%s (NORI_SEED=${seed})`, (_, { start, 
     ['IO_NO_SPACE', 'DESTINATION_FULL', ['create', 'write', 'datasync', 'mkdir'], Number.POSITIVE_INFINITY],
     ['IO_FAILED', 'DESTINATION_UNAVAILABLE', ['write', 'datasync', 'rename', 'unlink', 'sync-dir'], 1],
   ] as const)('%s at any step gives an error and leaves whole backups', async (code, expected, on, times) => {
-    const initial = await start();
+    const initial = await start(key);
     for (let after = 0; ; after++) {
       const archive = initial.on(initial.fs.kill());
       const fault = archive.fs.inject({ on, after, times, code, writtenFraction: 0.5 });

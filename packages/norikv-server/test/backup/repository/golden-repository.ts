@@ -2,7 +2,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
-import { nodeFileSystem } from 'nori-io';
+import { Keyring, nodeFileSystem } from 'nori-io';
 import { NoriClient } from 'norikv-client';
 import { expect } from 'vitest';
 import { hashToken } from '../../../src/adapters/users/tokens.js';
@@ -10,9 +10,15 @@ import { DirectoryStore } from '../../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../../src/cli/backup/writer.js';
 import { startTestCluster } from '../../../src/testing.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
+import { KEY_A } from '../../encryption-keys.js';
 import { collect } from './archive.js';
 
 const YEARS_100_MS = 100 * 365 * 86_400_000;
+
+/** Those of format 2 are encrypted. */
+export const keyOfGolden = (path) => (path.includes('backups-2') ? KEY_A : 'plaintext');
+
+export const keyVariables = (key) => ({ GOLDEN_KEY: key, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: 'printenv GOLDEN_KEY' });
 
 export interface Golden {
   /** Base64, by name. */
@@ -54,8 +60,8 @@ const writeRound = async (client: NoriClient, round: number): Promise<void> => {
 };
 
 /** Commits empty backups up to the end of the first block, so that the next one has a base and an index object. */
-const fillBlock = async (store: DirectoryStore): Promise<void> => {
-  const writer = await openSystemWriter(store);
+const fillBlock = async (store: DirectoryStore, { current: key, keys }): Promise<void> => {
+  const writer = await openSystemWriter(store, undefined, undefined, { key, keys });
   while (writer.latest!.id !== 'b127') await writer.begin().commit(writer.latest!);
   await writer.close();
 };
@@ -68,6 +74,7 @@ export const makeGolden = (path: string): Promise<void> =>
       NORIKV_ENDPOINTS: cluster.endpoints.join(),
       NORIKV_CERTS_DIR: cluster.certsDir!,
       NORIKV_TOKEN: cluster.rootToken!,
+      ...keyVariables(keyOfGolden(path)),
     };
     const store = new DirectoryStore(nodeFileSystem, dir);
     const rows: Record<string, string[]> = {};
@@ -81,7 +88,7 @@ export const makeGolden = (path: string): Promise<void> =>
       await backUp('b1', 0);
       const token = (await norikv(['user', 'add', 'shop', '--write', 'shop:'], { env })).text.trim();
       await backUp('b2', 1);
-      await fillBlock(store);
+      await fillBlock(store, Keyring.from(keyOfGolden(path)));
       await backUp('b128', 2);
       const files: Record<string, string> = {};
       for (const { name } of await collect(store.list(''))) {

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { nodeFileSystem, systemClock } from 'nori-io';
+import { Keyring, nodeFileSystem, systemClock } from 'nori-io';
 import { expect, test } from 'vitest';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
@@ -13,7 +13,7 @@ import { UserTable } from '../../../src/domain/users/user-table.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
 import { launchNode } from '../../end-to-end/launch.js';
 import { collect } from './archive.js';
-import { exported, makeGolden, unpackGolden } from './golden-repository.js';
+import { exported, keyOfGolden, keyVariables, makeGolden, unpackGolden } from './golden-repository.js';
 
 const FOLDER = fileURLToPath(new URL('./golden', import.meta.url));
 
@@ -35,12 +35,13 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
   withDirectory(async (dir) => {
     const store = new DirectoryStore(nodeFileSystem, join(dir, 'backups'));
     const golden = await unpackGolden(join(FOLDER, name), store.location);
+    const { keys } = Keyring.from(keyOfGolden(name));
     const backups = ['full', 'incremental', 'incremental'].map((kind) => ({ kind, isWhole: true }));
-    expect(await verifyRepository(store)).toMatchObject({ backups, damage: [] });
+    expect(await verifyRepository(store, { keys })).toMatchObject({ backups, damage: [] });
 
     const repository = await Repository.open(store);
     for (const [id, lines] of Object.entries(golden.rows)) {
-      const reader = await repository.read(id);
+      const reader = await repository.read(id, keys);
       const batches = readKeys({ reader, prefix: undefined, tempDir: dir, fs: nodeFileSystem, clock: systemClock });
       const rows = (await collect(batches))
         .flat()
@@ -56,7 +57,9 @@ test.each(readdirSync(FOLDER))('%s: is whole, and restores every key and user', 
       expect(user?.name).toBe(id === 'b1' ? undefined : 'shop');
     }
 
-    const restored = await norikv(['restore', store.location, '--data-dir', join(dir, 'data'), '--node-id', 'n1']);
+    const restored = await norikv(['restore', store.location, '--data-dir', join(dir, 'data'), '--node-id', 'n1'], {
+      env: keyVariables(keyOfGolden(name)),
+    });
     expect([restored.code, restored.text], restored.stderr).toEqual([0, expect.stringContaining('1 user')]);
     const node = await launchNode(join(dir, 'data'), ['--node-id', 'n1']);
     const lines = await exported(['--endpoints', node.rpc]).finally(() => node.kill());

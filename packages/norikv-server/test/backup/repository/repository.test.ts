@@ -209,12 +209,12 @@ describe('destinations', () => {
 
   test('a newer repository format is refused', async () => {
     const archive = new Archive();
-    await archive.store.put(MARKER, Buffer.from('{"format":2}'));
-    await expect(Repository.open(archive.store)).rejects.toMatchObject(failure('REPOSITORY_NEWER_FORMAT', 'format 2'));
+    await archive.store.put(MARKER, Buffer.from('{"format":3}'));
+    await expect(Repository.open(archive.store)).rejects.toMatchObject(failure('REPOSITORY_NEWER_FORMAT', 'format 3'));
     await expect(archive.open()).rejects.toMatchObject({ code: 'REPOSITORY_NEWER_FORMAT' });
   });
 
-  test.each([{ format: 2 }, { featureLevel: FEATURE_LEVEL + 1 }])('a manifest with %o is refused', async (newer) => {
+  test.each([{ format: 3 }, { featureLevel: FEATURE_LEVEL + 1 }])('a manifest with %o is refused', async (newer) => {
     const archive = new Archive();
     await archive.backUp(await archive.open());
     await archive.store.put('backups/0000000002-5000-full-0.json', seal(newer));

@@ -1,11 +1,12 @@
 // Interrupts a restore at each of its file operations.
-import { IoError } from 'nori-io';
-import { MemoryFileSystem } from 'nori-io/memory';
+import { encryptedFileSystem, IoError } from 'nori-io';
+import { KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AtomicFile } from '../../../src/adapters/storage/atomic-file.js';
 import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
+import { KEY_A } from '../../encryption-keys.js';
 import { DATA_DIR, openRestored, restore, SourceGroups } from './source-groups.js';
 
 const SEED = seedFromEnv();
@@ -21,7 +22,7 @@ beforeAll(async () => {
 afterAll(() => source.storage.close());
 
 /** What a starting node finds. */
-const stateOf = async (fs: MemoryFileSystem): Promise<'blank' | 'interrupted' | 'complete'> => {
+const stateOf = async (fs): Promise<'blank' | 'interrupted' | 'complete'> => {
   try {
     const { identity, lock } = await openDataDir({ fs, dir: DATA_DIR, nodeId: 'n1', nowMs: 0 });
     await lock.release();
@@ -32,10 +33,19 @@ const stateOf = async (fs: MemoryFileSystem): Promise<'blank' | 'interrupted' | 
   }
 };
 
-describe.each([2, 3])('a restore of 2 groups as %i', (groupCount) => {
-  const run = (fs: MemoryFileSystem) => restore(fs, source.reader(), { groupCount });
+describe.each([
+  [2, false],
+  [3, false],
+  [2, true],
+  [3, true],
+])('a restore of 2 groups as %i (encrypted: %s)', (groupCount, isEncrypted) => {
+  const recorder = new KeyStreamRecorder();
+  const keyed = (fs) => (isEncrypted ? encryptedFileSystem(recorder.wrap(fs), KEY_A) : fs);
+  const run = (fs: MemoryFileSystem) => restore(keyed(fs), source.reader(), { groupCount });
 
-  const expectComplete = async (fs: MemoryFileSystem, context: string): Promise<void> => {
+  const expectComplete = async (disk: MemoryFileSystem, context: string): Promise<void> => {
+    const fs = keyed(disk);
+    expect([recorder.violations, recorder.bytes > 0]).toEqual([[], isEncrypted]);
     expect(await stateOf(fs), context).toBe('complete');
     expect(await fs.readdir(`${DATA_DIR}/store-0`), context).toEqual(['last-backup', 'meta', 'raft', 'tables']);
     expect(await new AtomicFile(fs, `${DATA_DIR}/store-0/meta`).load(), context).toBeDefined();
@@ -50,7 +60,7 @@ describe.each([2, 3])('a restore of 2 groups as %i', (groupCount) => {
     const beforeCommit = async () => {
       killed = first.kill();
     };
-    await restore(first, source.reader(), { groupCount, beforeCommit });
+    await restore(keyed(first), source.reader(), { groupCount, beforeCommit });
 
     const states = new Set<string>();
     const found: [string, MemoryFileSystem][] = [];
@@ -62,7 +72,7 @@ describe.each([2, 3])('a restore of 2 groups as %i', (groupCount) => {
     fs.onOperation = undefined;
     await expectComplete(fs.crash(rng), `NORI_SEED=${SEED}, after the restore`);
     for (const [context, each] of found) {
-      const state = await stateOf(each);
+      const state = await stateOf(keyed(each));
       states.add(state);
       // Repeating all of them would take several seconds.
       if (state !== 'complete' && rng.chance(0.7)) continue;

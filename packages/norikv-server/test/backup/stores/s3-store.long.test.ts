@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { parseS3Settings } from '../../../src/backup/stores/s3-settings.js';
 import { S3Store, type S3StoreOptions } from '../../../src/backup/stores/s3-store.js';
 import { norikv, withDirectory } from '../../cli/norikv.js';
+import { KEY_A } from '../../encryption-keys.js';
 import { NodeProcess } from '../../node-process.js';
+import { keyVariables } from '../repository/golden-repository.js';
 import { type Fault, startFaultyProxy } from './faulty-proxy.js';
 import { BUCKET, lacksSeaweedFs, startSeaweedFs, variablesFor } from './seaweedfs.js';
 
@@ -226,7 +228,7 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
     await expect(store.get('a')).rejects.toThrow(/use http:\/\/ in AWS_ENDPOINT_URL/);
   });
 
-  test('the commands back up, verify, prune and restore over TLS, through server errors', () =>
+  test.each(['plaintext', 'encrypted'])('the commands take and restore %s backups over TLS, through errors', (kind) =>
     withDirectory(async (dir) => {
       const certs = join(dir, 'certs');
       await norikv(['cert', 'init', '--certs-dir', certs]);
@@ -234,11 +236,12 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       const [key, cert] = ['tls.key', 'tls.crt'].map((name) => readFileSync(join(certs, 's3', name), 'utf8'));
       const proxy = await startFaultyProxy(server.endpoint, { key: key!, cert: cert! });
       onTestFinished(proxy.close);
-      const dest = `s3://${BUCKET}/commands`;
+      const dest = `s3://${BUCKET}/commands-${kind}`;
       const untrusted = await norikv(['verify', dest], { env: variablesFor(proxy.endpoint) });
       expect([untrusted.code, untrusted.stderr]).toEqual([1, expect.stringContaining('Set AWS_CA_BUNDLE')]);
 
       const env = { ...variablesFor(proxy.endpoint), AWS_CA_BUNDLE: join(certs, 'ca.crt') };
+      if (kind === 'encrypted') Object.assign(env, keyVariables(KEY_A));
       const run = async (...args: string[]) => {
         proxy.faults.push('pass', s3Error(503, 'SlowDown'), 'pass', 'lose-response', 'pass', 'reset');
         const { code, text, stderr } = await norikv(args, { env });
@@ -257,6 +260,7 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       }
       expect(await run('backup', 'prune', dest, '--keep-days', '0', '-o', 'json')).toMatch(/"removedBackups":\s*1/);
       expect(await run('verify', dest)).toContain('Whole: b2');
+      expect((await run('backup', 'list', dest)).includes('KEY')).toBe(kind === 'encrypted');
       await run('restore', dest, '--data-dir', join(dir, 'restored'));
       const restored = await NodeProcess.start(join(dir, 'restored'), ['--ballast-mb', '0']);
       try {
@@ -264,5 +268,6 @@ describe.skipIf(lacksSeaweedFs())('S3Store on SeaweedFS', () => {
       } finally {
         await restored.kill();
       }
-    }));
+    }),
+  );
 });

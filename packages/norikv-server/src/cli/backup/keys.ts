@@ -1,0 +1,85 @@
+// The encryption keys of the commands that read or write backups.
+import type { Command } from 'commander';
+import type { Keyring } from 'nori-io';
+import { BackupError } from '../../backup/backup-error.js';
+import type { BackupSummary } from '../../backup/repository/backup.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
+import type { ClusterLayout } from '../../ports/backup.js';
+import { usageFailure } from '../failure.js';
+import { quoted, writeError } from '../output.js';
+
+export interface BackupKeyFlags {
+  readonly encryptionKeyFile?: string;
+  readonly encryptionKeyCommand?: string;
+  readonly unencrypted?: true;
+}
+
+export interface BackupKeys extends Pick<Keyring, 'current' | 'keys'> {
+  readonly allowsPlaintext: boolean;
+}
+
+const UNENCRYPTED = {
+  write: 'write plaintext, although the node or the previous backup is encrypted',
+  read: 'accept a backup that is not encrypted, although a key is given',
+};
+
+export const addKeyOptions = (command: Command, use: 'read' | 'write'): Command =>
+  command
+    .option('--encryption-key-file <FILE>', 'encryption keys of the backups (env: NORIKV_BACKUP_ENCRYPTION_KEY_FILE)')
+    .option('--encryption-key-command <COMMAND>', 'prints those keys (env: NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND)')
+    .option('--unencrypted', UNENCRYPTED[use]);
+
+/** The flags that name the keys, for a printed command. A key command may have a secret among its arguments. */
+export const keyFlagsOf = ({ encryptionKeyFile, encryptionKeyCommand }: BackupKeyFlags): string[] => [
+  ...(encryptionKeyFile === undefined ? [] : ['--encryption-key-file', quoted(encryptionKeyFile)]),
+  ...(encryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
+];
+
+export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore): Promise<BackupKeys> => {
+  const { NORIKV_BACKUP_ENCRYPTION_KEY_FILE: file, NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND: command } = process.env;
+  const source =
+    (flags.encryptionKeyFile ?? flags.encryptionKeyCommand) === undefined
+      ? { file: file?.trim() || undefined, command: command?.trim() || undefined }
+      : { file: flags.encryptionKeyFile, command: flags.encryptionKeyCommand };
+  const { loadEncryptionKeys } = await import('../../adapters/credentials/encryption-keys.js');
+  const warn = (message: string): void => writeError(`WARNING: ${message}`);
+  const ring = await loadEncryptionKeys(source, { outside: store.location, warn });
+  return { current: ring?.current, keys: ring?.keys ?? [], allowsPlaintext: flags.unencrypted === true };
+};
+
+/** Keeps a forgotten option from ending the encryption, and warns if the previous backup's key is absent. */
+export const checkKeysToWrite = async (given: BackupKeys, store: ObjectStore, layout: ClusterLayout): Promise<void> => {
+  const { current, keys, allowsPlaintext } = given;
+  if (allowsPlaintext && current !== undefined) {
+    throw usageFailure('--unencrypted contradicts the encryption key in the options or the environment');
+  }
+  if (allowsPlaintext) return;
+  const { newestManifest } = await import('../../backup/repository/manifest.js');
+  const previousId = (await newestManifest(store))?.keyId;
+  if (current === undefined && (previousId !== undefined || layout.isEncrypted)) {
+    const reason =
+      previousId === undefined
+        ? `Node ${layout.nodeId} encrypts its data`
+        : `The latest backup in ${store.location} is encrypted with key ${previousId}`;
+    throw new BackupError(
+      'BACKUP_UNENCRYPTED',
+      `${reason}, but this backup would be plaintext. Nothing was written. ` +
+        'Give the key for backups with --encryption-key-file, or confirm with --unencrypted.',
+    );
+  }
+  if (previousId === undefined || keys.some(({ id }) => id === previousId)) return;
+  writeError(
+    `WARNING: The latest backup needs key ${previousId}, which is not among the given keys. ` +
+      `Unless ${current!.id} is meant to replace it, check the encryption key file.`,
+  );
+};
+
+/** Whoever can write to the destination can put a plaintext backup in place of an authenticated one. */
+export const refusePlaintext = ({ keys, allowsPlaintext }: BackupKeys, { id, keyId }: BackupSummary): void => {
+  if (keyId !== undefined || keys.length === 0 || allowsPlaintext) return;
+  throw new BackupError(
+    'BACKUP_UNENCRYPTED',
+    `Backup ${id} is not encrypted, so the given key cannot prove where it came from. ` +
+      'If you know that it was taken without a key, add --unencrypted.',
+  );
+};

@@ -67,7 +67,7 @@ test('a transaction in JSON is applied once, and names the condition that reject
   const { version, expiresAtMs } = applied.writes[0];
   expect(applied.writes).toEqual([{ version, value: '2', expiresAtMs: expect.stringMatching(/^\d{13}$/) }]);
   expect(await postJson('Txn', { ...add, identity })).toEqual(applied);
-  expect(await postJson('Txn', add)).toEqual({ failure: { reason: 'REASON_BOUNDS', current: version } });
+  expect(await postJson('Txn', add)).toEqual({ failure: { reason: 'REASON_BOUNDS', current: version, expiresAtMs } });
   expect(await postJson('Get', { key })).toEqual({ found: true, value: btoa('2'), version, expiresAtMs });
   expect(await postJson('Txn', {})).toEqual({});
   expect(await postJson('Txn', { reads: [key, btoa('first')] })).toMatchObject({

@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { FEATURE_LEVEL, TIMED_CURSORS_LEVEL } from '../../src/domain/cluster/features.js';
 import { META_GROUP, SHARD_COUNT } from '../../src/domain/cluster/groups.js';
-import { transact } from '../core/txns.js';
+import { requestOf, transact, txnOf } from '../core/txns.js';
 import { add } from '../domain/users/samples.js';
 import { isReady, VirtualCluster, type VirtualNode } from './virtual-cluster.js';
 import { put, Watcher, write } from './watcher.js';
@@ -48,6 +48,7 @@ const RAISES: Record<number, (hold: number) => Promise<unknown>> = {
   8: () => write(cluster, 'n1', { ...put('a'), keepTtl: true }),
   9: (hold) => restart('n1', hold, '', 2).then(() => cluster.clock.advanceAsync(3000)),
   10: () => write(cluster, 'n1', [put('a'), put('b')]),
+  11: () => cluster.settle(node('n1').forwarder.txn(requestOf({}, { txn: { ...txnOf({}), openView: 'transaction' } }))),
 };
 
 test('a hold at each level allows that level, and refuses every higher one', async () => {

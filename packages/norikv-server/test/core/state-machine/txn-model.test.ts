@@ -47,7 +47,13 @@ class Model {
         if (old !== undefined && !/^-?\d+$/.test(text(old.value))) return 'NOT_A_NUMBER';
         value = BigInt(old === undefined ? 0 : text(old.value)) + write.by;
         if (value < (write.min ?? value) || value > (write.max ?? value)) {
-          return { ok: false, reason: 'bounds', index, current: old?.version };
+          return {
+            ok: false,
+            reason: 'bounds',
+            index,
+            current: old?.version,
+            expiresAtMs: old?.expiresAtMs || undefined,
+          };
         }
         if (value > INT64_MAX || value < -INT64_MAX - 1n) return 'OUT_OF_RANGE';
         next = { value: utf8(`${value}`), version, expiresAtMs: old === undefined ? expiresAtMs : old.expiresAtMs };
@@ -144,7 +150,9 @@ test.each([
       if (sent.size === 0) continue;
       const sequence = Math.max(1, sent.size - rng.int(40));
       const { txn, response } = sent.get(sequence)!;
-      expect(comparable(await send(txn, sequence, 1))).toEqual(comparable(await response));
+      // The expiry of a refused increment is not stored, so a retry may report a later one.
+      const stored = (each: Response) => comparable(each.ok === false ? { ...each, expiresAtMs: undefined } : each);
+      expect(stored(await send(txn, sequence, 1))).toEqual(stored(await response));
     }
     const all = txnOf({ reads: KEYS });
     compare(all, await send(all, 1, 0));

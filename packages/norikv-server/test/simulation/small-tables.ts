@@ -13,7 +13,7 @@ const SMALL_TABLES: Partial<LsmOptions> = {
   levelRatio: 3,
 };
 
-const FIRST_STATEMENT = 'const fs = options.fs ?? nodeFileSystem;';
+const FIRST_STATEMENT = 'const fs = fileSystemOf(options);';
 
 export const TABLE_OPTIONS_PATCH: Patch = {
   file: '../nori-lsm/src/context/options.ts',

@@ -50,6 +50,7 @@ spec:
               image: norikv
               args: [backup, $(DESTINATION), --keep-days, $(KEEP_DAYS)]
               envFrom:
+                - configMapRef: { name: norikv-backup-key, optional: true }
                 - configMapRef: { name: norikv-backup }
                 - secretRef: { name: norikv-s3, optional: true }
               env:
@@ -71,10 +72,13 @@ spec:
                 capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: tmp, mountPath: /tmp }
+                - { name: backup-key, mountPath: /etc/norikv/backup-key, readOnly: true }
                 - { name: backups, mountPath: /backups }
                 - { name: client, mountPath: /etc/norikv/client, readOnly: true }
           volumes:
             - { name: tmp, emptyDir: {} }
+            - name: backup-key
+              secret: { secretName: norikv-backup-key, optional: true, defaultMode: 288 }
             - name: backups
               persistentVolumeClaim: { claimName: norikv-backups }
             # The CA's certificate and a token, but none of the nodes' keys.

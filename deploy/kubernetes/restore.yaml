@@ -36,6 +36,8 @@ spec:
           image: norikv:0.2.0
           args: [restore, $(DESTINATION), --at, $(BACKUP), --node-id, norikv-0, --data-dir, /data, --replace]
           envFrom:
+            - configMapRef: { name: norikv-data-key, optional: true }
+            - configMapRef: { name: norikv-backup-key, optional: true }
             - configMapRef: { name: norikv-backup }
             - configMapRef: { name: norikv-restore }
             - secretRef: { name: norikv-s3, optional: true }
@@ -48,10 +50,16 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            - { name: data-key, mountPath: /etc/norikv/data-key, readOnly: true }
+            - { name: backup-key, mountPath: /etc/norikv/backup-key, readOnly: true }
             - { name: data, mountPath: /data }
             - { name: backups, mountPath: /backups }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - name: data-key
+          secret: { secretName: norikv-data-key, optional: true, defaultMode: 288 }
+        - name: backup-key
+          secret: { secretName: norikv-backup-key, optional: true, defaultMode: 288 }
         - name: data
           persistentVolumeClaim: { claimName: data-norikv-0 }
         - name: backups

@@ -61,6 +61,7 @@ spec:
           image: norikv
           args: [start]
           envFrom:
+            - configMapRef: { name: norikv-data-key, optional: true }
             - configMapRef: { name: norikv }
             - configMapRef: { name: norikv-bootstrap, optional: true }
           env:
@@ -130,11 +131,14 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            - { name: data-key, mountPath: /etc/norikv/data-key, readOnly: true }
             - { name: data, mountPath: /data }
             # Not a subPath, which Kubernetes would not update.
             - { name: certs, mountPath: /etc/norikv/certs, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - name: data-key
+          secret: { secretName: norikv-data-key, optional: true, defaultMode: 288 }
         - name: certs
           secret:
             secretName: norikv-tls

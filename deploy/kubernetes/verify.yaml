@@ -31,6 +31,7 @@ spec:
               exec norikv verify "$DESTINATION" --at "$BACKUP"
             - /tmp/backups.json
           envFrom:
+            - configMapRef: { name: norikv-backup-key, optional: true }
             - configMapRef: { name: norikv-backup }
             - configMapRef: { name: norikv-restore }
             - secretRef: { name: norikv-s3, optional: true }
@@ -43,8 +44,11 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: tmp, mountPath: /tmp }
+            - { name: backup-key, mountPath: /etc/norikv/backup-key, readOnly: true }
             - { name: backups, mountPath: /backups }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - name: backup-key
+          secret: { secretName: norikv-backup-key, optional: true, defaultMode: 288 }
         - name: backups
           persistentVolumeClaim: { claimName: norikv-backups }

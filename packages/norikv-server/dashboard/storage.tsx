@@ -2,6 +2,7 @@
 import type { Sample } from '../src/ports/monitoring.js';
 import { Chart } from './chart.js';
 import { colorOf } from './colors.js';
+import { EncryptionRows, OldKeys } from './encryption.js';
 import { bytes, count, milliseconds, share } from './format.js';
 import { IntegrityRows } from './integrity.js';
 import type { Model } from './model.js';
@@ -36,6 +37,7 @@ export const Storage = ({ model }: { readonly model: Model }) => {
         />
         <Chart model={model} title="Block cache hit rate" value={hitRate} format={share} />
       </div>
+      <OldKeys model={model} />
       <section class="cards">
         {nodes.map(({ nodeId, report }, position) => (
           <article class="card node" key={nodeId}>
@@ -86,6 +88,7 @@ export const Storage = ({ model }: { readonly model: Model }) => {
                   <dt>SSTable reads/s</dt>
                   <dd>{count(report.latest?.tableReads ?? 0)}</dd>
                   {report.integrity !== undefined && <IntegrityRows status={report.integrity} nowMs={report.atMs} />}
+                  {report.encryption !== undefined && <EncryptionRows status={report.encryption} />}
                 </dl>
               </>
             )}

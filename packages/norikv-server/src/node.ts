@@ -2,7 +2,14 @@
 // meta group and peer transport.
 
 import { randomBytes as systemRandomBytes } from 'node:crypto';
-import { type Clock, type FileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import {
+  type Clock,
+  type EncryptionKeys,
+  encryptedFileSystem,
+  type FileSystem,
+  nodeFileSystem,
+  systemClock,
+} from 'nori-io';
 import type { LsmOptions, TaskExecutor } from 'nori-lsm';
 import { type Meter, MetricRegistry, type VizEvent } from 'nori-observe';
 import { loadKeyHasher } from 'norikv-protocol';
@@ -11,6 +18,8 @@ import { EventHub } from './adapters/http/event-hub.js';
 import type { WorkerLink } from './adapters/process/worker-link.js';
 import { AtomicFile } from './adapters/storage/atomic-file.js';
 import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
+import { KeySurvey } from './adapters/storage/key-survey.js';
+import { loadNodeKeys } from './adapters/storage/node-keys.js';
 import { Telemetry, type TelemetryOptions } from './adapters/telemetry/telemetry.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
@@ -21,6 +30,7 @@ import { ForwardedRequestHandler } from './core/forwarding/forwarded-request-han
 import { RequestForwarder } from './core/forwarding/request-forwarder.js';
 import { LockService } from './core/locks/lock-service.js';
 import { encodeReport } from './core/monitoring/cluster-watcher.js';
+import { EncryptionMonitor } from './core/monitoring/encryption-monitor.js';
 import { NodeMonitor } from './core/monitoring/node-monitor.js';
 import { SlowOperations } from './core/monitoring/slow-operations.js';
 import { Router } from './core/requests/router.js';
@@ -72,6 +82,8 @@ const DASHBOARD_FILE = import.meta.url === undefined ? undefined : new URL('../d
 export interface NodeDependencies {
   readonly logger: Logger;
   readonly fs?: FileSystem;
+  /** The keys of the data directory. Default: those of `encryptionKeyFile` or `encryptionKeyCommand`. */
+  readonly encryptionKeys?: EncryptionKeys | undefined;
   readonly clock?: Clock;
   readonly randomBytes?: (length: number) => Uint8Array;
   /** Source of randomness in [0, 1). */
@@ -148,7 +160,7 @@ type TeardownStep = (() => Promise<unknown> | undefined) | (() => void);
 /**
  * One node, from start to stop. The start has these steps:
  *
- * 1. Load the credentials, if the node uses TLS. Check and lock the data directory.
+ * 1. Load the credentials, if the node uses TLS, and its encryption keys. Check and lock the data directory.
  * 2. Open the listeners. They serve liveness probes from now on, but no data until step 7.
  * 3. Start gossip, and bootstrap, find or rejoin the cluster (`ClusterRuntime.open`).
  * 4. Open the store and replay its log.
@@ -162,7 +174,8 @@ class NodeLifecycle {
   readonly #host: NodeHost;
   readonly #config: NodeConfig;
   readonly #logger: Logger;
-  readonly #fs: FileSystem;
+  /** Encrypts from step 1 on, if the node has keys. */
+  #fs: FileSystem;
   readonly #clock: Clock;
   readonly #random: () => number;
   readonly #randomBytes: (length: number) => Uint8Array;
@@ -183,6 +196,7 @@ class NodeLifecycle {
   readonly #backup: BackupService;
   #locks: LockService | undefined;
   #dataDir: DataDir | undefined;
+  #keySurvey: KeySurvey | undefined;
   #listeners: NodeListeners | undefined;
   #stopProcessMetrics: (() => void) | undefined;
   readonly #parts: StartedParts = {};
@@ -199,7 +213,7 @@ class NodeLifecycle {
     host.inspect?.(this.#parts);
     this.#config = config;
     this.#logger = dependencies.logger;
-    this.#fs = dependencies.fs ?? nodeFileSystem;
+    this.#fs = encryptedFileSystem(dependencies.fs ?? nodeFileSystem, dependencies.encryptionKeys);
     this.#clock = dependencies.clock ?? systemClock;
     this.#random = dependencies.random ?? Math.random;
     this.#randomBytes = dependencies.randomBytes ?? systemRandomBytes;
@@ -275,8 +289,13 @@ class NodeLifecycle {
         `The data is in ${shown(dir)}. Stop the node and rename that directory to ${configuredDir}`,
       );
     }
+    if (this.#fs.encryption === undefined) {
+      const options = { signal: this.#signal, warn: (message: string) => this.#logger.warn({}, message) };
+      this.#fs = encryptedFileSystem(this.#fs, await loadNodeKeys(this.#config, this.#fs, dir, options));
+    }
     const dataDir = await openDataDir({ fs: this.#fs, dir, nodeId, nowMs: clock.now() });
     this.#dataDir = dataDir;
+    this.#monitorKeys(dataDir, dir);
     const listeners = await this.#listen();
     void dataDir.lost.then((error) => this.#onDataDirLost(error, listeners));
     // A fatal error must also end any wait for other nodes.
@@ -305,6 +324,7 @@ class NodeLifecycle {
     reportFullDisks(opened, cluster, clock);
     await time.synchronize();
     servePacing(nodeId, opened.log, cluster);
+    if (this.#keySurvey !== undefined) await this.#keySurvey.start();
     await this.#serveIntegrity(dataDir, opened, cluster);
     await this.#serveBackups(dataDir, opened, cluster);
     await this.#serve(opened, cluster);
@@ -321,6 +341,24 @@ class NodeLifecycle {
         return this.#stopping;
       },
     };
+  }
+
+  #monitorKeys(dataDir: DataDir, dir: string): void {
+    const [fs, clock, logger] = [this.#fs, this.#clock, this.#logger];
+    if (fs.encryption === undefined) return;
+    const { currentId: currentKeyId, keys } = fs.encryption.keys;
+    logger.info({ currentKeyId, keyIds: keys.map(({ id }) => id) }, 'Loaded the encryption keys');
+    const survey = new KeySurvey({ fs, dir, dataDir, clock, logger });
+    this.#keySurvey = survey;
+    this.#parts.encryption = new EncryptionMonitor({
+      nodeId: this.#config.nodeId,
+      clock,
+      meter: this.#meter,
+      currentKeyId,
+      usage: () => survey.usage(),
+      members: () => this.#health.view().nodes,
+      calls: () => this.#parts.cluster?.calls,
+    });
   }
 
   /** Writes to a lost directory cannot be recovered, so stop accepting and acknowledging requests at once. */
@@ -377,6 +415,7 @@ class NodeLifecycle {
       ...ifGraceful(() => cluster?.leave()),
       ...ifGraceful(() => backgroundClosed),
       () => opened && (isGraceful ? this.#flushAndClose(opened, untilMs) : opened.store.close({ flush: false })),
+      () => this.#keySurvey?.close(),
       () => this.#time.close(),
       () => cluster?.close(),
       () => this.#telemetry.stop(LAST_TELEMETRY_MS),

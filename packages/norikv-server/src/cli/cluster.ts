@@ -21,6 +21,7 @@ import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/worke
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
+import { addKeyOptions } from './node-options.js';
 import { quoted, surviveBrokenPipe, writeError, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
 
@@ -40,6 +41,8 @@ interface ClusterFlags {
   readonly basePort: string;
   readonly memoryBudget: string;
   readonly secure?: true;
+  readonly encryptionKeyFile?: string;
+  readonly encryptionKeyCommand?: string;
 }
 
 interface Layout {
@@ -51,6 +54,8 @@ interface Layout {
   readonly budgetBytes: number;
   /** The CA's directory, as an absolute path. Undefined without --secure. */
   readonly certsDir: string | undefined;
+  /** The flag with which each node finds its encryption keys, and its value. Empty without encryption. */
+  readonly keyArguments: readonly string[];
 }
 
 interface Member {
@@ -66,7 +71,7 @@ interface Member {
 }
 
 export const clusterCommand = (): Command =>
-  new Command('cluster')
+  addKeyOptions(new Command('cluster'), "all nodes'")
     .description('Run a local cluster until interrupted; its data is kept between runs')
     .addOption(new Option('--nodes <N>', 'number of nodes, 1 to 9; must be the same on every run').default('3'))
     .addOption(new Option('--workers <N>', 'workers of each node, or auto; may change between runs').default('1'))
@@ -93,10 +98,21 @@ export const clusterCommand = (): Command =>
       if (certsDir === undefined && existsSync(join(dataDir, 'certs'))) {
         writeError(`norikv: ${dataDir} has run with --secure. Without it, anyone can use its data.`);
       }
-      await runCluster({ nodes, workers, basePort, dataDir, budgetBytes, certsDir });
+      const keyArguments = await keyArgumentsOf(flags, dataDir);
+      await runCluster({ nodes, workers, basePort, dataDir, budgetBytes, certsDir, keyArguments });
     });
 
 const idOf = (at: number): string => `n${at + 1}`;
+
+/** Loads the keys first, so that a key in place of a path never reaches the arguments of a node. */
+const keyArgumentsOf = async (flags: ClusterFlags, dataDir: string): Promise<string[]> => {
+  const file = flags.encryptionKeyFile ?? (trimmed(process.env.NORIKV_ENCRYPTION_KEY_FILE ?? '') || undefined);
+  const command = flags.encryptionKeyCommand ?? (process.env.NORIKV_ENCRYPTION_KEY_COMMAND?.trim() || undefined);
+  if (file === undefined && command === undefined) return [];
+  const { loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
+  await loadEncryptionKeys({ file, command }, { outside: dataDir });
+  return file === undefined ? ['--encryption-key-command', command!] : ['--encryption-key-file', file];
+};
 
 /** Divides the machine among the nodes. */
 const sizeNodes = (flags: ClusterFlags, nodes: number): Pick<Layout, 'workers' | 'budgetBytes'> => {
@@ -171,7 +187,8 @@ const reportExit = async (member: Member, isStopping: () => boolean): Promise<vo
   writeError(`norikv: node ${member.id} exited. To restart it: ${member.command}`);
 };
 
-const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetBytes, certsDir }: Layout): Member => {
+const startMember = (at: number, layout: Layout): Member => {
+  const { nodes, workers, basePort, dataDir, budgetBytes, certsDir, keyArguments } = layout;
   const address = (node: number, port: keyof typeof PORTS): string =>
     `127.0.0.1:${basePort + node * PORT_STEP + PORTS[port]}`;
   const id = idOf(at);
@@ -191,6 +208,7 @@ const startMember = (at: number, { nodes, workers, basePort, dataDir, budgetByte
     ...['--memory-budget', `${budgetBytes / 2 ** 20}MiB`],
     ...(workers === 1 && !hasWorkers ? [] : ['--workers', String(workers), '--worker-ports', workerPorts]),
     ...(certsDir === undefined ? [] : ['--certs-dir', join(certsDir, id)]),
+    ...keyArguments,
     ...(hold === '' ? [] : ['--hold-feature-level', hold]),
     ...(placement === '' ? [] : ['--leader-placement', placement]),
     ...[

@@ -21,6 +21,15 @@ export const addSettingOptions = (command: Command, keys?: readonly string[]): C
   return command;
 };
 
+/** Adds the two flags for encryption keys to a command that has few other settings. @param whose such as "the copy's" */
+export const addKeyOptions = (command: Command, whose: string): Command =>
+  command
+    .option('--encryption-key-file <FILE>', `${whose} encryption key file (env: NORIKV_ENCRYPTION_KEY_FILE)`)
+    .option(
+      '--encryption-key-command <COMMAND>',
+      'command that prints it instead (env: NORIKV_ENCRYPTION_KEY_COMMAND)',
+    );
+
 const CONFIG_BYTES_MAX = 1024 * 1024;
 
 const readText = async (path: string): Promise<string> => {

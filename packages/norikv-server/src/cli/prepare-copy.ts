@@ -6,7 +6,7 @@ import type { PreparedCopy } from '../backup/prepare-copy.js';
 import { countGroups } from '../domain/cluster/groups.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 import { usageFailure } from './failure.js';
-import { addSettingOptions, loadNodeConfig } from './node-options.js';
+import { addKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
 import { writeResult } from './output.js';
 import { outputFormatOf } from './session.js';
 
@@ -15,7 +15,7 @@ interface PrepareFlags extends Readonly<Record<string, unknown>> {
 }
 
 export const prepareCopyCommand = (): Command =>
-  addSettingOptions(new Command('prepare-copy'), [])
+  addKeyOptions(addSettingOptions(new Command('prepare-copy'), []), "the copy's")
     .description('Make a copied data directory safe to start, so that versions and fencing tokens do not repeat')
     .option('--data-dir <DIR>', 'the copied data directory (default: as for start; env: NORIKV_DATA_DIR)')
     .option('--min-term <N>', 'raise the Raft terms at least to N (default: the seconds since 1970)')
@@ -24,10 +24,15 @@ export const prepareCopyCommand = (): Command =>
       const minTerm = flags.minTerm === undefined ? undefined : parseTerm(flags.minTerm);
       // The command listens nowhere, so it accepts addresses that the node's own flags will secure.
       const { config } = await loadNodeConfig({ ...flags, insecure: true });
-      const { nodeFileSystem: fs, systemClock: clock } = await import('nori-io');
+      const { encryptedFileSystem, nodeFileSystem, systemClock: clock } = await import('nori-io');
       const { findDataDir } = await import('../adapters/storage/data-dir.js');
       const { prepareCopy } = await import('../backup/prepare-copy.js');
-      const dir = await findDataDir(fs, config.dataDir);
+      const { loadNodeKeys, neededKeyIds } = await import('../adapters/storage/node-keys.js');
+      const dir = await findDataDir(nodeFileSystem, config.dataDir);
+      // A copy in plaintext stays so, because it may be meant for an earlier release.
+      const isEncrypted = (await neededKeyIds(nodeFileSystem, dir)).length > 0;
+      const keys = isEncrypted ? await loadNodeKeys(config, nodeFileSystem, dir) : undefined;
+      const fs = encryptedFileSystem(nodeFileSystem, keys);
       await becomeOwnerOf(dir);
       process.umask(0o077);
       const prepared = await prepareCopy({ dir, minTerm, fs, clock, random: () => randomInt(2 ** 32) / 2 ** 32 });

@@ -16,6 +16,7 @@ import { exportCommand } from './export.js';
 import { getCommand } from './get.js';
 import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
+import { keyCommand } from './key.js';
 import { lockCommand } from './lock.js';
 import { prepareCopyCommand } from './prepare-copy.js';
 import { putCommand } from './put.js';
@@ -76,6 +77,7 @@ export const buildProgram = (): Command => {
     userCommand(),
     benchCommand(),
     certCommand(),
+    keyCommand(),
     configCommand(),
     debugCommand(),
   ];

@@ -121,10 +121,10 @@ const runNode = async (
 const runWorker = async (): Promise<void> => {
   const link = new (await import('../adapters/workers/supervisor-link.js')).SupervisorLink();
   try {
-    const { config } = await link.started;
+    const { config, encryptionKeys } = await link.started;
     await withLog(config, workerNumberOf(config.nodeId), async (dependencies) => {
       const { startWorker } = await import('../node.js');
-      const start = (signal: AbortSignal) => startWorker(config, { ...dependencies, signal }, link);
+      const start = (signal: AbortSignal) => startWorker(config, { ...dependencies, encryptionKeys, signal }, link);
       await runNode(config, start, dependencies.logger, link.stopped, () => link.markStarted());
     });
   } catch (error) {
@@ -140,8 +140,16 @@ const runSupervisor = async (
   onServing: (addresses: Addresses) => void,
 ): Promise<void> => {
   const { systemSupervisorHost } = await import('../adapters/workers/system-supervisor-host.js');
+  const { loadNodeKeys } = await import('../adapters/storage/node-keys.js');
+  const startup = new AbortController();
+  void stopped.then(() => startup.abort());
+  const keys = await loadNodeKeys(options.loaded.config, (await import('nori-io')).nodeFileSystem, options.dataDir, {
+    signal: startup.signal,
+    warn: (message) => options.logger.warn({}, message),
+  }).catch((error: unknown) => (startup.signal.aborted ? undefined : Promise.reject(error)));
+  if (startup.signal.aborted) return;
   const supervisor = new (await import('../supervisor/supervisor.js')).Supervisor(
-    options,
+    { ...options, keys },
     systemSupervisorHost(options.logger),
   );
   const { rpc, http } = await supervisor.open();

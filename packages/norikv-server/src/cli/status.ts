@@ -4,7 +4,9 @@ import type { FeatureLevelStatus, StatusResponse, WorkerStatus } from 'norikv-pr
 import { trimmed } from '../config/text.js';
 import { isInFuture } from '../core/monitoring/backup-checks.js';
 import { mergeProblems } from '../core/monitoring/merge.js';
+import { describeOldKey, mergeOldKeys } from '../core/monitoring/old-keys.js';
 import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
+import { NO_KEY } from '../ports/encryption.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin, readView } from './admin.js';
 import { CommandFailure } from './failure.js';
@@ -52,7 +54,7 @@ export const statusCommand = (): Command =>
       else {
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
         const state = session.output === 'table' ? resultsTable(results) : sections.join('\n');
-        await writeOut(state + problemsText(results));
+        await writeOut(state + oldKeysText(results) + problemsText(results));
       }
       const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
       if (critical !== undefined) throw new CommandFailure(critical.code, critical.message);
@@ -123,12 +125,30 @@ const problemsText = (results: readonly NodeResult[]): string =>
     })
     .join('');
 
+const oldKeysText = (results: readonly NodeResult[]): string => {
+  const oldKeys = results.flatMap((result) => ('status' in result && result.status.encryption?.oldKeys) || []);
+  const silent = results.flatMap((result) => ('code' in result ? (result.nodeId ?? result.endpoint) : []));
+  return mergeOldKeys(oldKeys, silent)
+    .map((key) => `\n${describeOldKey(key)}\n`)
+    .join('');
+};
+
+const encryptionRows = ({ encryption }: StatusResponse): string[][] =>
+  encryption?.keys.map(({ keyId, bytes }) => {
+    const size = `${formatBytes(Number(bytes))}${keyId === encryption.currentKeyId ? ' (current)' : ''}`;
+    return ['encryption', `${keyId === NO_KEY ? keyId : `key ${keyId}`}: ${size}`];
+  }) ?? [];
+
 const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'GROUPS', 'TABLES', 'LOG'];
 
 /** Columns that appear only if a node has a value for them. */
 const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse) => string>> = {
   WORKERS: ({ workers }) =>
     workers.length === 0 ? '' : `${workers.filter(({ ready }) => ready).length}/${workers.length}`,
+  ENCRYPTION: ({ encryption }) =>
+    (encryption?.keys ?? [])
+      .map(({ keyId, bytes }) => `${keyId === NO_KEY ? keyId : keyId.slice(0, 8)}: ${formatBytes(Number(bytes))}`)
+      .join(', '),
   ZONE: ({ zone }) => zone,
   'HELD-AT': ({ featureLevel }) => String(featureLevel?.heldAt || ''),
 };
@@ -189,6 +209,7 @@ const resultText = (result: NodeResult): string => {
     ...(storage?.keyFiles === undefined ? [] : [['key files', keyFilesText(storage)]]),
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
     ['log', `${log?.segments ?? 0} segments, ${formatBytes(Number(log?.bytes ?? 0))}`],
+    ...encryptionRows(status),
     ...(status.lastBackupMs === undefined ? [] : [['last backup', backupText(Number(status.lastBackupMs))]]),
     ...status.workers.map((worker) => [`worker ${worker.number}`, workerText(worker)]),
   ]);
@@ -223,7 +244,17 @@ const levelText = ({ current, supported, heldAt, heldBy, configuredHold }: Featu
 /** Converts a status to JSON: 64-bit integers (all below 2^53) as numbers, and the cluster ID in hex. */
 const resultObject = (result: NodeResult): Record<string, unknown> => {
   if ('code' in result) return { ...result };
-  const { $typeName: _, clusterId, storage, log, problems, featureLevel, workers, ...status } = result.status;
+  const {
+    $typeName: _,
+    clusterId,
+    storage,
+    log,
+    problems,
+    featureLevel,
+    workers,
+    encryption,
+    ...status
+  } = result.status;
   return {
     endpoint: result.endpoint,
     ...plainNumbers(status),
@@ -231,6 +262,13 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     storage: plainNumbers(storage ?? {}),
     log: plainNumbers(log ?? {}),
     ...(featureLevel && { featureLevel: plainNumbers(featureLevel) }),
+    ...(encryption && {
+      encryption: {
+        ...plainNumbers(encryption),
+        keys: encryption.keys.map(plainNumbers),
+        oldKeys: encryption.oldKeys.map(plainNumbers),
+      },
+    }),
     problems: problems.map(plainNumbers),
     ...(workers.length > 0 && { workers: workers.map(plainNumbers) }),
   };

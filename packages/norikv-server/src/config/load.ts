@@ -2,13 +2,14 @@ import { availableParallelism } from 'node:os';
 import type { z } from 'zod';
 import { type Address, formatAddress, isIpAddress, isLoopback, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
+import { shownKeySource } from './key-source.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
 import { budgetBytesOf, type GivenSizes, type MemoryPlan, pageCacheBytesOf, planMemory } from './memory-budget.js';
 import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
 import { AUTO, environmentOf, SETTINGS, type Setting } from './settings.js';
-import { nearestName, pathProblem, shown, trimmed } from './text.js';
+import { nearestName, pathProblem, shown, trimmed, withoutKeys } from './text.js';
 import { autoWorkers, checkWorkers, defaultGroups, initialHosts, nodeBudgetBytes, workerMemory } from './workers.js';
 import type { ConfigFile } from './yaml-file.js';
 
@@ -77,6 +78,9 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
   if (layers[0]!.values.get('certs-dir') === '') {
     problems.push('certs-dir (--certs-dir): the path is empty; to run without TLS, use --tls off');
   }
+  for (const key of ['encryption-key-file', 'encryption-key-command']) {
+    if (layers[0]!.values.get(key) === '') problems.push(`${key} (--${key}): the value is empty`);
+  }
   if (problems.length > 0) throw new ConfigError('INVALID_CONFIG', problems);
   const layerOf = ({ key }: Setting): Layer | undefined => layers.find(({ values }) => values.has(key));
   const settings = SETTINGS.filter(layerOf);
@@ -105,6 +109,10 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     return name === '' || name === `--${key}` ? key : `${key} (${name})`;
   };
   checkWorkers(checked, machine, named);
+  if (checked.encryptionKeyFile && checked.encryptionKeyCommand) {
+    const both = `${named('encryption-key-file')}, ${named('encryption-key-command')}`;
+    throw new ConfigError('INVALID_CONFIG', [`${both}: set only one of them`]);
+  }
   return { config: checked, resolved, file: file?.path, givenSizes };
 };
 
@@ -217,7 +225,7 @@ const describeIssue = (issue: z.core.$ZodIssue, sourceOf: (key: string) => Setti
     return issue.keys.map((key) => {
       const nearest = nearestName(key, names);
       const advice = nearest === undefined ? `allowed: ${names.join(', ')}` : `did you mean ${nearest}?`;
-      return `${key} (${sourceOf(key).name}): unknown setting; ${advice}`;
+      return `${withoutKeys(key)} (${sourceOf(key).name}): unknown setting; ${advice}`;
     });
   }
   const key = String(issue.path[0]);
@@ -229,6 +237,7 @@ const written = (setting: Setting, value: unknown): ResolvedSetting['value'] => 
   if (setting.kind.type === 'address') return formatAddress(value as Address);
   if (setting.kind.type === 'port-range')
     return value === undefined ? AUTO : Object.values(value as PortRange).join('-');
+  if (setting.kind.type === 'key-source') return shownKeySource(value as string);
   if (setting.kind.type === 'memory') return `${(value as number) / 2 ** 20} MiB`;
   if (setting.kind.type === 'integer') return (value as number) / (setting.kind.scale ?? 1);
   return value as ResolvedSetting['value'];

@@ -2,6 +2,7 @@
 // environment variables and flags.
 import { z } from 'zod';
 import { formatAddress, parseAddress } from './address.js';
+import { commandLine, commandWords, keyCommandProblem, keyPathProblem } from './key-source.js';
 import { parseMemorySize } from './memory-size.js';
 import { originProblem, parseOrigin } from './origin.js';
 import { AUTO, acceptsAuto, allowedOf, NODE_ID, SETTINGS, type Setting, type SettingKind } from './settings.js';
@@ -9,13 +10,26 @@ import { asWord, pathProblem, shown, trimmed } from './text.js';
 
 const refuse = (setting: Setting, value: unknown): string => {
   const problem = problemOf(setting.kind, value);
-  return `${shown(value)} is not allowed${problem === undefined ? `; allowed: ${allowedOf(setting)}` : `: ${problem}`}`;
+  const what = setting.kind.type === 'key-source' ? 'the value' : shown(value);
+  return `${what} is not allowed${problem === undefined ? `; allowed: ${allowedOf(setting)}` : `: ${problem}`}`;
 };
 
 const problemOf = (kind: SettingKind, value: unknown): string | undefined => {
+  if (kind.type === 'key-source') {
+    return (kind.isCommand ? keyCommandProblem : keyPathProblem)(keySourceOf(value, kind.isCommand) ?? '');
+  }
   const texts = listOf(value)?.filter((item) => typeof item === 'string');
   if (kind.type === 'origins') return texts?.map((text) => originProblem(trimmed(text))).find(Boolean);
   return kind.type === 'text' && kind.isPath && typeof value === 'string' ? pathProblem(trimmed(value)) : undefined;
+};
+
+/** A command may be a list of words, and may begin and end with the quotes of different words. */
+const keySourceOf = (value: unknown, isCommand: boolean): string | undefined => {
+  if (isCommand && Array.isArray(value) && value.length > 0) {
+    return value.every((word) => typeof word === 'string') ? commandLine(value) : undefined;
+  }
+  if (typeof value !== 'string') return undefined;
+  return isCommand && /^\s*['"]/.test(value) && commandWords(value).length > 1 ? value.trim() : trimmed(value);
 };
 
 /** Returns the items of an array or of a comma-separated string. */
@@ -53,6 +67,8 @@ const convert = (kind: SettingKind, given: unknown): unknown => {
         ? name
         : undefined;
     }
+    case 'key-source':
+      return problemOf(kind, given) === undefined ? keySourceOf(given, kind.isCommand) : undefined;
     case 'address':
       return typeof value === 'string' ? parseAddress(value) : undefined;
     case 'advertised': {

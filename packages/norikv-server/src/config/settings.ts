@@ -9,6 +9,8 @@ import type { NodeConfig } from './node-config.js';
 export type SettingKind =
   /** `isPath` rejects unexpanded `~` and variables. */
   | { readonly type: 'text'; readonly pattern: RegExp; readonly allowed: string; readonly isPath?: true }
+  /** Where encryption keys come from. No message quotes the value. */
+  | { readonly type: 'key-source'; readonly isCommand: boolean }
   | { readonly type: 'address' }
   | { readonly type: 'addresses' }
   /** An optional address to advertise. */
@@ -255,6 +257,22 @@ export const SETTINGS: readonly Setting[] = [
     description: 'Allow non-loopback addresses without tls=require and auth=require; it disables neither',
   },
   {
+    key: 'encryption-key-file',
+    field: 'encryptionKeyFile',
+    kind: { type: 'key-source', isCommand: false },
+    default: '',
+    placeholder: 'FILE',
+    description: 'Encrypt the data directory with the first key in this file, from norikv key new; the others decrypt',
+  },
+  {
+    key: 'encryption-key-command',
+    field: 'encryptionKeyCommand',
+    kind: { type: 'key-source', isCommand: true },
+    default: '',
+    placeholder: 'COMMAND',
+    description: 'Command that prints the text of an encryption key file, as from a KMS; runs once, without a shell',
+  },
+  {
     key: 'allowed-hosts',
     field: 'allowedHosts',
     kind: { type: 'hosts' },
@@ -493,6 +511,8 @@ export const allowedOf = (setting: Setting): string => {
   switch (kind.type) {
     case 'text':
       return kind.allowed;
+    case 'key-source':
+      return kind.isCommand ? 'a program and its arguments' : 'the path of a file';
     case 'address':
       return 'HOST:PORT with a port from 0 to 65535, an IPv6 host in brackets';
     case 'addresses':

@@ -1,4 +1,4 @@
-import type { TimerHandle } from 'nori-io';
+import type { Keyring, TimerHandle } from 'nori-io';
 import { workerDir } from '../adapters/storage/worker-dirs.js';
 import { REPORT_INTERVAL_MS, type Task, type TaskResult } from '../adapters/workers/messages.js';
 import type { SupervisorHost } from '../adapters/workers/supervisor-host.js';
@@ -31,6 +31,8 @@ export interface SupervisorOptions {
   readonly dataDir: string;
   /** The further workers that have a directory. */
   readonly stored: readonly number[];
+  /** Loaded once, so that a worker that restarts has the same keys as the others. */
+  readonly keys?: Keyring | undefined;
   readonly logger: Logger;
 }
 
@@ -246,7 +248,8 @@ export class Supervisor {
     // The other workers know only the free port that the main worker took first.
     const keptPort = number === 0 ? parseAddress(this.#mainGossipAddress)?.port : undefined;
     const gossipAddr = { ...own.gossipAddr, port: own.gossipAddr.port || (keptPort ?? 0) };
-    const start = { config: { ...own, gossipAddr }, httpAddress: this.#httpAddress };
+    const encryptionKeys = this.#options.keys?.reveal();
+    const start = { config: { ...own, gossipAddr }, httpAddress: this.#httpAddress, encryptionKeys };
     if (slot.lastExit !== undefined) slot.restarts++;
     else if (number > 0) void slot.deleteRemains().catch(() => {});
     const worker: WorkerProcess = new WorkerProcess(this.#host, start, this.#sharers, {

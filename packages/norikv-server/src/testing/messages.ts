@@ -17,6 +17,8 @@ export interface ThreadData {
   /** The node's index in `ports`. */
   readonly index: number;
   readonly config: NodeConfig;
+  /** In base64. Undefined without encryption at rest. */
+  readonly encryptionKey: string | undefined;
   readonly ports: readonly NodePorts[];
   readonly shared: SharedState;
 }

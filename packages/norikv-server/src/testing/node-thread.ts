@@ -1,7 +1,7 @@
 // The thread of one test node. Starts the node and injects the faults that the test requests. Exiting the thread has
 // the effect of SIGKILL on a process.
 import { parentPort, workerData } from 'node:worker_threads';
-import { type Clock, systemClock } from 'nori-io';
+import { type Clock, encryptedFileSystem, systemClock } from 'nori-io';
 import { inlineExecutor } from 'nori-lsm';
 import { openDataDir } from '../adapters/storage/data-dir.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
@@ -9,10 +9,11 @@ import { startNode } from '../node.js';
 import { silentLogger } from '../ports/logger.js';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
 import { interceptNetwork } from './partition.js';
-import { temporaryFiles as fs } from './temporary-files.js';
+import { temporaryFiles } from './temporary-files.js';
 
 const port = parentPort!;
-const { clusterId, index, config, ports, shared } = workerData as ThreadData;
+const { clusterId, index, config, encryptionKey, ports, shared } = workerData as ThreadData;
+const fs = encryptedFileSystem(temporaryFiles, encryptionKey);
 const send = (report: ThreadReport) => port.postMessage(report);
 
 const owners = new Map(

@@ -23,6 +23,8 @@ export interface TestClusterOptions {
   readonly nodes?: number;
   /** Requires TLS and tokens, with a CA and a root token that are created for the cluster. Default: false. */
   readonly secure?: boolean;
+  /** Encrypts the nodes' files with a key that is never stored. Default: false. */
+  readonly encrypted?: boolean;
   /** The zone of each node, starting with `n1`; empty for none. It also sets the default of `nodes`. */
   readonly zones?: readonly string[];
   /**
@@ -54,14 +56,16 @@ export const startTestCluster = async ({
   zones,
   nodes = zones?.length ?? 3,
   secure = false,
+  encrypted = false,
   replicationGroups = SHARD_COUNT,
   leaderPlacement = DEFAULT_LEADER_PLACEMENT,
 }: TestClusterOptions = {}): Promise<TestCluster> => {
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
     throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
-  if (typeof secure !== 'boolean') {
-    throw new TestClusterError('INVALID_ARGUMENT', `secure must be true or false, but is a ${typeof secure}.`);
+  for (const [name, value] of Object.entries({ secure, encrypted })) {
+    if (typeof value === 'boolean') continue;
+    throw new TestClusterError('INVALID_ARGUMENT', `${name} must be true or false, but is a ${typeof value}.`);
   }
   if (zones !== undefined && !(Array.isArray(zones) && zones.length === nodes && zones.every(isZone))) {
     const why = `zones must list one name for each of the ${nodes} nodes, such as "us-east-1a", or "" for none.`;
@@ -87,6 +91,7 @@ export const startTestCluster = async ({
         replicationGroups,
         release,
         leaderPlacement,
+        encrypted,
       );
     } catch (error) {
       release();
@@ -126,6 +131,7 @@ export class TestCluster {
   readonly #nodes: NodeHandle[] = [];
   #releasePorts: (() => void) | undefined;
   #rootToken: string | undefined;
+  #encryptionKey: string | undefined;
   #client: NoriClient | undefined;
   #closing: Promise<void> | undefined;
 
@@ -159,9 +165,11 @@ export class TestCluster {
     replicationGroups: number = SHARD_COUNT,
     releasePorts?: () => void,
     leaderPlacement: LeaderPlacement = DEFAULT_LEADER_PLACEMENT,
+    encrypted = false,
   ): Promise<TestCluster> {
     const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups, leaderPlacement);
     cluster.#releasePorts = releasePorts;
+    if (encrypted) cluster.#encryptionKey = randomBytes(32).toString('base64');
     try {
       if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
       await Promise.all(ports.map((_, index) => cluster.#startNode(index)));
@@ -285,6 +293,7 @@ export class TestCluster {
       index,
       ports: this.#ports,
       shared: this.#shared,
+      encryptionKey: this.#encryptionKey,
       config: {
         ...config,
         zone: this.#zones[index] ?? '',

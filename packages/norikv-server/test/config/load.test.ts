@@ -38,6 +38,8 @@ const samples = (setting: Setting): [string, string, string] => {
   switch (setting.kind.type) {
     case 'text':
       return ['aa', 'bb', 'cc'];
+    case 'key-source':
+      return ['a', 'b', 'c'];
     case 'address':
       return ['127.0.0.1:0', '[::1]:0', 'localhost:0'];
     // Never the node's own address, which would require `expect` to match the count.

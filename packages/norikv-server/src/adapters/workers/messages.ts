@@ -24,6 +24,8 @@ export type Room = Readonly<Record<PortName, number>>;
 export interface WorkerStart {
   readonly config: NodeConfig;
   readonly httpAddress: ListenAddress;
+  /** The text of the node's encryption key file. Only the channel to a worker may carry it. */
+  readonly encryptionKeys?: string | undefined;
 }
 
 export type ToWorker =

@@ -1,5 +1,5 @@
 // Generates the tables of docs/rest-api.md from openapi.json, and those of docs/metrics.md from running nodes.
-import { systemClock } from 'nori-io';
+import { generateEncryptionKey, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
@@ -87,15 +87,18 @@ test('docs/metrics.md has the metrics of a node', { timeout: 60_000 }, async () 
   const plain = await metricsOf({});
   const secure = await metricsOf({
     'certs-dir': directoryWith(await nodeFiles(await createCa())),
+    'encryption-key-file': `${directoryWith({ 'data.key': generateEncryptionKey() })}/data.key`,
     tls: 'allow',
     auth: 'permissive',
   });
+  const isOfEncryption = ([name]) => name.includes('norikv_encryption_');
   const header = ['Metric', 'Description', 'Labels'];
   await expectBlocks('docs/metrics.md', {
     metrics: table(header, plain),
+    encryption: table(header, secure.filter(isOfEncryption)),
     security: table(
       header,
-      secure.filter(([name]) => !plain.some(([other]) => other === name)),
+      secure.filter(([name]) => !isOfEncryption([name]) && !plain.some(([other]) => other === name)),
     ),
   });
 });

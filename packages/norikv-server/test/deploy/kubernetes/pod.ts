@@ -75,7 +75,9 @@ export class Pod {
   }
 
   #filesOf({ secret, projected }: Volume): (readonly [name: string, text: string])[] {
-    const sources: Reference[] = projected?.sources.map((each) => each.secret) ?? [{ name: secret!.secretName }];
+    const sources: Reference[] = projected?.sources.map((each) => each.secret) ?? [
+      { ...secret, name: secret!.secretName },
+    ];
     return sources.flatMap((source) => {
       const data = this.#host.dataOf('Secret', source);
       return source.items?.map(({ key, path }) => [path, data[key]!] as const) ?? Object.entries(data);

@@ -1,0 +1,107 @@
+import { chmodSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { inspect } from 'node:util';
+import { expect, test } from 'vitest';
+import { keySourceOf, loadEncryptionKeys } from '../../../src/adapters/credentials/encryption-keys.js';
+import { commandWords } from '../../../src/config/key-source.js';
+import { loadConfig } from '../../../src/config/load.js';
+import { configRows } from '../../../src/config/print.js';
+import { idOf, KEY_A, KEY_B } from '../../encryption-keys.js';
+import { isRunning } from '../../end-to-end/worker-nodes.js';
+import { directoryWith } from '../support/certs-dir.js';
+
+const fileWith = (content) => {
+  const path = `${directoryWith({})}/my keys`;
+  writeFileSync(path, content, { mode: 0o600 });
+  return path;
+};
+const load = (flags, yaml = '') =>
+  loadConfig({ flags: { config: 'n.yaml', ...flags }, env: {}, readText: async () => yaml });
+
+test.each(['utf8', 'utf16le'])('a file and a command give the keys of a Windows file in %s', async (encoding) => {
+  const file = fileWith(Buffer.from(`\ufeff# new\r\n${KEY_B} \r\n\r\n${KEY_A}`, encoding));
+  for (const source of [{ file }, { command: `cat "${file}"` }]) {
+    expect((await loadEncryptionKeys(source)).keys.map(({ id }) => id)).toEqual([KEY_B, KEY_A].map(idOf));
+  }
+});
+
+test.each([
+  ['whole', KEY_A],
+  ['unpadded', KEY_A.slice(0, -1)],
+  ['cut short', KEY_A.slice(2, 40)],
+  ['in hex', Buffer.from(KEY_A, 'base64').toString('hex')],
+  ['below another', `${KEY_B}\n${KEY_A}`],
+])('a key in place of a path or command is not shown: %s', async (_, pasted) => {
+  for (const name of ['encryption-key-file', 'encryption-key-command']) {
+    let printed = '';
+    const error = await load({ [name]: pasted })
+      .then((loaded) => {
+        printed = configRows(loaded).join();
+        return loadEncryptionKeys(keySourceOf(loaded.config));
+      })
+      .catch((thrown) => thrown);
+    expect(error).toMatchObject({ code: 'INVALID_CONFIG', message: expect.stringContaining(name) });
+    expect(printed + inspect(error)).not.toContain(pasted.slice(-20, -12));
+  }
+});
+
+test.each([
+  [{ 'encryption-key-file': '' }, '', 'is empty'],
+  [{}, 'encryption-key-file:', 'the path of a file'],
+  [{ 'encryption-key-file': 'a' }, 'encryption-key-command: b', '(n.yaml:1): set only one'],
+  [{ 'encryption-key-command': 'kms decrypt | base64 -d' }, '', 'without a shell'],
+  [{ 'encryption-key-command': 'cat "a' }, '', 'quote is not closed'],
+  [{ 'encryption-key-command': `echo ${KEY_A}` }, '', 'contains an encryption key'],
+  [{}, `encryption-key: ${KEY_A}`, 'did you mean encryption-key-file'],
+])('the settings %j %s are refused', async (flags, yaml, message) => {
+  await expect(load(flags, yaml)).rejects.toThrow(message);
+});
+
+test.each([
+  [`sh -c 'a | "b"'`, ['sh', '-c', 'a | "b"']],
+  [`'"/my bin/kms" "a b"'`, ['/my bin/kms', 'a b']],
+  ['C:\\bin\\kms.exe --id=a\\ b', ['C:\\bin\\kms.exe', '--id=a b']],
+  [`[kms, 'a "b" $c', 5]`, ['kms', 'a "b" $c', '5']],
+  ['[/my bin/kms]', ['/my bin/kms']],
+])('the command %s is split into words', async (text, words) => {
+  const { config } = await load({}, `encryption-key-command: ${text}`);
+  expect(commandWords(config.encryptionKeyCommand)).toEqual(words);
+});
+
+test('a file inside the data directory is refused, also through a link', async () => {
+  const outside = directoryWith({ '.key': KEY_A });
+  const file = `${directoryWith({})}/link`;
+  symlinkSync(`${outside}/.key`, file);
+  await expect(loadEncryptionKeys({ file }, { outside })).rejects.toThrow('is inside');
+});
+
+test('only a file that everyone can read gets a warning', async () => {
+  const [file, warnings] = [fileWith(KEY_A), []];
+  for (const mode of [0o640, 0o644]) {
+    chmodSync(file, mode);
+    await loadEncryptionKeys({ file }, { warn: () => warnings.push(mode) });
+  }
+  expect(warnings).toEqual([0o644]);
+});
+
+test.each([
+  [`echo ${KEY_A}; echo ${KEY_A} >&2; exit 3`, 'exit code 3'],
+  [`echo key: ${KEY_A}`, 'line 1'],
+  ['true', 'no key'],
+  [`yes ${KEY_A}`, 'more than 64 KiB'],
+])('a failed command is reported without its output: %#', async (script, message) => {
+  const error = await loadEncryptionKeys({ command: `sh "${fileWith(script)}"` }).catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'KEY_COMMAND_FAILED', message: expect.stringContaining(message) });
+  expect(inspect(error)).not.toContain(KEY_A.slice(0, 8));
+});
+
+test('a command that hangs times out, and an abort ends its children too', async () => {
+  await expect(loadEncryptionKeys({ command: 'sleep 60' }, { timeoutMs: 10 })).rejects.toThrow('did not finish');
+  const [pidFile, stop] = [fileWith(''), new AbortController()];
+  const command = `sh -c 'sleep 60 & echo $! > "$0"; wait' "${pidFile}"`;
+  const loading = loadEncryptionKeys({ command }, { signal: stop.signal });
+  const pid = () => Number(readFileSync(pidFile, 'utf8'));
+  await expect.poll(pid, { timeout: 20_000 }).toBeGreaterThan(0);
+  stop.abort(new Error('stopped'));
+  await expect(loading).rejects.toThrow('stopped');
+  await expect.poll(() => isRunning(pid()), { timeout: 20_000 }).toBe(false);
+});

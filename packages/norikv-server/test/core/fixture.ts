@@ -1,7 +1,7 @@
 // A store on a simulated disk, with the real Raft log and LSM tree, and promise wrappers for its operations.
 
-import { systemClock } from 'nori-io';
-import { MemoryFileSystem } from 'nori-io/memory';
+import { encryptedFileSystem, systemClock } from 'nori-io';
+import { type KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { noopMeter } from 'nori-observe';
 import type { PeerTransport } from 'nori-raft';
@@ -29,6 +29,7 @@ import {
   type StoreEnvironment,
   type StoreSettings,
 } from '../../src/wiring/store.js';
+import { KEY_A } from '../encryption-keys.js';
 import { localTime } from './local-time.js';
 
 /** Time advances only when the test advances it. Event loop iterations are real, because the log needs them. */
@@ -65,6 +66,8 @@ export interface Fixture extends OpenedStore {
 
 export interface FixtureOptions extends Partial<StoreSettings> {
   readonly fs?: MemoryFileSystem;
+  /** Encrypts the store, and records its writes. */
+  readonly keyStreams?: KeyStreamRecorder | undefined;
   readonly clock?: StoreEnvironment['clock'];
   readonly time?: StoreEnvironment['time'];
   readonly meter?: StoreEnvironment['meter'];
@@ -107,6 +110,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
     replicaIdOf,
     transport,
     absent,
+    keyStreams,
     time,
     tableReads,
     groupCount = SHARD_COUNT,
@@ -117,16 +121,17 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
   await fs.mkdir('/data/raft');
   await fs.mkdir('/data/tables');
   for (const dir of ['/data', '/']) await fs.syncDir(dir);
+  const files = keyStreams === undefined ? fs : encryptedFileSystem(keyStreams.wrap(fs), KEY_A);
   const opened = await openStore(
     { ...SETTINGS, ...settings },
     {
-      fs,
+      fs: files,
       clock,
       time: time ?? localTime(clock),
       meter,
       logger: silentLogger,
       random: Math.random,
-      executor: inlineExecutor(fs),
+      executor: inlineExecutor(files),
       tableReads,
     },
     { ...clusterOf(replicaIdOf, transport, absent), level: () => level },

@@ -5,6 +5,8 @@
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { NoriClient, NoriError } from 'norikv-client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { directoryWith } from '../adapters/support/certs-dir.js';
+import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { NodeProcess } from '../node-process.js';
 import { DEFAULT_BALLAST, launchNode, temporaryDir } from './launch.js';
 
@@ -33,7 +35,11 @@ afterEach(async () => {
 
 const connect = (launched: NodeProcess) => NoriClient.connect({ endpoints: [launched.rpc], timeoutMs: 5_000 });
 
-describe('a node killed under load', () => {
+describe.each([false, true])('a node killed under load (encrypted: %s)', (isEncrypted) => {
+  const keys = [KEY_A, KEY_B];
+  /** Each start begins a rotation. */
+  const keyFlags = () =>
+    isEncrypted ? ['--encryption-key-file', `${directoryWith({ keys: keys.reverse().join('\n') })}/keys`] : [];
   const seed = seedFromEnv();
   test(`keeps what it acknowledged, ${ROUNDS} times over (seed ${seed})`, {
     timeout: 60_000 + ROUNDS * 5_000,
@@ -41,7 +47,7 @@ describe('a node killed under load', () => {
     const rng = new Rng(seed);
     const histories = Array.from({ length: KEYS }, (): KeyHistory => ({ acknowledged: 0, issued: 0 }));
     for (let round = 0; round < ROUNDS; round++) {
-      const launched = (node = await launchNode(dir.path, ['--memtable-mb', '4'], DEFAULT_BALLAST));
+      const launched = (node = await launchNode(dir.path, ['--memtable-mb', '4', ...keyFlags()], DEFAULT_BALLAST));
       const client = await connect(launched);
       await check(client, histories);
       let stopped = false;
@@ -71,7 +77,7 @@ describe('a node killed under load', () => {
       await client.close();
       await failed;
     }
-    node = await launchNode(dir.path);
+    node = await launchNode(dir.path, keyFlags());
     const client = await connect(node);
     await check(client, histories);
     await client.close();
@@ -83,7 +89,7 @@ describe('a node killed under load', () => {
     let increments = 0;
     let inDoubt = 0;
     for (let round = 0; round < 3; round++) {
-      const launched = (node = await launchNode(dir.path));
+      const launched = (node = await launchNode(dir.path, keyFlags()));
       const client = await connect(launched);
       let stopped = false;
       let done = 0;
@@ -113,7 +119,7 @@ describe('a node killed under load', () => {
       await client.close();
       await failed;
     }
-    node = await launchNode(dir.path);
+    node = await launchNode(dir.path, keyFlags());
     const client = await connect(node);
     const total = Number(text((await client.get('counter'))!.value));
     await client.close();

@@ -1,6 +1,7 @@
 // Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
 
 import { CONTENTION_MUTANTS } from './contention-mutants.js';
+import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
@@ -241,6 +242,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...EXPIRY_MUTANTS,
   ...LOCK_MUTANTS,
   ...CUT_MUTANTS,
+  ...ENCRYPTION_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
   ...CONTENTION_MUTANTS,

@@ -24,6 +24,8 @@ export type Job =
 export interface Profile {
   /** Cluster sizes to choose from. Default: 3. */
   readonly nodes?: readonly number[];
+  /** Nodes encrypt their disks. Each start picks the key of new files, or plaintext. */
+  readonly changesKeys?: boolean;
   /** Raft groups. Default: 8. */
   readonly groups?: number;
   /** Each list feeds one sequence of faults; the sequences run concurrently. A name that is repeated is more likely. */
@@ -413,6 +415,7 @@ const BASIC = {
   impairedWorkers: { ...IMPAIRED, hasWorkers: true },
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
+  encrypted: { faults: [MIXED, MIXED, ['allRestarted']], callers: EVERYTHING, changesKeys: true },
   fullDisks: {
     ...TXNS,
     groups: 6,
@@ -525,13 +528,15 @@ const COPY_SEEDS = 1_000;
 const SCAN_SEEDS = 1_000;
 const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
-/** In a range with transactions, the thousand seeds from this offset on select `fullDisks`. */
+/** In a range with transactions, the thousand seeds from this offset on select `fullDisks`; otherwise `encrypted`. */
 const FULL_DISKS_OFFSET = 60_000;
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
-  if (hasTransactions && offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) return 'fullDisks';
+  if (offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) {
+    return hasTransactions ? 'fullDisks' : 'encrypted';
+  }
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
   if (!hasTransactions && late >= WORKER_SEEDS - COPY_SEEDS) return COPY_ROTATION[late % COPY_ROTATION.length]!;

@@ -21,6 +21,7 @@ import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import { createAccess } from '../../src/wiring/listeners.js';
 import type { StartedParts } from '../../src/wiring/node-health.js';
+import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { RecordedWrite } from './caller.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';
 import { type ClockSpread, NodeClock } from './node-clock.js';
@@ -288,6 +289,7 @@ export class SimulatedNode {
     const serving = startNodeOn(this.#host(current), config, {
       logger: logger ?? silentLogger,
       fs,
+      encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : undefined,
       clock,
       random: () => this.#rng.next(),
       randomBytes: (length) => this.#rng.bytes(length),

@@ -1,6 +1,6 @@
 // Real nodes in virtual time, for scripted scenarios. It uses the simulation's network and gossip, and no client port.
 
-import { MemoryFileSystem } from 'nori-io/memory';
+import { type KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import type { MetricRegistry } from 'nori-observe';
 import { TcpTransport } from 'nori-raft/tcp-transport';
@@ -30,6 +30,7 @@ export interface StartOptions {
   /** Default: the node's ID. */
   readonly host?: string;
   readonly featureLevel?: number;
+  readonly encryptionKeys?: readonly string[] | undefined;
   readonly config?: Partial<NodeConfig>;
 }
 
@@ -60,6 +61,8 @@ export class VirtualCluster {
   readonly wires: Wires;
   /** The latest process of each ID. */
   readonly nodes: Record<string, VirtualNode> = {};
+  /** Records the writes of the nodes that start from now on. */
+  keyStreams: KeyStreamRecorder | undefined;
   readonly #rng = new Rng(1);
   readonly net: VirtualNet;
   readonly #endpoints: GossipEndpoints = new Map();
@@ -87,7 +90,7 @@ export class VirtualCluster {
 
   start(
     nodeId: string,
-    { disk = new MemoryFileSystem(), host = nodeId, featureLevel, config }: StartOptions = {},
+    { disk = new MemoryFileSystem(), host = nodeId, featureLevel, encryptionKeys, config }: StartOptions = {},
   ): VirtualNode {
     const clock = new NodeClock(this.clock, 0);
     const process = {
@@ -153,16 +156,18 @@ export class VirtualCluster {
       if (remains === undefined) node.failure = error;
       node.kill();
     };
+    const fs = this.keyStreams?.wrap(disk) ?? disk;
     startNodeOn(
       sockets,
       { ...this.#configOf(nodeId, host), ...this.#config, ...config },
       {
         logger: { ...silentLogger, info: log, warn: log, error: log },
-        fs: disk,
+        fs,
+        encryptionKeys,
         clock,
         random: () => this.#rng.next(),
         randomBytes: (length) => this.#rng.bytes(length),
-        executor: inlineExecutor(disk),
+        executor: inlineExecutor(fs),
         tableReads: { diskReads: 'sync' },
       },
     )

@@ -3,6 +3,7 @@ import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test, vi } from 'vitest';
 import { indexRangeOf } from '../../../src/adapters/storage/lsm-expiry-index.js';
 import { startOf } from '../../../src/ports/expiry-index.js';
+import { watchKeyStreams } from '../../key-streams.js';
 import { text, utf8 } from '../fixture.js';
 import {
   batchOf,
@@ -313,7 +314,8 @@ const seeds = Array.from({ length: roundsFromEnv(2, 30, 'NORI_RUNS') }, (_, i) =
 
 test.each(seeds)('each expired value has one event, across power losses (seed %i)', async (seed) => {
   const rng = new Rng(seed);
-  await open({ memtableBytes: 16_384, tableReads: { diskReads: seed % 2 === 0 ? 'async' : 'sync' } });
+  const keyStreams = seed % 4 >= 2 ? watchKeyStreams() : undefined;
+  await open({ keyStreams, memtableBytes: 16_384, tableReads: { diskReads: seed % 2 === 0 ? 'async' : 'sync' } });
   const state = new Map();
   for (let step = 0; step < 120; step++) {
     const choice = rng.int(20);

@@ -8,6 +8,7 @@ import type { TxnWrite } from '../../../src/domain/kv/txn.js';
 import type { Version } from '../../../src/domain/kv/version.js';
 import type { LogPosition } from '../../../src/ports/backup.js';
 import type { EntryChanges } from '../../../src/ports/change-history.js';
+import { watchKeyStreams } from '../../key-streams.js';
 import { text, utf8 } from '../fixture.js';
 import { batchOf, deleteOf, GROUP, incrementOf, putOf, RecordedGroup, txnOf } from './recorded-group.js';
 
@@ -67,7 +68,12 @@ const randomCommand = (rng: Rng, keys: readonly string[], state: State, allowsTx
 const run = async (seed: number, seen: Set<string>): Promise<void> => {
   const rng = new Rng(seed);
   const historyBytes = seed % 2 === 0 ? 8192 : 2 ** 20;
-  let group = await RecordedGroup.open({ memtableBytes: 16_384, logSegmentBytes: 8192, historyBytes });
+  let group = await RecordedGroup.open({
+    keyStreams: seed % 2 === 0 ? watchKeyStreams() : undefined,
+    memtableBytes: 16_384,
+    logSegmentBytes: 8192,
+    historyBytes,
+  });
   const checkpoints: { readonly position: LogPosition; readonly state: State }[] = [];
   const live = new Map<number, EntryChanges>();
   const sent: Command[] = [];

@@ -10,6 +10,7 @@ import { votersOnly } from '../../../src/domain/cluster/group-config.js';
 import { type GroupId, META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { ByteWriter } from '../../../src/domain/codec/byte-writer.js';
 import { encodeCommands } from '../../../src/domain/kv/command.js';
+import { watchKeyStreams } from '../../key-streams.js';
 import { type Fixture, get, openFixture, put, scanAll, utf8 } from '../fixture.js';
 
 const KEYS = 60;
@@ -50,7 +51,8 @@ test('a crash during retirement leaves each replica complete or absent', async (
   const rng = new Rng(seed);
   for (let round = 0; round < 20; round++) {
     const fs = new MemoryFileSystem();
-    const first = await openFixture({ fs });
+    const keyStreams = round % 2 === 1 ? watchKeyStreams() : undefined;
+    const first = await openFixture({ fs, keyStreams });
     for (let i = 0; i < KEYS; i++) await put(first.node, `key ${i}`, 'x');
     const before = await keysOf(first);
     const groups = [...first.log.localReplicas()].map(({ group }) => group).filter((group) => group !== META_GROUP);
@@ -59,7 +61,7 @@ test('a crash during retirement leaves each replica complete or absent', async (
     const after = fs.crash(rng);
     await Promise.all(retiring);
     await first.store.close({ flush: false }).catch(() => {});
-    fixture = await openFixture({ fs: after });
+    fixture = await openFixture({ fs: after, keyStreams });
     const held = new Set([...fixture.log.localReplicas()].map(({ group }) => group));
     expect([...fixture.store.activeGroups()].length, `seed ${seed}`).toBe(
       groups.filter((group) => held.has(group)).length,

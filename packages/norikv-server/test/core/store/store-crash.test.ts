@@ -5,6 +5,7 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
+import { watchKeyStreams } from '../../key-streams.js';
 import { get, openFixture, put } from '../fixture.js';
 
 const RUNS = roundsFromEnv(10, 60, 'NORI_RUNS');
@@ -19,10 +20,11 @@ interface Issued {
   index: number;
 }
 
-const run = async (seed: number): Promise<void> => {
+const run = async (seed: number, isEncrypted: boolean): Promise<void> => {
+  const keyStreams = isEncrypted ? watchKeyStreams() : undefined;
   const rng = new Rng(seed);
   const fs = new MemoryFileSystem();
-  const fixture = await openFixture({ fs, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
+  const fixture = await openFixture({ fs, keyStreams, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
   const target = 1 + rng.int(900);
   const crashRng = rng.fork();
   const issued: Issued[] = [];
@@ -55,7 +57,7 @@ const run = async (seed: number): Promise<void> => {
   crashed ??= { fs: fs.crash(crashRng), acknowledged, issued: issued.length };
   await fixture.store.close({ flush: false });
 
-  const again = await openFixture({ fs: crashed.fs, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
+  const again = await openFixture({ fs: crashed.fs, keyStreams, memtableBytes: 64 * 1024, logSegmentBytes: 16 * 1024 });
   const before = issued.slice(0, crashed.issued);
   for (let k = 0; k < KEYS; k++) {
     const key = `key ${k}`;
@@ -78,12 +80,12 @@ const run = async (seed: number): Promise<void> => {
 
 const identity = (clientId: string, sequence: number) => ({ clientId, sequence, floor: 1, ageMs: 0 });
 
-describe('after power loss', () => {
+describe.each([false, true])('after power loss (encrypted: %s)', (isEncrypted) => {
   const first = seedFromEnv();
   test(`every acknowledged write is there (${RUNS} runs from seed ${first})`, { timeout: 120_000 }, async () => {
     for (let seed = first; seed < first + RUNS; seed++) {
       try {
-        await run(seed);
+        await run(seed, isEncrypted);
       } catch (error) {
         throw new Error(`NORI_SEED=${seed} NORI_RUNS=1 shows it`, { cause: error });
       }

@@ -1,0 +1,59 @@
+// Each mutant removes a step of "Encryption" in docs/formats/data-directory.md, or a condition for releasing a key.
+import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
+
+const nodes = testsOf('wiring/encryption.integration');
+const monitor = testsOf('core/monitoring/encryption-monitor');
+const DATA_DIR = 'adapters/storage/data-dir';
+const SURVEY = 'adapters/storage/key-survey';
+const MONITOR = 'core/monitoring/encryption-monitor';
+
+export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'wrong-key-as-damage',
+    nodes('a wrong or missing key'),
+    'A node without its key opens its files, and takes them for damaged.',
+    patch('adapters/storage/data-keys', 'if (missing.length === 0) return;', 'return;'),
+  ),
+  directed(
+    'key-listed-late',
+    nodes('any step of a rotation'),
+    'Files are written under a key that the identity file does not list yet.',
+    patch(DATA_DIR, '? found : await write(options, found)', '? found : found'),
+  ),
+  directed(
+    'key-dropped-early',
+    nodes('any step of a rotation'),
+    'An old key leaves the identity file before its last file.',
+    patch(SURVEY, ' || id in bytes', ''),
+  ),
+  directed(
+    'key-dropped-before-sync',
+    nodes('any step of a rotation'),
+    'A power loss brings back a file of a key that has left the identity file.',
+    patch(SURVEY, 'store, true)', 'store)'),
+  ),
+  directed(
+    'rekeyed-before-sync',
+    nodes('any step of a rotation'),
+    'The copy of a file replaces it before it is durable.',
+    { file: '../nori-io/src/encryption/key-usage.ts', find: 'await copy.datasync();', replace: '' },
+  ),
+  directed(
+    'small-files-keep-key',
+    nodes('any step of a rotation'),
+    'Files that the node never writes again keep their old key.',
+    patch('adapters/storage/data-keys', 'of paths)', 'of [])'),
+  ),
+  directed(
+    'idle-worker-key-released',
+    nodes('a worker that does not run'),
+    'A key is released although the directory of a stopped worker needs it.',
+    patch(SURVEY, ', ...(await workerKeyIds(fs, dir))', ''),
+  ),
+  directed(
+    'key-released-by-old-report',
+    monitor('is silent'),
+    'The last report of a silent node still releases a key.',
+    patch(MONITOR, ' && clock.monotonic() - report.atMs <= CURRENT_MS', ''),
+  ),
+];

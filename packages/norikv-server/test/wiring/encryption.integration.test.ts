@@ -156,7 +156,7 @@ test.each(['spread', 'gather'])(
 );
 
 // NORI_UPDATE_GOLDEN=encrypted writes the file if it is missing.
-test('a golden directory of format 3, in the middle of a rotation, keeps its data', async () => {
+test('a golden directory of format 3, with files under two keys, keeps its data', async () => {
   const golden = new URL('./golden/encrypted.br', import.meta.url);
   if (process.env.NORI_UPDATE_GOLDEN === 'encrypted' && !existsSync(golden)) {
     const cluster = await loadedCluster(1, [KEY_A], { historyBytes: 0 });

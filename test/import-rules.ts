@@ -102,6 +102,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'txn',
   'views',
   'watch',
+  'cut',
   // Maintenance.
   'backup',
   'integrity',

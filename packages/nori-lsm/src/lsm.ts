@@ -1,7 +1,17 @@
 import { copyOf } from './base/bytes.js';
 import { assertObject, LsmError, toLsmError } from './base/errors.js';
-import type { ExpiringTable, KeyspaceOptions, LsmOptions, LsmStats, ScrubOptions, VerifyReport } from './base/types.js';
+import { LEVELS } from './base/limits.js';
+import type {
+  ExpiringTable,
+  KeyspaceOptions,
+  LsmOptions,
+  LsmStats,
+  ScrubOptions,
+  Snapshot,
+  VerifyReport,
+} from './base/types.js';
 import { sampleExpiries } from './compaction/expiry-sampler.js';
+import { retainedBytes } from './compaction/retained-bytes.js';
 import type { Database } from './db/database.js';
 import { scrubTree } from './db/integrity.js';
 import { KeyedStore } from './keyed-store.js';
@@ -143,6 +153,33 @@ export class Lsm extends KeyedStore {
     this.#database.assertOpen();
     const { background, compactor } = this.#database.engine;
     return sampleExpiries(background, hasExpired, () => compactor.maybeSchedule());
+  }
+
+  /**
+   * The key ranges of the tables that may have an entry which expires after `fromMs` and up to `toMs`. Reads nothing.
+   * @throws LsmError `LSM_CLOSED`
+   */
+  expiringRanges(fromMs: number, toMs: number): Pick<ExpiringTable, 'smallestKey' | 'largestKey'>[] {
+    this.#database.assertOpen();
+    const ranges = [];
+    for (let level = 0; level < LEVELS; level++) {
+      for (const table of this.#database.engine.background.versions.current.tablesIn(level)) {
+        const { expiring, earliestExpiryMs, smallestKey, largestKey } = table.meta;
+        if (expiring === 0 || earliestExpiryMs > toMs || table.latestExpiryMs <= fromMs) continue;
+        ranges.push({ smallestKey: copyOf(smallestKey), largestKey: copyOf(largestKey) });
+      }
+    }
+    return ranges;
+  }
+
+  /**
+   * Estimates the table bytes that compaction keeps for this snapshot and newer ones. A caller that holds back
+   * `expiry.durableNowMs` for the snapshot passes that period, to include the entries that have expired in it.
+   * @throws LsmError `LSM_CLOSED`
+   */
+  retainedBytes(snapshot: Snapshot, fromMs = 0, toMs = 0): number {
+    this.#database.assertOpen();
+    return retainedBytes(this.#database.engine.background, snapshot.seq, fromMs, toMs);
   }
 
   /** The error that currently hinders flushes or compactions, if any. */

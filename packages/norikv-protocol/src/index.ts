@@ -25,6 +25,7 @@ export { Contact as ContactService } from './gen/peer/v1/contact_pb.js';
 export { Pacing as PacingService } from './gen/peer/v1/pacing_pb.js';
 export { Placement as PlacementService } from './gen/peer/v1/placement_pb.js';
 export { Relay } from './gen/peer/v1/relay_pb.js';
+export { Snapshots as SnapshotsService } from './gen/peer/v1/snapshots_pb.js';
 export { Space as SpaceService } from './gen/peer/v1/space_pb.js';
 export {
   TransactionViewSchema,

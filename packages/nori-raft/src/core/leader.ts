@@ -138,6 +138,12 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
   return undefined;
 }
 
+/** Ends one commit hold, and commits what a quorum has acknowledged meanwhile. */
+export function releaseCommits(r: Replica): void {
+  if (r.commitHolds > 0) r.commitHolds--;
+  if (r.role === 'leader' && r.maybeCommit() && broadcastsCommits(r)) broadcastAppend(r);
+}
+
 function releaseInflights(r: Replica, pr: Progress, index: number): void {
   const bytesBefore = pr.inflightBytes;
   pr.freeInflightsTo(index);

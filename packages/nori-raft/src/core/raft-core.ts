@@ -21,7 +21,14 @@ import type {
 import { checkMessage } from './check-message.js';
 import { decodeConfChange } from './conf-change-codec.js';
 import { campaign } from './election.js';
-import { canStartReads, reportSnapshot, reportUnreachable, startReads, transferLeader } from './leader.js';
+import {
+  canStartReads,
+  releaseCommits,
+  reportSnapshot,
+  reportUnreachable,
+  startReads,
+  transferLeader,
+} from './leader.js';
 import { blankMessage, NO_ENTRIES } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
 import type { FollowerProgress } from './progress.js';
@@ -450,6 +457,16 @@ export class RaftCore {
   /** Retries snapshots that the storage could not provide. Otherwise they wait for the next heartbeat response. */
   retrySnapshots(): void {
     if (this.#r.role === 'leader') sendNewEntries(this.#r);
+  }
+
+  /** Keeps a leader from advancing its commit index until {@link RaftCore.releaseCommits}. Holds may overlap. */
+  holdCommits(): void {
+    this.#r.commitHolds++;
+  }
+
+  /** Ends one hold. There may be a Ready afterwards. */
+  releaseCommits(): void {
+    releaseCommits(this.#r);
   }
 
   /** Resumes appends to a follower for which flow control returned `wait`. */

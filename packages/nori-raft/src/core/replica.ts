@@ -77,6 +77,8 @@ export class Replica implements Membership {
   /** Configuration changes are rejected until this index is applied. */
   pendingConfIndex = 0;
   uncommittedBytes = 0;
+  /** While there are any, the leader does not advance its commit index. */
+  commitHolds = 0;
   readonly rounds = new HeartbeatRounds();
 
   /** Reads waiting for the next Ready, which starts a round on the leader or forwards them on a follower. */
@@ -174,6 +176,7 @@ export class Replica implements Membership {
 
   /** Commits the quorum's match index if that entry is from this term. Returns whether the commit index advanced. */
   maybeCommit(): boolean {
+    if (this.commitHolds > 0) return false;
     const { voters, votersOutgoing } = this.config;
     return this.log.maybeCommit(committedIndex(voters, votersOutgoing, this.#matchOf), this.term);
   }

@@ -138,6 +138,10 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.#peers.get(this.#core.leader);
   }
 
+  get commitIndex(): number {
+    return this.#core.commitIndex;
+  }
+
   get appliedIndex(): number {
     return this.#core.appliedIndex;
   }
@@ -262,6 +266,22 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
 
   pauseApply(): Promise<ApplyPause> {
     return this.applyControl.pause();
+  }
+
+  holdCommits(): () => void {
+    let isHeld = true;
+    this.#core.holdCommits();
+    return () => {
+      if (!isHeld || this.failure !== undefined) return;
+      isHeld = false;
+      try {
+        // A quiesced leader has nothing to commit.
+        this.#core.releaseCommits();
+        if (this.#core.hasReady()) this.#host.scheduler.wake(this);
+      } catch (error) {
+        this.fail(error);
+      }
+    };
   }
 
   setPeer(replicaId: number, node: NodeId): void {

@@ -101,6 +101,7 @@ export interface RaftGroup<Result = unknown> {
   /** The leader's replica ID; 0 if unknown. */
   readonly leader: number;
   readonly leaderNode: NodeId | undefined;
+  readonly commitIndex: number;
   readonly appliedIndex: number;
   /** The same as `status().config`, without waking a quiesced group. */
   readonly config: ConfState;
@@ -159,5 +160,10 @@ export interface RaftGroup<Result = unknown> {
    * @throws RaftError RAFT_CLOSED, RAFT_GROUP_FAILED
    */
   pauseApply(): Promise<ApplyPause>;
+  /**
+   * Keeps this replica from committing entries as the leader, until the returned function is called. It still appends,
+   * replicates, applies and serves reads. Holds may overlap, and do not wake a quiesced group.
+   */
+  holdCommits(): () => void;
   status(): RaftStatus;
 }

@@ -19,6 +19,10 @@ export interface LogHistory {
    * never be appended. It does not wait for the disk.
    */
   whenAppended(groups: readonly GroupId[]): Promise<void>;
+  /** Undefined: no replica is running. */
+  commitIndex(group: GroupId): number | undefined;
+  /** Keeps this node from committing entries as the leader of these groups, until the returned function is called. */
+  holdCommits(groups: readonly GroupId[]): () => void;
   /** The term of an entry. Also known for the entry before the first retained one. Undefined for any other index. */
   termAt(group: GroupId, index: number): number | undefined;
   /** Retains the entries from `index` on. Undefined: no replica is running. */

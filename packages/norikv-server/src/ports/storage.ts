@@ -2,10 +2,12 @@
 //
 // The storage has no write-ahead log, because the Raft log serves as one (docs/decisions.md). Writes are staged and
 // then committed to memory together. The next flush makes them durable, along with the groups' applied states.
+
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { ScanRange } from '../domain/kv/scan-range.js';
 import type { EffectStorage } from './effect-storage.js';
 import type { ExpiryIndex } from './expiry-index.js';
+import type { PinnedStorage } from './pinned-storage.js';
 import type { ScanCursor } from './scan-cursor.js';
 import type { StorageChanges } from './storage-changes.js';
 import type { StorageCursor } from './storage-cursor.js';
@@ -154,6 +156,9 @@ export interface Storage {
   /** @param options `fillCache`: whether the blocks that it reads enter the block cache. Default: true */
   cursor(options?: { readonly fillCache: boolean }): StorageCursor;
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
+  pin(): PinnedStorage;
+  /** False only if no stored key of the group expires after `fromMs` and up to `toMs`. Reads nothing. */
+  mayExpire(group: GroupId, fromMs: number, toMs: number): boolean;
   readonly snapshots: StorageSnapshots;
   readonly integrity: StorageIntegrity;
   readonly changes: StorageChanges;

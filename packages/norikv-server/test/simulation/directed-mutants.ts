@@ -199,41 +199,37 @@ const CUT_MUTANTS: readonly DirectedMutant[] = [
     'cut-uncommitted',
     cuts('its last entry is not committed'),
     'A leader confirms a position that is not committed.',
-    patch('core/backup/cut-participant', 'current.filter((end) => this.#isApplied(end))', 'current'),
+    patch('core/cut/cut-participant', 'current.filter((end) => this.#isApplied(end))', 'current'),
   ),
   directed(
     'cut-of-a-replaced-entry',
     cuts('its successor has replaced'),
     'A leader confirms a position at which a later leader has committed another entry.',
-    patch('core/backup/cut-participant', 'applied?.term === term && ', ''),
+    patch('core/cut/cut-participant', 'applied?.term === term && ', ''),
   ),
   directed(
     'cut-without-a-response',
     cuts('never gets its resume'),
     'A cut counts although a leader has not responded to its last step.',
-    patch('core/backup/cut-coordinator', "throw new NodeError('UNAVAILABLE', message, { cause });", 'return ends;'),
+    patch('core/cut/cut-coordinator', "throw new NodeError('UNAVAILABLE', message, { cause });", 'return ends;'),
   ),
   directed(
     'cut-dated-without-a-confirmed-time',
     cuts('from within its pauses'),
     'A cut is dated by a clock that has become unconfirmed during the attempt.',
-    patch('core/backup/cut-coordinator', ' && time.isConfirmed()', ''),
+    patch('core/cut/cut-coordinator', ' && time.isConfirmed()', ''),
   ),
   directed(
     'cut-dated-late',
     cuts('from within its pauses'),
     'A cut is dated after its pauses have ended.',
-    patch(
-      'core/backup/cut-coordinator',
-      'return { timeMs, positions: new',
-      'return { timeMs: time.now(), positions: new',
-    ),
+    patch('core/cut/cut-coordinator', 'return { timeMs, positions: new', 'return { timeMs: time.now(), positions: new'),
   ),
   directed(
     'cut-prefers-a-deposed-leader',
     cuts('the highest term'),
     'The report of a deposed leader replaces that of its successor.',
-    patch('core/backup/cut-reports', ' && end.term > knownTerm', ''),
+    patch('core/cut/cut-reports', ' && end.term > knownTerm', ''),
   ),
 ];
 

@@ -23,6 +23,17 @@ export class RaftHistory implements LogHistory {
     return this.#multi.whenAppended();
   }
 
+  commitIndex(group: GroupId): number | undefined {
+    return this.#multi.group(group)?.commitIndex;
+  }
+
+  holdCommits(groups: readonly GroupId[]): () => void {
+    const releases = groups.map((group) => this.#multi.group(group)?.holdCommits());
+    return () => {
+      for (const release of releases) release?.();
+    };
+  }
+
   termAt(group: GroupId, index: number): number | undefined {
     return this.#multi.group(group)?.history.termAt(index);
   }

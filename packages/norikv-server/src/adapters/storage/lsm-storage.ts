@@ -4,6 +4,7 @@ import type { Meter } from 'nori-observe';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import type { ScanRange } from '../../domain/kv/read.js';
+import type { PinnedStorage } from '../../ports/pinned-storage.js';
 import type { ScanCursor } from '../../ports/scan-cursor.js';
 import {
   type CacheStats,
@@ -23,6 +24,7 @@ import { lsmChanges } from './lsm-changes.js';
 import { EFFECTS_START, LsmEffects } from './lsm-effects.js';
 import { LsmExpiryIndex } from './lsm-expiry-index.js';
 import { LsmIntegrity } from './lsm-integrity.js';
+import { pinLsm } from './lsm-pin.js';
 import { LsmScanCursor } from './lsm-scan-cursor.js';
 import { MemtableExpiries } from './memtable-expiries.js';
 import {
@@ -340,6 +342,18 @@ export class LsmStorage implements Storage {
 
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor {
     return new LsmScanCursor(this.#lsm, groups, range);
+  }
+
+  pin(): PinnedStorage {
+    return pinLsm(this.#lsm);
+  }
+
+  mayExpire(group: GroupId, fromMs: number, toMs: number): boolean {
+    if (toMs <= fromMs) return false;
+    if (this.#memtableExpiries.mayExpire(group, fromMs, toMs)) return true;
+    return this.#lsm
+      .expiringRanges(fromMs, toMs)
+      .some(({ smallestKey, largestKey }) => groupOfStored(smallestKey) <= group && group <= groupOfStored(largestKey));
   }
 
   flush(): Promise<void> {

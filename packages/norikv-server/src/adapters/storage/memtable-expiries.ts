@@ -1,4 +1,4 @@
-import type { GroupId } from '../../domain/cluster/groups.js';
+import { GROUP_COUNT_MAX, type GroupId } from '../../domain/cluster/groups.js';
 import type { HasReached } from '../../ports/storage.js';
 
 const SAMPLES_MAX = 128;
@@ -9,8 +9,13 @@ export class MemtableExpiries {
   #samples: { readonly group: GroupId; readonly expiresAtMs: number }[] = [];
   #strideBytes = FIRST_STRIDE_BYTES;
   #unsampledBytes = 0;
+  /** By group: the bounds of all expiries since the start, so that they cover the sealed memtables too. */
+  readonly #earliestMs = new Float64Array(GROUP_COUNT_MAX).fill(Number.POSITIVE_INFINITY);
+  readonly #latestMs = new Float64Array(GROUP_COUNT_MAX);
 
   add(group: GroupId, expiresAtMs: number, bytes: number): void {
+    if (expiresAtMs < this.#earliestMs[group]!) this.#earliestMs[group] = expiresAtMs;
+    if (expiresAtMs > this.#latestMs[group]!) this.#latestMs[group] = expiresAtMs;
     this.#unsampledBytes += bytes;
     while (this.#unsampledBytes >= this.#strideBytes) {
       this.#unsampledBytes -= this.#strideBytes;
@@ -18,6 +23,11 @@ export class MemtableExpiries {
       this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
       this.#strideBytes *= 2;
     }
+  }
+
+  /** See `Storage.mayExpire`. */
+  mayExpire(group: GroupId, fromMs: number, toMs: number): boolean {
+    return this.#earliestMs[group]! <= toMs && this.#latestMs[group]! > fromMs;
   }
 
   /** Includes values that have been overwritten since. */

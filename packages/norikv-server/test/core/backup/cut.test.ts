@@ -1,9 +1,9 @@
 // Cuts of real stores and Raft logs. The tests control how the steps travel between the nodes.
 import { Rng } from 'nori-testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/backup/cut-coordinator.js';
-import { CutParticipant, PAUSE_MS_MAX } from '../../../src/core/backup/cut-participant.js';
-import { CutReports } from '../../../src/core/backup/cut-reports.js';
+import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/cut/cut-coordinator.js';
+import { CutParticipant, PAUSE_MS_MAX } from '../../../src/core/cut/cut-participant.js';
+import { CutReports } from '../../../src/core/cut/cut-reports.js';
 import { within } from '../../../src/core/time/waiting.js';
 import { asGroupId, type GroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';

@@ -1,0 +1,25 @@
+import type { Lsm } from 'nori-lsm';
+import type { PinnedStorage } from '../../ports/pinned-storage.js';
+import { LsmScanCursor } from './lsm-scan-cursor.js';
+import { decodeStored, GROUP_BYTES, prefixOf, readFailure } from './stored-entry.js';
+
+/** {@link PinnedStorage} on a snapshot of nori-lsm. */
+export const pinLsm = (lsm: Lsm): PinnedStorage => {
+  const snapshot = lsm.snapshot();
+  return {
+    read: async (group, key) => {
+      const storedKey = new Uint8Array(GROUP_BYTES + key.length);
+      storedKey.set(prefixOf(group));
+      storedKey.set(key, GROUP_BYTES);
+      try {
+        const found = await lsm.readEntry(storedKey, { snapshot });
+        return found && decodeStored(found.value, found.expiresAtMs);
+      } catch (error) {
+        throw readFailure(error);
+      }
+    },
+    scanCursor: (groups, range) => new LsmScanCursor(lsm, groups, range, snapshot),
+    retainedBytes: (fromMs, toMs) => lsm.retainedBytes(snapshot, fromMs, toMs),
+    close: () => snapshot.close(),
+  };
+};

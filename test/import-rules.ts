@@ -103,6 +103,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'views',
   'watch',
   'cut',
+  'snapshots',
   // Maintenance.
   'backup',
   'integrity',

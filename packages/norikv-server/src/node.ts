@@ -56,6 +56,7 @@ import { NodeHealth, type StartedParts } from './wiring/node-health.js';
 import type { NodeHost } from './wiring/node-host.js';
 import { servePacing } from './wiring/pacing.js';
 import { NodeSecurity } from './wiring/security.js';
+import { serveSnapshots } from './wiring/snapshots.js';
 import { type OpenedStore, openStore } from './wiring/store.js';
 import { systemHost } from './wiring/system-host.js';
 import { serveTransactions, serveTxnViews } from './wiring/transactions.js';
@@ -412,6 +413,7 @@ class NodeLifecycle {
       ...ifGraceful(() => this.#host.link?.drained()),
       () => watches?.server.close(),
       () => this.#parts.txnViews?.close(),
+      () => this.#parts.snapshots?.stop(),
       ...ifGraceful(() => cluster?.leave()),
       ...ifGraceful(() => backgroundClosed),
       () => opened && (isGraceful ? this.#flushAndClose(opened, untilMs) : opened.store.close({ flush: false })),
@@ -626,11 +628,24 @@ class NodeLifecycle {
       meter: this.#meter,
       randomBytes: this.#randomBytes,
     });
+    this.#parts.snapshots = serveSnapshots({
+      config: this.#config,
+      opened,
+      cluster,
+      router,
+      cuts: this.#parts.backups!.cuts,
+      clock: this.#clock,
+      nowMs: () => this.#nowMs(),
+      newId: () => toHex(this.#randomBytes(12)),
+      meter: this.#meter,
+      logger: this.#logger,
+    });
     this.#service.open({
       router,
       store,
       peers,
       features: cluster.features,
+      snapshots: this.#parts.snapshots,
       locks: this.#locks,
       transactionViews: this.#parts.txnViews,
       crossGroup: this.#parts.txns,

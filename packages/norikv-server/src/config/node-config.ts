@@ -98,6 +98,10 @@ export interface NodeConfig {
   readonly holdFeatureLevel?: number;
   /** Percentage of the earlier write rate that pacing always admits; 100 disables pacing. Default: 25. */
   readonly pacingFloorPercent?: number;
+  /** Snapshots that one user may have open. Default: 256. */
+  readonly maxSnapshotsPerUser?: number;
+  /** Disk space that clients' snapshots may keep from being reclaimed. Default: 4 GiB. */
+  readonly maxPinnedBytes?: number;
   /** Read rate of the background scrub; 0 disables it. Default: 4 MiB. */
   readonly scrubBytesPerSecond?: number;
   /** From the start of one scrub pass to the start of the next. Default: a day. */

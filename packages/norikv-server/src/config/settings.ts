@@ -392,6 +392,24 @@ export const SETTINGS: readonly Setting[] = [
       'Highest feature level that the cluster may reach, so that an upgrade can be rolled back; 0 for no hold',
   },
   {
+    key: 'max-snapshots-per-user',
+    field: 'maxSnapshotsPerUser',
+    kind: { type: 'integer', min: 1, max: 65_536 },
+    default: 256,
+    placeholder: 'N',
+    description: 'Snapshots that one user may have open. Without authentication, all clients count as one user',
+  },
+  {
+    key: 'max-pinned-mb',
+    field: 'maxPinnedBytes',
+    kind: { type: 'integer', min: 1, max: 16_777_216, scale: MIB },
+    default: 4096,
+    unit: 'MiB',
+    placeholder: 'N',
+    description:
+      "Disk space per worker that clients' snapshots may keep from being reclaimed; beyond it the oldest ends",
+  },
+  {
     key: 'pacing-floor-percent',
     field: 'pacingFloorPercent',
     kind: { type: 'integer', min: 1, max: 100 },

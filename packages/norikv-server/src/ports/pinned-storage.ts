@@ -14,5 +14,7 @@ export interface PinnedStorage {
   scanCursor(groups: readonly GroupId[], range: ScanRange): ScanCursor;
   /** Estimates the table bytes that have been overwritten or deleted since the pin, or expired between these times. */
   retainedBytes(fromMs: number, toMs: number): number;
+  /** Whether anything has been written since. */
+  isOutdated(): boolean;
   close(): void;
 }

@@ -35,6 +35,8 @@ export interface BackupDependencies {
 
 export interface ServedBackups {
   readonly lastBackup: LastBackup;
+  /** Snapshots share them. */
+  readonly cuts: { readonly coordinator: CutCoordinator; readonly participant: CutParticipant };
   /** Ends all sessions and cuts. It must precede the store's close, which would wait for them. */
   close(): Promise<void>;
 }
@@ -77,6 +79,7 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
   cluster.serve(PEER_METHOD.backupCut, (body) => participant.handle(body));
   return {
     lastBackup,
+    cuts: { coordinator: cuts, participant },
     close: async () => {
       service.close();
       participant.close();

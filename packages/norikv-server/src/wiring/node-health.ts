@@ -21,6 +21,7 @@ import { replicationHealth } from '../core/monitoring/replication.js';
 import { shardBounds } from '../core/monitoring/stop-safety.js';
 import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
+import type { SnapshotService } from '../core/snapshots/snapshot-service.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
 import type { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
 import type { TxnViews } from '../core/views/txn-views.js';
@@ -59,6 +60,7 @@ export interface StartedParts {
   cluster?: ClusterRuntime;
   opened?: OpenedStore;
   backups?: ServedBackups;
+  snapshots?: SnapshotService;
   integrity?: ServedIntegrity;
   router?: Router;
   watches?: ServedWatches;
@@ -151,6 +153,7 @@ export class NodeHealth {
       this.#checkBudget?.(cache.pinnedBytes);
     }
     const view = this.view();
+    const isDiskFull = opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull);
     const input = {
       atMs,
       monotonicMs: clock.monotonic(),
@@ -162,7 +165,8 @@ export class NodeHealth {
       clock: time.status,
       fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
-      isDiskFull: opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull),
+      isDiskFull,
+      snapshots: this.#deps.parts.snapshots?.sweep(measures, isDiskFull),
       diskStalledMs: opened?.log.diskStalledMs ?? 0,
       cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
       udpBlocked: cluster?.udpBlocked ?? [],

@@ -21,7 +21,7 @@ export interface TransactionParts {
   readonly meter: Meter;
 }
 
-const NO_PEERS: PeerCalls = {
+export const NO_PEERS: PeerCalls = {
   reachable: () => [],
   call: () => Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.')),
 };

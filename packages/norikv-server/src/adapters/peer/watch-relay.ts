@@ -2,7 +2,7 @@
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { isReadCall, PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
-import { type CallHandler, PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
+import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../../ports/peer-calls.js';
 import type { PeerRelay } from '../../ports/peer-relay.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
@@ -19,6 +19,11 @@ export const relayCaller = (calls: PeerCalls): PeerRelay => {
   };
 };
 
+const mayRelay = (method: number, body: Uint8Array): method is PeerMethod =>
+  method === PEER_METHOD.forward
+    ? isReadCall(method, body)
+    : method === PEER_METHOD.readChanges || method === PEER_METHOD.snapshots || method === PEER_METHOD.readClock;
+
 export interface RelayingNode {
   readonly calls: PeerCalls;
   readonly features: FeatureGate;
@@ -33,7 +38,7 @@ export const relayHandler = ({ calls, features, refusal, usersRevision }: Relayi
     {
       call: async ({ target, method, body, timeoutMs }) => {
         // A relayed error does not say whether the target has received the request, which a write would need.
-        if ((method !== PEER_METHOD.readChanges && method !== PEER_METHOD.forward) || !isReadCall(method, body)) {
+        if (!mayRelay(method, body)) {
           throw new NodeError('INVALID_ARGUMENT', `This call of method ${method} cannot be relayed.`);
         }
         return { body: await calls.call(target, method, body, timeoutMs) };

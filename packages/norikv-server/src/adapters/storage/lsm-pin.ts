@@ -20,6 +20,7 @@ export const pinLsm = (lsm: Lsm): PinnedStorage => {
     },
     scanCursor: (groups, range) => new LsmScanCursor(lsm, groups, range, snapshot),
     retainedBytes: (fromMs, toMs) => lsm.retainedBytes(snapshot, fromMs, toMs),
+    isOutdated: () => lsm.lastSeq > snapshot.seq,
     close: () => snapshot.close(),
   };
 };

@@ -19,6 +19,9 @@ const CALL_TIMEOUT_MS = 1_000;
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 500;
 
+/** Ends a leader's pause or hold, and returns those of `ends` that it confirms. */
+type Resume = (nodeId: string, ends: readonly LogEnd[]) => Promise<readonly LogEnd[]>;
+
 export interface CutCoordinatorDependencies {
   /** This node's own. */
   readonly participant: CutParticipant;
@@ -51,10 +54,14 @@ export interface CutCoordinatorDependencies {
  * began, the cut has A.
  *
  * Any failure discards the attempt. Attempts of several callers or nodes may overlap.
+ *
+ * A snapshot's cut has the same rounds, but holds commits instead of pausing proposals (`SnapshotCuts`).
  */
 export class CutCoordinator {
   readonly #deps: CutCoordinatorDependencies;
   #attempts = 0;
+  /** The groups for which {@link CutCoordinator.leaders} last found none. */
+  #leaderless: readonly GroupId[] = [];
 
   constructor(deps: CutCoordinatorDependencies) {
     this.#deps = deps;
@@ -79,6 +86,17 @@ export class CutCoordinator {
     }
   }
 
+  /**
+   * Locates the leaders, and starts the groups that the previous call has missed.
+   * @throws NodeError unless every group has a leader
+   */
+  async leaders(): Promise<ReadonlyMap<string, readonly LogEnd[]>> {
+    const located = await this.#locate(this.#leaderless);
+    this.#leaderless = located.missing();
+    if (!located.isComplete) throw located.missingError((group) => this.#deps.peers.membersOf(group));
+    return located.byLeader();
+  }
+
   /** See `BackupSource.cut`. */
   async cut(): Promise<Cut> {
     const { clock, users, level } = this.#deps;
@@ -99,12 +117,16 @@ export class CutCoordinator {
 
     const leaders = [...located.byLeader().keys()];
     const attempt = `${peers.nodeId}/${++this.#attempts}`;
-    const paused = await this.#gather(leaders, { kind: 'pause', attempt });
+    const paused = await this.gather(leaders, (nodeId) =>
+      this.#call(nodeId, { kind: 'pause', attempt }, CALL_TIMEOUT_MS),
+    );
     const timeMs = time.now();
     const isUsable = paused.isComplete && time.isConfirmed();
 
     const reported = isUsable ? paused.byLeader() : new Map<string, LogEnd[]>();
-    await Promise.all(leaders.map((nodeId) => this.#resume(nodeId, attempt, reported.get(nodeId) ?? [])));
+    await this.confirm(leaders, reported, (nodeId, ends) =>
+      this.#call(nodeId, { kind: 'resume', attempt, ends }, CONFIRM_MS_MAX + CALL_TIMEOUT_MS),
+    );
     if (!isUsable) throw paused.isComplete ? timeUnconfirmed() : leaderLost(paused.missing()[0]!);
     const ends = [...reported.values()].flat().sort((a, b) => a.group - b.group);
     return { timeMs, positions: new Map(ends.map(({ group, term, index }) => [group, { term, index }])) };
@@ -112,16 +134,18 @@ export class CutCoordinator {
 
   #locate(start: readonly GroupId[]): Promise<CutReports> {
     const { peers } = this.#deps;
-    return this.#gather([peers.nodeId, ...peers.reachable()], { kind: 'locate', start });
+    return this.gather([peers.nodeId, ...peers.reachable()], (nodeId) =>
+      this.#call(nodeId, { kind: 'locate', start }, CALL_TIMEOUT_MS),
+    );
   }
 
   /** Resolves as soon as every group is reported, or else when all calls have ended. */
-  #gather(nodeIds: readonly string[], step: CutStep): Promise<CutReports> {
+  gather(nodeIds: readonly string[], report: (nodeId: string) => Promise<readonly LogEnd[]>): Promise<CutReports> {
     const reports = new CutReports(this.#deps.groupCount());
     return new Promise((resolve) => {
       const calls = nodeIds.map(async (nodeId) => {
         try {
-          const ends = await this.#call(nodeId, step, CALL_TIMEOUT_MS);
+          const ends = await report(nodeId);
           // A report from after the instant of the cut is no part of it.
           if (!reports.isComplete) reports.add(nodeId, ends);
         } catch (error) {
@@ -133,16 +157,25 @@ export class CutCoordinator {
     });
   }
 
+  /** The last round of an attempt. @throws NodeError unless each leader confirms all that it has reported */
+  confirm(
+    leaders: readonly string[],
+    reported: ReadonlyMap<string, readonly LogEnd[]>,
+    resume: Resume,
+  ): Promise<unknown> {
+    return Promise.all(leaders.map((nodeId) => this.#resume(nodeId, resume, reported.get(nodeId) ?? [])));
+  }
+
   /** @throws NodeError unless the node confirms all of `ends` */
-  async #resume(nodeId: string, attempt: string, ends: readonly LogEnd[]): Promise<void> {
-    const response = this.#call(nodeId, { kind: 'resume', attempt, ends }, CONFIRM_MS_MAX + CALL_TIMEOUT_MS);
+  async #resume(nodeId: string, resume: Resume, ends: readonly LogEnd[]): Promise<void> {
+    const response = resume(nodeId, ends);
     if (ends.length === 0) {
       // If the call is lost, the pause expires.
       response.catch(() => {});
       return;
     }
     const confirmed = await response.catch((cause: unknown) => {
-      const message = `Node ${nodeId} did not confirm the backup's cut: ${asNodeError(cause).message} Retry.`;
+      const message = `Node ${nodeId} did not confirm the cut: ${asNodeError(cause).message} Retry.`;
       throw new NodeError('UNAVAILABLE', message, { cause });
     });
     const groups = new Set(confirmed.map(({ group }) => group));
@@ -185,7 +218,7 @@ const leaderLost = (group: GroupId): NodeError =>
 const notConfirmed = (nodeId: string, group: GroupId): NodeError =>
   new NodeError(
     'UNAVAILABLE',
-    `Node ${nodeId} could not confirm the backup's cut of Raft group ${group}: the group changed its leader or ` +
+    `Node ${nodeId} could not confirm the cut of Raft group ${group}: the group changed its leader or ` +
       `lacks a quorum, or a node took over ${PAUSE_MS_MAX} ms to respond. Retry when the cluster is healthy.`,
   );
 

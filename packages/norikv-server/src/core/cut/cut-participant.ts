@@ -89,7 +89,7 @@ export class CutParticipant {
       this.#pauses.set(attempt, { resume: this.#store.writes.pause(), expiry });
     }
     // Proposals from before the pause would otherwise move the ends after they were reported.
-    await within(this.#clock, PAUSE_MS_MAX, this.#history.whenAppended(this.#ledGroups()));
+    await within(this.#clock, PAUSE_MS_MAX, this.#history.whenAppended(this.ledGroups()));
     return this.#ends();
   }
 
@@ -100,14 +100,14 @@ export class CutParticipant {
     pause?.resume();
   }
 
-  #ledGroups(): GroupId[] {
+  ledGroups(): GroupId[] {
     const led: GroupId[] = [];
     for (let at = 0; at < SHARD_COUNT; at++) if (this.#log.mayLead(groupIdAt(at))) led.push(groupIdAt(at));
     return led;
   }
 
   #ends(): LogEnd[] {
-    return this.#ledGroups().flatMap((group) => this.#endOf(group) ?? []);
+    return this.ledGroups().flatMap((group) => this.#endOf(group) ?? []);
   }
 
   /** Undefined unless this node leads the group. A leader's log ends with an entry of its own term. */
@@ -125,7 +125,7 @@ export class CutParticipant {
   /** Returns the ends that are committed, in groups that had no newer leader when this call began. */
   async #confirm(ends: readonly LogEnd[]): Promise<LogEnd[]> {
     const deadlineMs = this.#clock.monotonic() + CONFIRM_MS_MAX;
-    const current = await this.#withoutNewerLeader(ends);
+    const current = await this.withoutNewerLeader(ends);
     const isPending = ({ group, term, index }: LogEnd): boolean =>
       this.#log.leaderTerm(group) === term && (this.#store.position(group)?.index ?? 0) < index;
     while (!this.#isClosed && this.#clock.monotonic() < deadlineMs && current.some(isPending)) {
@@ -135,7 +135,7 @@ export class CutParticipant {
   }
 
   /** The check of a linearizable read: the leader lease, or else a read barrier. */
-  async #withoutNewerLeader(ends: readonly LogEnd[]): Promise<LogEnd[]> {
+  async withoutNewerLeader(ends: readonly LogEnd[]): Promise<LogEnd[]> {
     const hasLease = this.#log.leases();
     const current: LogEnd[] = [];
     const checks = ends.map(async (end) => {

@@ -14,6 +14,7 @@ import { integrityConditions } from './integrity-checks.js';
 import { leadershipConditions } from './leadership-checks.js';
 import { networkConditions } from './network-checks.js';
 import { securityConditions } from './security-checks.js';
+import { snapshotConditions } from './snapshot-checks.js';
 import { txnConditions } from './txn-checks.js';
 import { workerConditions } from './worker-checks.js';
 import { zoneConditions } from './zone-checks.js';
@@ -359,6 +360,7 @@ const CHECKS: readonly Check[] = [
   ...[networkConditions, diskStalled],
   copiesTroubled,
   ...[txnConditions, integrityProblems, zonesAtRisk, lowDiskSpace, diskSlow, writesStall, workerConditions],
+  snapshotConditions,
   ...[eventLoopBlocked, clockSkewed, groupsAhead, hotShard, requestsFail, securityProblems, backupProblems],
   leadershipConditions,
   connectionConditions,

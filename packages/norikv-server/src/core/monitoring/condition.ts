@@ -11,6 +11,8 @@ export type ProblemCode =
   | 'NOT_LEADING'
   | 'KEYS_LOCKED'
   | 'KEY_CONTENDED'
+  | 'SNAPSHOT_OLD'
+  | 'SNAPSHOT_LIMIT'
   | 'FEW_COPIES'
   | 'ZONE_AT_RISK'
   | 'REPLICA_BEHIND'

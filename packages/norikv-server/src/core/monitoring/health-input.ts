@@ -12,6 +12,7 @@ import type { ClockStatus } from '../time/cluster-clock.js';
 import type { Condition } from './condition.js';
 import type { ConnectionHealth } from './connection-checks.js';
 import type { ReplicationHealth } from './replication.js';
+import type { SnapshotHealth } from './snapshot-checks.js';
 
 const GOOD: ReadonlySet<string> = new Set(['OK', 'NOT_FOUND', 'NOT_LEADER']);
 
@@ -105,6 +106,7 @@ export interface HealthInput {
   /** Undefined unless the node has a supervisor. */
   readonly workers?: readonly WorkerInfo[] | undefined;
   readonly connections?: ConnectionHealth | undefined;
+  readonly snapshots?: SnapshotHealth | undefined;
   readonly cpu?: CpuTimes | undefined;
   /** Of the transactions in the groups that this node leads. */
   readonly lockInDoubt?: LockInDoubt | undefined;

@@ -14,6 +14,29 @@ const SKIPS_PER_READ = 16;
 /** A read that must be repeated goes on for so many due keys per group, so that one repetition serves most groups. */
 const DUE_KEYS_PER_GROUP = 8;
 
+/** Counts the entries that a cursor has passed since its last live key. */
+export class SkipCounter {
+  #skips = 0;
+
+  /** The cursor is on no key. */
+  stopped(cursor: ScanCursor): Step {
+    if (!cursor.isSuspended) return 'end';
+    return this.skip(cursor.pendingRead === undefined ? SKIPS_MAX : SKIPS_PER_READ);
+  }
+
+  skip(entries: number): Step {
+    this.#skips += entries;
+    if (this.#skips < SKIPS_MAX) return 'moving';
+    this.#skips = 0;
+    return 'skipping';
+  }
+
+  live(): Step {
+    this.#skips = 0;
+    return 'live';
+  }
+}
+
 /** A group, with its applied index and time when the cursor was opened. */
 interface OpenedGroup {
   readonly group: GroupId;
@@ -28,7 +51,7 @@ export class LocalScanReader implements LocalKeys {
   readonly #expiry: ScanExpiry;
   readonly #sources: readonly OpenedGroup[];
   readonly #locked: LockedKeys | undefined;
-  #skips = 0;
+  readonly #skips = new SkipCounter();
   #dueKeys = 0;
 
   /** Captures the current state. */
@@ -49,31 +72,20 @@ export class LocalScanReader implements LocalKeys {
   step(): Step {
     const { cursor } = this;
     cursor.advance();
-    if (!cursor.valid) {
-      if (!cursor.isSuspended) return 'end';
-      return this.#skip(cursor.pendingRead === undefined ? SKIPS_MAX : SKIPS_PER_READ);
-    }
+    if (!cursor.valid) return this.#skips.stopped(cursor);
     const { expiresAtMs } = cursor;
     if (expiresAtMs !== 0 && !this.#isKeptByLock(expiresAtMs)) {
       const { group, timeMs } = this.#sources[cursor.groupAt]!;
       const verdict = expiresAtMs <= timeMs ? 'expired' : this.#expiry.of(group).judge(expiresAtMs);
-      if (verdict !== 'live') return verdict === 'due' ? verdict : this.#skip(1);
+      if (verdict !== 'live') return verdict === 'due' ? verdict : this.#skips.skip(1);
     }
-    this.#skips = 0;
-    return 'live';
+    return this.#skips.live();
   }
 
   /** A lock postpones the expiry of a key that was live at its prepare, because the transaction may renew it. */
   #isKeptByLock(expiresAtMs: number): boolean {
     const holder = this.#locked?.get(keyText(this.cursor.key()));
     return holder !== undefined && expiresAtMs > holder.part.timeMs;
-  }
-
-  #skip(entries: number): Step {
-    this.#skips += entries;
-    if (this.#skips < SKIPS_MAX) return 'moving';
-    this.#skips = 0;
-    return 'skipping';
   }
 
   noteDue(): boolean {

@@ -137,7 +137,9 @@ const execute = (plan: ScanPlan, page: PageContext): Promise<Merged> => {
   }
 };
 
-const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ScanQuery): PageShape => ({
+type ShapeOptions = Pick<ScanQuery, 'limit' | 'keysOnly' | 'countOnly' | 'withExpiry'>;
+
+export const shapeOf = ({ limit, keysOnly, countOnly, withExpiry }: ShapeOptions): PageShape => ({
   content: countOnly ? 'count' : keysOnly ? 'keys' : 'values',
   withExpiry: withExpiry === true && !countOnly,
   keysMax: countOnly && limit === 0 ? Number.POSITIVE_INFINITY : pageLimit(limit),
@@ -229,7 +231,7 @@ const readOf = (
   followed,
 });
 
-const pageOf = ({ entries, count, resume }: Merged, { content }: PageShape): ScanPage => {
+export const pageOf = ({ entries, count, resume }: Merged, { content }: PageShape): ScanPage => {
   const nextToken = resume === undefined ? NO_TOKEN : encodeToken(resume);
   return content === 'count' ? { entries, nextToken, count } : { entries, nextToken };
 };

@@ -1,11 +1,14 @@
 import type { Clock } from 'nori-io';
 import { NodeError } from '../../domain/node-error.js';
-import type { PeerCalls } from '../../ports/peer-calls.js';
+import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { PeerRelay, RelayedCall } from '../../ports/peer-relay.js';
 import { within } from '../time/waiting.js';
 
 /** How long a probe may take before another route is tried. A slower direct link is not returned to. */
 const HEDGE_MS = 400;
+/** For {@link routedCalls}: how long a call may take before its link is probed, and the least time between probes. */
+const PROBE_AFTER_MS = 250;
+const PROBE_TIMEOUT_MS = 1_000;
 
 interface Route {
   /** The relaying node. Undefined: direct. */
@@ -96,3 +99,30 @@ export class PeerRoutes {
     return via === undefined ? this.#calls.call(target, method, body, timeoutMs) : this.#relay.call(via, call);
   }
 }
+
+/** {@link PeerRoutes} for a caller without frequent calls. A link is probed when a call is slow, lost or relayed. */
+export const routedCalls = (calls: PeerCalls, relay: PeerRelay, clock: Clock): PeerCalls => {
+  const routes = new PeerRoutes(calls, relay, clock);
+  const probedMs = new Map<string, number>();
+  const probe = (target: string): void => {
+    if (clock.monotonic() - (probedMs.get(target) ?? Number.NEGATIVE_INFINITY) < PROBE_AFTER_MS) return;
+    probedMs.set(target, clock.monotonic());
+    const call = { target, method: PEER_METHOD.readClock, body: new Uint8Array(0), timeoutMs: PROBE_TIMEOUT_MS };
+    routes.probe(call).catch(() => {});
+  };
+  return {
+    reachable: () => calls.reachable(),
+    call: async (target, method, body, timeoutMs) => {
+      if (routes.relayOf(target) !== undefined) probe(target);
+      const timer = clock.setTimer(PROBE_AFTER_MS, () => probe(target), { unref: true });
+      try {
+        return await routes.call({ target, method, body, timeoutMs });
+      } catch (error) {
+        if (error instanceof NodeError && error.code === 'UNAVAILABLE') probe(target);
+        throw error;
+      } finally {
+        timer.cancel();
+      }
+    },
+  };
+};

@@ -5,6 +5,7 @@ import {
   PacingService,
   PlacementService,
   Relay,
+  SnapshotsService,
   SpaceService,
   TransactionsService,
   TransactionViewsService,
@@ -67,6 +68,8 @@ export const PEER_CALLS = {
   pacing: { method: 23, service: PacingService },
   /** The baselines and validations of callback transactions. */
   transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
+  /** Opening, reading and closing the snapshots of clients. */
+  snapshots: { method: 24, isRead: true, service: SnapshotsService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

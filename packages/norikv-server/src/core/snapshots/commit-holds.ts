@@ -1,0 +1,292 @@
+import type { Clock, TimerHandle } from 'nori-io';
+import type { Counter, Meter } from 'nori-observe';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { NodeError } from '../../domain/node-error.js';
+import { type AttemptId, nameOf } from '../../domain/txn/step.js';
+import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import type { LogHistory } from '../../ports/log-history.js';
+import type { CutPosition, HoldReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
+import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
+import { live } from '../state-machine/txn-evaluation.js';
+import type { Store } from '../store/store.js';
+import { sleep } from '../time/waiting.js';
+import type { HeldCuts } from './held-cuts.js';
+import { type Override, PinnedState } from './pinned-state.js';
+
+/** A hold is followed by a rest that is so many times as long. */
+export const REST_FACTOR = 9;
+/** The timeout of each step of a cut. A member forgets an attempt that lasts twice as long. */
+export const STEP_MS_MAX = 2_500;
+/** How long a cut waits for range validations to end. */
+const DRAIN_MS_MAX = 700;
+const POLL_MS = 1;
+
+export interface CommitHoldsDependencies {
+  readonly store: Store;
+  readonly history: LogHistory;
+  readonly participant: CutParticipant;
+  readonly held: HeldCuts;
+  readonly groupCount: number;
+  readonly clock: Clock;
+  readonly meter: Meter;
+}
+
+interface Pin {
+  readonly state: PinnedState;
+  readonly parts: readonly { readonly group: GroupId; readonly part: PreparedPart }[];
+  /** The gate's entries at the pin. */
+  readonly validations: number;
+}
+
+interface Attempt {
+  readonly expiry: TimerHandle;
+  /** The groups that this member led at the first step. */
+  readonly groups: readonly GroupId[];
+  /** By group: a time that a sole voter with a full disk could not commit. */
+  readonly uncommittedMs: Map<GroupId, number>;
+  /** These end its hold and open the gate. */
+  readonly undo: (() => void)[];
+  isOver: boolean;
+  /** Resolves with whether there was something to prepare. */
+  prepared?: Promise<boolean>;
+  report?: Promise<HoldReport>;
+  pin?: Pin;
+}
+
+/**
+ * A leader's steps in the cut of a snapshot. `SnapshotCuts` describes the protocol.
+ *
+ * Invariants:
+ *
+ *  - A pin has everything that its groups have committed, and no range validation is undecided at that moment.
+ *  - `release` confirms a group only if nothing was committed or validated since the pin, under the same leader. The
+ *    hold only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
+ *  - A hold ends after {@link PAUSE_MS_MAX}, and no other begins before its rest is over, whoever coordinates.
+ */
+export class CommitHolds {
+  readonly #deps: CommitHoldsDependencies;
+  readonly #attempts = new Map<string, Attempt>();
+  /** The cuts whose release waits for a read barrier. */
+  readonly #confirming = new Set<string>();
+  readonly #heldSeconds: Counter;
+  #isHolding = false;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: CommitHoldsDependencies) {
+    this.#deps = deps;
+    this.#heldSeconds = deps.meter.counter('kv_snapshot_hold_seconds_total', undefined, {
+      help: 'Time for which this node has held its commits in order to open snapshots.',
+    });
+  }
+
+  /** No hold begins earlier. */
+  get restUntilMs(): number {
+    return this.#restUntilMs;
+  }
+
+  /** @throws NodeError */
+  prepare(cut: string): Promise<boolean> {
+    const attempt = this.#attemptOf(cut);
+    return (attempt.prepared ??= this.#prepare(attempt));
+  }
+
+  /** @throws NodeError */
+  hold(cut: string): Promise<HoldReport> {
+    const attempt = this.#attemptOf(cut);
+    return (attempt.report ??= this.prepare(cut).then((hasPrepared) => this.#hold(attempt, hasPrepared)));
+  }
+
+  #attemptOf(cut: string): Attempt {
+    const { clock, participant, held } = this.#deps;
+    if (participant.isClosed) throw unavailable('The node is shutting down.');
+    if (held.has(cut)) throw attemptOver();
+    let attempt = this.#attempts.get(cut);
+    if (attempt === undefined) {
+      const expiry = clock.setTimer(2 * STEP_MS_MAX, () => this.#end(cut)?.state.close());
+      attempt = { expiry, groups: participant.ledGroups(), uncommittedMs: new Map(), undo: [], isOver: false };
+      this.#attempts.set(cut, attempt);
+    }
+    return attempt;
+  }
+
+  async #prepare(attempt: Attempt): Promise<boolean> {
+    const { store, clock } = this.#deps;
+    const commits = attempt.groups.flatMap((group) => this.#commitDueExpiries(group, attempt) ?? []);
+    if (commits.length > 0) await Promise.all(commits);
+    if (attempt.isOver) throw attemptOver();
+    this.#undoWithin(attempt, DRAIN_MS_MAX + PAUSE_MS_MAX, store.validations.shut());
+    if (store.validations.isEmpty) return commits.length > 0;
+    await this.#until(attempt, clock.monotonic() + DRAIN_MS_MAX, () => store.validations.isEmpty);
+    if (!store.validations.isEmpty) throw stillValidating();
+    return true;
+  }
+
+  /** A snapshot judges expiry by the applied time, which in an idle group is old. */
+  #commitDueExpiries(group: GroupId, { uncommittedMs }: Attempt): Promise<void> | undefined {
+    const { store, clock } = this.#deps;
+    const appliedMs = store.groupTimeMs(group);
+    const roundedMs = store.reads.groupNowMs(group);
+    const nowMs = store.hasReached(group, roundedMs) ? roundedMs : roundedMs - 1;
+    const writesDueKey = ({ writes }: PreparedPart): boolean =>
+      writes.some(({ expiresAtMs }) => expiresAtMs > appliedMs && expiresAtMs <= nowMs);
+    const parts = store.tableOf(group)?.parts.values() ?? [];
+    if (!store.storage.mayExpire(group, appliedMs, nowMs) && ![...parts].some(writesDueKey)) return undefined;
+    return store.reads.commitExpiry(group, nowMs, clock.monotonic() + STEP_MS_MAX).then((isCommitted) => {
+      if (!isCommitted) uncommittedMs.set(group, nowMs);
+    });
+  }
+
+  async #hold(attempt: Attempt, hasPrepared: boolean): Promise<HoldReport> {
+    const { store, history, clock, groupCount } = this.#deps;
+    if (attempt.isOver) throw attemptOver();
+    // A new leader knows its commit index only once it has committed an entry of its own term.
+    const isServed = (group: GroupId): boolean =>
+      store.leads(group) &&
+      store.settledMachine(group)?.term === store.log.leaderTerm(group) &&
+      store.damage.leaderRefusal(group) === undefined;
+    const groups = attempt.groups.filter(isServed);
+    const hasAppliedAll = (): boolean =>
+      groups.every((group) => store.position(group)?.index === history.commitIndex(group));
+    // The pin of a member that leads all groups is one instant by itself.
+    if (groups.length < groupCount || !hasAppliedAll()) {
+      this.#holdCommits(attempt, groups);
+      if (!hasAppliedAll()) await this.#until(attempt, clock.monotonic() + PAUSE_MS_MAX, hasAppliedAll);
+    }
+    if (attempt.isOver) throw attemptOver();
+    if (!hasAppliedAll()) throw unavailable('The node is behind in applying its log.');
+    if (!store.validations.isEmpty) throw stillValidating();
+    return { ...this.#pin(attempt, groups.filter(isServed)), hasPrepared };
+  }
+
+  #holdCommits(attempt: Attempt, groups: readonly GroupId[]): void {
+    const { history, clock } = this.#deps;
+    const startMs = clock.monotonic();
+    if (this.#isHolding || startMs < this.#restUntilMs)
+      throw unavailable('The node has just held its commits for another snapshot.');
+    const release = history.holdCommits(groups);
+    this.#isHolding = true;
+    this.#undoWithin(attempt, PAUSE_MS_MAX, () => {
+      release();
+      const endMs = clock.monotonic();
+      this.#isHolding = false;
+      this.#restUntilMs = endMs + REST_FACTOR * Math.min(PAUSE_MS_MAX, endMs - startMs);
+      this.#heldSeconds.inc((endMs - startMs) / 1000);
+    });
+  }
+
+  #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<HoldReport, 'hasPrepared'> {
+    const { store } = this.#deps;
+    const machines = groups.map((group) => store.settledMachine(group)!);
+    const positions = machines.map(({ group, term, index, timeMs }) => ({
+      group,
+      term,
+      index,
+      timeMs: Math.max(timeMs, attempt.uncommittedMs.get(group) ?? 0),
+    }));
+    const parts: Pin['parts'][number][] = [];
+    const committed: string[] = [];
+    for (const { group, txns } of machines) {
+      for (const part of txns.parts.values()) parts.push({ group, part });
+      for (const record of txns.records.values()) {
+        for (const prepare of record.prepares) committed.push(partName(record.attempt, prepare.group, prepare.index));
+      }
+    }
+    attempt.pin = { state: new PinnedState(store, positions), parts, validations: store.validations.entries };
+    const prepared = parts.flatMap(({ group, part }) =>
+      part.writes.length > 0 ? partName(part.attempt, group, part.index) : [],
+    );
+    return { positions, prepared, committed };
+  }
+
+  /** Returns the groups that it cannot confirm. If there are none, it keeps the pin. */
+  async release({ cut, positions, committed, tickets }: ReleaseRequest): Promise<GroupId[]> {
+    const { participant, held, groupCount } = this.#deps;
+    if (positions.length === 0) {
+      this.#end(cut)?.state.close();
+      this.#confirming.delete(cut);
+      held.discard(cut);
+      return [];
+    }
+    const pin = this.#attempts.get(cut)?.pin;
+    if (pin === undefined) return positions.map(({ group }) => group);
+    const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, positions.length === groupCount));
+    // A lease counts only while all that is committed is applied, so it is tested before the hold ends.
+    const leading = participant.withoutNewerLeader(unchanged);
+    this.#end(cut);
+    this.#confirming.add(cut);
+    const confirmed = new Set(await leading);
+    const isWanted = this.#confirming.delete(cut) && !participant.isClosed;
+    const unconfirmed = positions.filter((position) => !isWanted || !confirmed.has(position));
+    if (unconfirmed.length > 0) pin.state.close();
+    else held.add(cut, settle(pin, positions, new Set(committed)), tickets);
+    return unconfirmed.map(({ group }) => group);
+  }
+
+  #isUnchanged({ state, validations }: Pin, { group, index }: CutPosition, isOnlyHolder: boolean): boolean {
+    const { store, history } = this.#deps;
+    if (state.positions.get(group)?.index !== index) return false;
+    if (isOnlyHolder) return true;
+    return history.commitIndex(group) === index && store.validations.entries === validations;
+  }
+
+  /** Calls `undo` once: at the end of the attempt, or after the timeout. */
+  #undoWithin(attempt: Attempt, timeoutMs: number, undo: () => void): void {
+    let isUndone = false;
+    const once = (): void => {
+      timer.cancel();
+      if (!isUndone) undo();
+      isUndone = true;
+    };
+    const timer = this.#deps.clock.setTimer(timeoutMs, once);
+    attempt.undo.push(once);
+  }
+
+  async #until(attempt: Attempt, untilMs: number, holds: () => boolean): Promise<void> {
+    const { clock } = this.#deps;
+    await new Promise<void>((resolve) => clock.nextTurn(resolve));
+    while (!holds() && !attempt.isOver && clock.monotonic() < untilMs) await sleep(clock, POLL_MS);
+  }
+
+  /** The caller takes over the pin. */
+  #end(cut: string): Pin | undefined {
+    const attempt = this.#attempts.get(cut);
+    if (attempt === undefined) return undefined;
+    this.#attempts.delete(cut);
+    attempt.isOver = true;
+    attempt.expiry.cancel();
+    for (const undo of attempt.undo) undo();
+    return attempt.pin;
+  }
+
+  close(): void {
+    for (const cut of this.#attempts.keys()) this.#end(cut)?.state.close();
+  }
+}
+
+const partName = (attempt: AttemptId, group: GroupId, index: number): string => `${nameOf(attempt)}/${group}/${index}`;
+
+/** Overlays the committed parts. The others keep their keys from expiring, because they may still renew them. */
+const settle = (
+  { state, parts }: Pin,
+  positions: readonly CutPosition[],
+  committed: ReadonlySet<string>,
+): PinnedState => {
+  const overlay: Override[] = [];
+  for (const { group, part } of parts) {
+    if (committed.has(partName(part.attempt, group, part.index))) {
+      const { timeMs } = state.positions.get(group)!;
+      for (const { kind, key, value, version, expiresAtMs } of part.writes) {
+        const stored = kind === 'delete' ? undefined : live({ value, ...version, expiresAtMs }, timeMs);
+        overlay.push({ group, key, stored });
+      }
+    } else for (const key of part.keys) if (!state.lockedSinceMs.has(key)) state.lockedSinceMs.set(key, part.timeMs);
+  }
+  state.overlay = overlay;
+  const own = new Set(positions.map(({ group }) => group));
+  for (const group of state.positions.keys()) if (!own.has(group)) state.positions.delete(group);
+  return state;
+};
+
+const unavailable = (message: string): NodeError => new NodeError('UNAVAILABLE', message);
+const attemptOver = (): NodeError => unavailable('The attempt to take the cut has ended.');
+const stillValidating = (): NodeError => unavailable('A transaction is still validating its ranges.');

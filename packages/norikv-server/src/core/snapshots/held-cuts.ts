@@ -1,0 +1,284 @@
+import type { Clock } from 'nori-io';
+import type { Counter, Gauge, Meter } from 'nori-observe';
+import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { NO_VALUE } from '../../domain/kv/read.js';
+import { NodeError } from '../../domain/node-error.js';
+import type { Logger } from '../../ports/logger.js';
+import type { Claim, Ticket } from '../../ports/snapshot-calls.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
+import type { Router } from '../requests/router.js';
+import type { Part } from '../scan/scan-merge.js';
+import type { Merged } from '../scan/scan-read.js';
+import type { PinnedPage, PinnedState } from './pinned-state.js';
+
+/** A snapshot ends when it has not been read for so long. */
+const IDLE_MS = 60_000;
+/** A read reaches the holders that it does not need only this often. */
+export const RENEW_MS = 2_000;
+/** Of all users together. Each cut slows compaction a little. */
+const CUTS_MAX = 4096;
+const OVERLAY_BYTES_MAX = 64 * 1024 * 1024;
+const OVERRIDE_BYTES = 128;
+const ENDINGS_MAX = 4096;
+/** How long health reports that a snapshot was ended or refused. */
+const REPORTED_MS = 60_000;
+const CONCURRENT_GETS = 16;
+const RETRY_AFTER_MS = 1_000;
+const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
+
+const REASONS = {
+  closed: 'it was closed',
+  idle: `it was not read for ${IDLE_MS / 1000} s`,
+  space: 'the disk space that snapshots pin exceeded max-pinned-mb',
+  disk: 'disk space is low',
+  memory: 'snapshots kept too many unfinished transactions in memory',
+  damage: 'some of its data is corrupt',
+  lost: 'the node has restarted or is stopping, or the snapshot ended long ago',
+} as const;
+
+type Reason = keyof typeof REASONS;
+
+export interface HeldCutsDependencies {
+  readonly nodeId: string;
+  readonly router: Router;
+  readonly perUserMax: number;
+  readonly pinnedBytesMax: number;
+  readonly clock: Clock;
+  readonly nowMs: () => number;
+  readonly meter: Meter;
+  readonly logger: Logger;
+}
+
+interface HeldCut {
+  readonly id: string;
+  readonly state: PinnedState;
+  readonly overlayBytes: number;
+  readonly openedMs: number;
+  readonly tickets: Map<string, { readonly user: string; readMs: number }>;
+}
+
+/**
+ * The cuts that this member holds, and their reads. Each caller has its own ticket, and a cut stays pinned while it has
+ * one. A read either comes from the pin or fails with `COMPACTED`.
+ */
+export class HeldCuts {
+  readonly #deps: HeldCutsDependencies;
+  /** Oldest first. */
+  readonly #cuts = new Map<string, HeldCut>();
+  readonly #ticketsByUser = new Map<string, number>();
+  /** By ticket: the error messages of the latest ones. Callers that close in a loop must not displace the others. */
+  readonly #endings = { closed: new Map<string, string>(), forced: new Map<string, string>() };
+  readonly #gauges: Readonly<Record<'open' | 'pinned' | 'oldest', Gauge>>;
+  readonly #ended: ReadonlyMap<string, Counter>;
+  readonly #refused: Counter;
+  #overlayBytes = 0;
+  #open = 0;
+  #eviction: { readonly atMs: number; readonly cause: string } | undefined;
+  #refusedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: HeldCutsDependencies) {
+    const { meter } = deps;
+    this.#deps = deps;
+    this.#gauges = {
+      open: meter.gauge('kv_snapshots_open', undefined, {
+        help: "Clients' snapshots of which this node holds a part.",
+      }),
+      pinned: meter.gauge('kv_snapshot_pinned_bytes', undefined, {
+        help: 'Estimated disk space that open snapshots keep from being reclaimed.',
+      }),
+      oldest: meter.gauge('kv_snapshot_oldest_seconds', undefined, { help: 'Age of the oldest open snapshot.' }),
+    };
+    const help = 'Snapshots that have ended on this node, by reason.';
+    this.#ended = new Map(
+      Object.keys(REASONS).map((reason) => [reason, meter.counter('kv_snapshots_ended_total', { reason }, { help })]),
+    );
+    this.#refused = meter.counter('kv_snapshots_refused_total', undefined, {
+      help: 'Snapshots that were refused because too many were open.',
+    });
+  }
+
+  has(cut: string): boolean {
+    return this.#cuts.has(cut);
+  }
+
+  /** Why the user may not open a snapshot beyond the held ones and `pending` others. */
+  refusal(user: string, pending: number): NodeError | undefined {
+    const { perUserMax, clock } = this.#deps;
+    const hasTooMany = (this.#ticketsByUser.get(user) ?? 0) + pending >= perUserMax;
+    if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
+    this.#refused.inc();
+    this.#refusedMs = clock.monotonic();
+    const limit = hasTooMany
+      ? `This user has ${perUserMax} snapshots open, which is the limit (max-snapshots-per-user).`
+      : `The cluster has ${CUTS_MAX} snapshots open, which is the limit.`;
+    const message = `${limit} Close snapshots after use; an abandoned one ends after ${IDLE_MS / 1000} s.`;
+    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
+  }
+
+  /** Takes over the state. */
+  add(id: string, state: PinnedState, tickets: readonly Ticket[]): void {
+    if (this.#cuts.has(id)) {
+      state.close();
+      return;
+    }
+    const openedMs = this.#deps.clock.monotonic();
+    let overlayBytes = 0;
+    for (const { key, stored } of state.overlay)
+      overlayBytes += OVERRIDE_BYTES + key.length + (stored?.value.length ?? 0);
+    for (const key of state.lockedSinceMs.keys()) overlayBytes += OVERRIDE_BYTES + key.length;
+    this.#overlayBytes += overlayBytes;
+    for (const older of this.#cuts.values()) {
+      if (this.#overlayBytes <= OVERLAY_BYTES_MAX) break;
+      if (older.overlayBytes > 0) this.#evict(older, 'memory');
+    }
+    const byId = new Map(tickets.map((ticket) => [ticket.id, { user: ticket.user, readMs: openedMs }]));
+    this.#cuts.set(id, { id, state, overlayBytes, openedMs, tickets: byId });
+    for (const { user } of byId.values()) this.#count(user, 1);
+  }
+
+  #count(user: string, change: number): void {
+    const count = (this.#ticketsByUser.get(user) ?? 0) + change;
+    if (count === 0) this.#ticketsByUser.delete(user);
+    else this.#ticketsByUser.set(user, count);
+    this.#open += change;
+    this.#gauges.open.set(this.#open);
+  }
+
+  /** Renews the ticket. @throws NodeError `COMPACTED`, `PERMISSION_DENIED`, `INVALID_ARGUMENT` */
+  stateOf({ cut, ticket }: Claim, groups: readonly GroupId[] = []): PinnedState {
+    const held = this.#cuts.get(cut);
+    const known = held?.tickets.get(ticket.id);
+    if (held === undefined || known === undefined) {
+      const message = this.#endings.forced.get(ticket.id) ?? this.#endings.closed.get(ticket.id);
+      throw new NodeError('COMPACTED', message ?? this.#messageOf('lost'));
+    }
+    if (known.user !== ticket.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
+    if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
+    known.readMs = this.#deps.clock.monotonic();
+    return held.state;
+  }
+
+  /** See `SnapshotGetResponse` in the protocol. @throws NodeError */
+  async get(claim: Claim, keys: readonly Uint8Array[]): Promise<StoredValue[]> {
+    const values: StoredValue[] = [];
+    let bytes = 0;
+    do {
+      const some = keys.slice(values.length, values.length + CONCURRENT_GETS);
+      const groups = some.map((key) => this.#deps.router.groupOf(key));
+      const state = this.stateOf(claim, groups);
+      for (const stored of await this.#unlessDamaged(
+        claim,
+        Promise.all(some.map((key, at) => state.get(groups[at]!, key))),
+      )) {
+        values.push(stored ?? ABSENT);
+        bytes += stored?.value.length ?? 0;
+        if (bytes > LIMITS.txnReadBytesMax) return values;
+      }
+    } while (values.length < keys.length);
+    return values;
+  }
+
+  /** See {@link PinnedState.scan}. */
+  async scan(
+    claim: Claim,
+    groups: readonly GroupId[],
+    page: PinnedPage,
+    others?: Promise<readonly Part[]>,
+  ): Promise<Merged> {
+    return this.#unlessDamaged(claim, this.stateOf(claim, groups).scan(groups, page, others));
+  }
+
+  /** A repair replaces the replica, but not the pin. */
+  #unlessDamaged<T>({ cut }: Claim, read: Promise<T>): Promise<T> {
+    return read.catch((cause: unknown) => {
+      if (!(cause instanceof NodeError) || cause.code !== 'CORRUPTION') throw cause;
+      const held = this.#cuts.get(cut);
+      if (held !== undefined) this.#evict(held, 'damage');
+      throw new NodeError('COMPACTED', this.#messageOf('damage'), { cause });
+    });
+  }
+
+  /** Ends one ticket, if it is this user's. @param message why another holder has ended it, or empty */
+  release({ cut, ticket }: Claim, message: string): void {
+    const held = this.#cuts.get(cut);
+    if (held === undefined || held.tickets.get(ticket.id)?.user !== ticket.user) return;
+    if (message === '') this.#end(held, ticket.id, 'closed');
+    else this.#end(held, ticket.id, 'lost', message);
+  }
+
+  #end(cut: HeldCut, ticketId: string, reason: Reason, message = this.#messageOf(reason)): void {
+    const endings = reason === 'closed' ? this.#endings.closed : this.#endings.forced;
+    if (endings.set(ticketId, message).size > ENDINGS_MAX) endings.delete(endings.keys().next().value!);
+    this.#ended.get(reason)!.inc();
+    this.#count(cut.tickets.get(ticketId)!.user, -1);
+    cut.tickets.delete(ticketId);
+    if (cut.tickets.size > 0) return;
+    this.#cuts.delete(cut.id);
+    this.#overlayBytes -= cut.overlayBytes;
+    cut.state.close();
+  }
+
+  #messageOf(reason: Reason): string {
+    return `The snapshot has ended on node ${this.#deps.nodeId}: ${REASONS[reason]}. Open a new snapshot and read again.`;
+  }
+
+  #evict(cut: HeldCut, reason: Reason): void {
+    const { clock, logger } = this.#deps;
+    this.#eviction = { atMs: clock.monotonic(), cause: REASONS[reason] };
+    logger.warn(
+      { ageMs: Math.round(clock.monotonic() - cut.openedMs) },
+      `Ended a client's snapshot: ${REASONS[reason]}`,
+    );
+    for (const ticketId of cut.tickets.keys()) this.#end(cut, ticketId, reason);
+  }
+
+  /** Ends the abandoned snapshots, and the oldest ones while they take too much space. */
+  sweep(disk: DiskSpace): SnapshotHealth {
+    const { clock, nowMs, pinnedBytesMax } = this.#deps;
+    const atMs = clock.monotonic();
+    for (const cut of this.#cuts.values()) {
+      for (const [id, { readMs }] of cut.tickets) if (atMs - readMs > IDLE_MS + RENEW_MS) this.#end(cut, id, 'idle');
+    }
+    for (const cut of this.#cuts.values()) {
+      const reason = this.excessOf(cut.state, disk);
+      if (reason === undefined) break;
+      this.#evict(cut, reason);
+    }
+    const [oldest] = this.#cuts.values();
+    const pinnedBytes = oldest?.state.retainedBytes(nowMs()) ?? 0;
+    const oldestMs = atMs - (oldest?.openedMs ?? atMs);
+    this.#gauges.pinned.set(pinnedBytes);
+    this.#gauges.oldest.set(oldestMs / 1000);
+    const endedBecause = this.#eviction && atMs - this.#eviction.atMs < REPORTED_MS ? this.#eviction.cause : undefined;
+    return { oldestMs, pinnedBytes, pinnedBytesMax, endedBecause, hasRefused: atMs - this.#refusedMs < REPORTED_MS };
+  }
+
+  /** The limit that a pin exceeds. One after which nothing was written costs no space, so it outlasts a low disk. */
+  excessOf(state: PinnedState, { isLow, freeBytes }: DiskSpace): 'space' | 'disk' | undefined {
+    const { nowMs, pinnedBytesMax } = this.#deps;
+    const bytes = state.retainedBytes(nowMs());
+    if (bytes > pinnedBytesMax) return 'space';
+    return bytes > freeBytes || (isLow && (bytes > 0 || state.isOutdated)) ? 'disk' : undefined;
+  }
+
+  /** Ends a cut for all its callers. */
+  discard(id: string): void {
+    const cut = this.#cuts.get(id);
+    if (cut !== undefined) for (const ticketId of cut.tickets.keys()) this.#end(cut, ticketId, 'lost');
+  }
+
+  close(): void {
+    for (const id of this.#cuts.keys()) this.discard(id);
+  }
+}
+
+export interface DiskSpace {
+  readonly isLow: boolean;
+  /** Infinity: unknown. */
+  readonly freeBytes: number;
+}
+
+export const invalidView = (): NodeError =>
+  new NodeError('INVALID_ARGUMENT', 'The view is not that of a snapshot. Pass it exactly as the node returned it.');

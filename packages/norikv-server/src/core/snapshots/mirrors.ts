@@ -1,0 +1,170 @@
+import type { Clock } from 'nori-io';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import type { PinnedPosition, SnapshotView } from '../../ports/snapshot-calls.js';
+import type { Router } from '../requests/router.js';
+import { ReplicaCatchUp } from '../scan/replica-catch-up.js';
+import type { Store } from '../store/store.js';
+import type { HolderCalls } from './holder-calls.js';
+import { PinnedState } from './pinned-state.js';
+
+const MIRRORS_MAX = 8;
+const IDLE_MS = 5_000;
+/** A mirror is not built if more has been written since the cut. */
+const LOG_BYTES_MAX = 16 * 1024 * 1024;
+const CHANGED_KEYS_MAX = 10_000;
+const READ_BYTES = 256 * 1024;
+const GET_KEYS_MAX = 1_000;
+const VALUE_BYTES_MAX = 8 * 1024 * 1024;
+const NO_DEADLINE = Number.POSITIVE_INFINITY;
+
+export interface MirrorsDependencies {
+  readonly store: Store;
+  readonly router: Router;
+  readonly holders: HolderCalls;
+  readonly clock: Clock;
+}
+
+interface Mirror {
+  readonly ticketId: string;
+  usedMs: number;
+  /** Undefined while it is being built, and if that has failed. */
+  state?: PinnedState | undefined;
+}
+
+/**
+ * Lets a long scan read a snapshot from this member's own replicas, so that no values cross the network.
+ *
+ * A *mirror* pins the replicas that have applied the cut's positions. The log tells which keys with the scan's prefix
+ * have changed since. Those keys, and the ones that were locked at the cut, are fetched from the holders and overlaid.
+ * A mirror is only a cache: the holders still confirm each page's ticket, and serve the pages when there is none.
+ */
+export class Mirrors {
+  readonly #deps: MirrorsDependencies;
+  readonly #catchUp: ReplicaCatchUp;
+  readonly #mirrors = new Map<string, Mirror>();
+
+  constructor(deps: MirrorsDependencies) {
+    this.#deps = deps;
+    this.#catchUp = new ReplicaCatchUp(deps.store, deps.clock);
+  }
+
+  /** The state is valid only for keys with the prefix. */
+  find(view: SnapshotView, prefix: Uint8Array): PinnedState | undefined {
+    const mirror = this.#mirrors.get(nameOf(view, prefix));
+    if (mirror !== undefined) mirror.usedMs = this.#deps.clock.monotonic();
+    return mirror?.state;
+  }
+
+  /** Starts to build a mirror, unless that has been tried. */
+  request(view: SnapshotView, prefix: Uint8Array): void {
+    const name = nameOf(view, prefix);
+    if (this.#mirrors.has(name) || this.#mirrors.size >= MIRRORS_MAX) return;
+    const mirror: Mirror = { ticketId: view.ticket.id, usedMs: this.#deps.clock.monotonic() };
+    this.#mirrors.set(name, mirror);
+    const keep = (state: PinnedState | undefined): void => {
+      if (this.#mirrors.get(name) === mirror) mirror.state = state;
+      else state?.close();
+    };
+    this.#build(view, keyText(prefix)).then(keep, () => {});
+  }
+
+  async #build(view: SnapshotView, prefix: string): Promise<PinnedState | undefined> {
+    const { store, holders } = this.#deps;
+    const { cut, ticket } = view;
+    const described = await Promise.all(
+      view.holders.map((id) => holders.call(id, NO_DEADLINE, (member) => member.describe({ cut, ticket }))),
+    );
+    const all = described.flatMap(({ positions }) => positions);
+    await this.#catchUp.wait(all);
+    const positions = all.filter(
+      ({ group, index, timeMs }) =>
+        (store.settledMachine(group)?.index ?? 0) >= index &&
+        store.damage.of(group) === undefined &&
+        store.snapshots.droppedToMs(group) <= timeMs,
+    );
+    if (positions.length === 0) return undefined;
+    const state = new PinnedState(store, positions);
+    let isBuilt = false;
+    try {
+      const keys = await this.#changedKeys(positions, prefix);
+      if (keys === undefined) return undefined;
+      for (const key of described.flatMap(({ lockedKeys }) => lockedKeys.map(keyText)))
+        if (key.startsWith(prefix)) keys.add(key);
+      isBuilt = await this.#overlay(state, view, Array.from(keys, keyBytes));
+      return isBuilt ? state : undefined;
+    } finally {
+      if (!isBuilt) state.close();
+    }
+  }
+
+  /** As `keyText`, from the positions up to at least what is applied at the call. Undefined: too many, or unknown. */
+  async #changedKeys(positions: readonly PinnedPosition[], prefix: string): Promise<Set<string> | undefined> {
+    const { store, clock } = this.#deps;
+    const applied = new Map<GroupId, number>(positions.map(({ group }) => [group, store.position(group)!.index]));
+    const keys = new Set<string>();
+    let logBytes = 0;
+    let yieldAtBytes = READ_BYTES;
+    for (let { group, term, index } of positions) {
+      while (index < applied.get(group)!) {
+        const entries = await store.history.read(group, { term, index, timeMs: undefined }, READ_BYTES);
+        if (entries === undefined || entries.length === 0) return undefined;
+        for (const entry of entries) {
+          if (entry.index > applied.get(group)!) break;
+          ({ term, index } = entry);
+          logBytes += entry.bytes;
+          for (const key of entry.changes.map((change) => keyText(change.key)))
+            if (key.startsWith(prefix)) keys.add(key);
+        }
+        if (logBytes > LOG_BYTES_MAX || keys.size > CHANGED_KEYS_MAX) return undefined;
+        if (logBytes < yieldAtBytes) continue;
+        yieldAtBytes = logBytes + READ_BYTES;
+        await new Promise<void>((resolve) => clock.nextTurn(resolve));
+      }
+    }
+    return keys;
+  }
+
+  /** Returns false if the values are too large. */
+  async #overlay(state: PinnedState, view: SnapshotView, keys: readonly Uint8Array[]): Promise<boolean> {
+    const { holders, router } = this.#deps;
+    const overlay = [];
+    let bytes = 0;
+    while (overlay.length < keys.length) {
+      const some = keys.slice(overlay.length, overlay.length + GET_KEYS_MAX);
+      for (const [at, stored] of (await holders.get(view, some, NO_DEADLINE)).entries()) {
+        bytes += stored?.value.length ?? 0;
+        if (stored === undefined || bytes > VALUE_BYTES_MAX) return false;
+        overlay.push({
+          key: some[at]!,
+          group: router.groupOf(some[at]!),
+          stored: stored.index === 0 ? undefined : stored,
+        });
+      }
+    }
+    state.overlay = overlay;
+    return true;
+  }
+
+  /** Drops the mirrors of a ticket, or all. */
+  drop(ticketId?: string): void {
+    this.#dropIf((mirror) => ticketId === undefined || mirror.ticketId === ticketId);
+  }
+
+  /** Drops the idle mirrors, and those that take too much space. */
+  sweep(isExcessive: (state: PinnedState) => boolean): void {
+    const nowMs = this.#deps.clock.monotonic();
+    this.#dropIf(({ usedMs, state }) => nowMs - usedMs > IDLE_MS || (state !== undefined && isExcessive(state)));
+  }
+
+  #dropIf(isDropped: (mirror: Mirror) => boolean): void {
+    for (const [name, mirror] of this.#mirrors) {
+      if (!isDropped(mirror)) continue;
+      this.#mirrors.delete(name);
+      mirror.state?.close();
+    }
+  }
+}
+
+const nameOf = ({ cut }: SnapshotView, prefix: Uint8Array): string => `${cut} ${keyText(prefix)}`;

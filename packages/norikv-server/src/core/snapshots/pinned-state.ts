@@ -1,0 +1,164 @@
+import { LIMITS } from 'norikv-protocol';
+import type { GroupId } from '../../domain/cluster/groups.js';
+import { keyText } from '../../domain/codec/byte-text.js';
+import type { ScanEntry, ScanRange } from '../../domain/kv/read.js';
+import type { PinnedStorage } from '../../ports/pinned-storage.js';
+import type { PinnedPosition } from '../../ports/snapshot-calls.js';
+import type { StoredValue } from '../../ports/stored-value.js';
+import { SkipCounter } from '../scan/local-scan-reader.js';
+import { PageBuilder, type PageShape } from '../scan/page-builder.js';
+import { joinParts, mergeInto, type Part, type Step } from '../scan/scan-merge.js';
+import { compareKeys } from '../scan/scan-range.js';
+import type { Merged } from '../scan/scan-read.js';
+import type { ScanSlicer } from '../scan/scan-slicer.js';
+import { live } from '../state-machine/txn-evaluation.js';
+import type { Store } from '../store/store.js';
+
+/** What a key is in a snapshot, whatever the pinned storage has. */
+export interface Override {
+  readonly key: Uint8Array;
+  /** Undefined: absent. */
+  readonly stored: StoredValue | undefined;
+  readonly group: GroupId;
+}
+
+/** One page of a snapshot, or one holder's part of it. */
+export interface PinnedPage {
+  readonly range: ScanRange;
+  readonly shape: PageShape;
+  readonly slicer: ScanSlicer;
+  /** How long it may skip deleted keys, or count keys. */
+  readonly skipMs: number;
+}
+
+/** The state of some groups at a cut: pinned storage, and an overlay of the keys that differ from it. */
+export class PinnedState {
+  readonly positions: Map<GroupId, PinnedPosition>;
+  /** By `keyText`: the earlier time by which the expiry of a key is judged, because a lock postpones it. */
+  readonly lockedSinceMs: Map<string, number> = new Map();
+  readonly #storage: PinnedStorage;
+  readonly #unpins: readonly (() => void)[];
+  /** Ascending. */
+  #overlay: readonly Override[] = [];
+
+  /** Pins the store as it is now. */
+  constructor(store: Store, positions: readonly PinnedPosition[]) {
+    this.positions = new Map(positions.map((position) => [position.group, position]));
+    this.#storage = store.storage.pin();
+    this.#unpins = positions.map(({ group, timeMs }) =>
+      store.snapshots.pinExpiry(group, Math.min(timeMs, store.settledMachine(group)!.horizonMs)),
+    );
+  }
+
+  get overlay(): readonly Override[] {
+    return this.#overlay;
+  }
+
+  set overlay(overrides: readonly Override[]) {
+    this.#overlay = overrides.toSorted((a, b) => compareKeys(a.key, b.key));
+  }
+
+  /** @throws NodeError `CORRUPTION` */
+  async get(group: GroupId, key: Uint8Array): Promise<StoredValue | undefined> {
+    const override = this.#overlay[this.#countBelow(key, false)];
+    if (override !== undefined && compareKeys(override.key, key) === 0) return override.stored;
+    return live(await this.#storage.read(group, key), this.#timeMsOf(group, key));
+  }
+
+  #timeMsOf(group: GroupId, key: Uint8Array): number {
+    const sinceMs = this.lockedSinceMs.size > 0 ? this.lockedSinceMs.get(keyText(key)) : undefined;
+    return sinceMs ?? this.positions.get(group)!.timeMs;
+  }
+
+  /**
+   * Reads a page of these groups, and merges it with `others`. Closing the state meanwhile does not disturb it.
+   * @throws NodeError
+   */
+  async scan(
+    groups: readonly GroupId[],
+    { range, shape, slicer, skipMs }: PinnedPage,
+    others?: Promise<readonly Part[]>,
+  ): Promise<Merged> {
+    const cursor = this.#storage.scanCursor(groups, range);
+    try {
+      const overrides = this.#overridesIn(range, new Set(groups));
+      const remote = joinParts([...((await others) ?? []), partOf(overrides, shape)], range.reverse);
+      const skips = new SkipCounter();
+      const sign = range.reverse ? -1 : 1;
+      let next = 0;
+      const isOverridden = (): boolean => {
+        for (; next < overrides.length; next++) {
+          const order = compareKeys(overrides[next]!.key, cursor.key()) * sign;
+          if (order >= 0) return order === 0;
+        }
+        return false;
+      };
+      const step = (): Step => {
+        cursor.advance();
+        if (!cursor.valid) return skips.stopped(cursor);
+        const { expiresAtMs } = cursor;
+        const isExpired = expiresAtMs !== 0 && expiresAtMs <= this.#timeMsOf(groups[cursor.groupAt]!, cursor.key());
+        return isExpired || isOverridden() ? skips.skip(1) : skips.live();
+      };
+      const page = new PageBuilder(shape);
+      slicer.allowSkipping(skipMs);
+      const resume = await mergeInto(page, { cursor, step, noteDue: () => false }, remote, range.reverse, slicer);
+      await page.readValues(cursor, slicer);
+      return { entries: page.entries, count: page.count, resume };
+    } finally {
+      cursor.close();
+    }
+  }
+
+  /** In scan order. */
+  #overridesIn(
+    { lower, lowerExclusive, upper, upperExclusive, reverse }: ScanRange,
+    groups: ReadonlySet<GroupId>,
+  ): Override[] {
+    const from = lower && this.#countBelow(lower, lowerExclusive);
+    const to = upper && this.#countBelow(upper, !upperExclusive);
+    const overrides = this.#overlay.slice(from, to).filter(({ group }) => groups.has(group));
+    return reverse ? overrides.reverse() : overrides;
+  }
+
+  #countBelow(key: Uint8Array, orEqual: boolean): number {
+    let low = 0;
+    for (let high = this.#overlay.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const order = compareKeys(this.#overlay[middle]!.key, key);
+      if (order < 0 || (orEqual && order === 0)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** See {@link PinnedStorage.retainedBytes}. */
+  retainedBytes(nowMs: number): number {
+    const timesMs = Array.from(this.positions.values(), ({ timeMs }) => timeMs);
+    return this.#storage.retainedBytes(Math.max(...timesMs), nowMs);
+  }
+
+  get isOutdated(): boolean {
+    return this.#storage.isOutdated();
+  }
+
+  close(): void {
+    // Closing the storage's pin resumes compaction, which must see the released expiry horizons.
+    for (const unpin of this.#unpins) unpin();
+    this.#storage.close();
+  }
+}
+
+/** The present keys among the overrides, as far as one page can need them. */
+const partOf = (overrides: readonly Override[], { keysMax, withExpiry }: PageShape): Part => {
+  const entries: ScanEntry[] = [];
+  for (const { key, stored } of overrides) {
+    if (stored === undefined) continue;
+    if (entries.length === Math.min(keysMax, LIMITS.scanLimitMax)) return { entries, resume: entries.at(-1)!.key };
+    const { value, term, index, expiresAtMs } = stored;
+    entries.push(
+      withExpiry ? { key, value, version: { term, index }, expiresAtMs } : { key, value, version: { term, index } },
+    );
+  }
+  return { entries, resume: undefined };
+};

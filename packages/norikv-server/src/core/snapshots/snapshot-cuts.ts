@@ -1,0 +1,177 @@
+import type { Clock } from 'nori-io';
+import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
+import { asNodeError, NodeError } from '../../domain/node-error.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
+import type { HoldReport, SnapshotMember, SnapshotMembers, SnapshotView, Ticket } from '../../ports/snapshot-calls.js';
+import type { CutCoordinator } from '../cut/cut-coordinator.js';
+import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
+import type { Store } from '../store/store.js';
+import { sleepUnref } from '../time/waiting.js';
+import { type CommitHolds, REST_FACTOR, STEP_MS_MAX } from './commit-holds.js';
+import type { HeldCuts } from './held-cuts.js';
+
+/** Its leader takes the cuts of all snapshots. */
+export const COORDINATING_GROUP: GroupId = groupIdAt(0);
+/** For so long after a cut, the next one goes to the same leaders without locating them. */
+const LEADERS_KNOWN_MS = 2_000;
+
+export interface SnapshotCutsDependencies {
+  readonly coordinator: CutCoordinator;
+  readonly participant: CutParticipant;
+  readonly holds: CommitHolds;
+  readonly held: HeldCuts;
+  readonly store: Store;
+  readonly peers: GroupPeers;
+  readonly members: SnapshotMembers;
+  readonly groupCount: number;
+  readonly clock: Clock;
+  readonly newId: () => string;
+}
+
+interface Caller {
+  readonly ticket: Ticket;
+  readonly deadlineMs: number;
+  readonly resolve: (view: SnapshotView) => void;
+  readonly reject: (error: NodeError) => void;
+}
+
+type Holders = Pick<SnapshotView, 'holders' | 'holderOfGroup'>;
+
+/**
+ * Takes the cuts of snapshots through the {@link CutCoordinator}, one at a time. The callers that arrive during a cut
+ * or the rest after it share the next one. Each leader runs these steps ({@link CommitHolds}):
+ *
+ *  1. `prepare` commits the time of the groups that may have expired keys, and lets range validations end. It has its
+ *     own round only if the last cut had something to prepare, so that no leader holds while another one waits.
+ *  2. `hold` stops committing, pins the state, and reports positions, prepared parts and commit records.
+ *  3. `release` ends the hold, confirms the positions, and overlays the parts whose home had a commit record.
+ *
+ * At the last pin, every pin had exactly what its groups had committed. A backup's pause would not do: it ends before
+ * its positions commit, so a snapshot could have a write that a later get still misses.
+ */
+export class SnapshotCuts {
+  readonly #deps: SnapshotCutsDependencies;
+  readonly #waiting: Caller[] = [];
+  #isRunning = false;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+  #preparesFirst = false;
+  #last: { readonly leaders: readonly string[]; readonly atMs: number } | undefined;
+
+  constructor(deps: SnapshotCutsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Makes one attempt. @throws NodeError, `NOT_LEADER` if this member does not coordinate */
+  open(ticket: Ticket, timeoutMs: number): Promise<SnapshotView> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ ticket, deadlineMs: this.#deps.clock.monotonic() + timeoutMs, resolve, reject });
+      if (!this.#isRunning) void this.#run();
+    });
+  }
+
+  async #run(): Promise<void> {
+    const { clock, holds, newId } = this.#deps;
+    const restMs = (): number => Math.max(this.#restUntilMs, holds.restUntilMs) - clock.monotonic();
+    this.#isRunning = true;
+    while (this.#waiting.length > 0) {
+      // The callers of one event loop iteration share a cut, and what it has committed is mostly applied by then.
+      await new Promise<void>((resolve) => clock.nextTurn(resolve));
+      while (restMs() > 0) await sleepUnref(clock, Math.ceil(restMs()));
+      const callers = this.#admit(this.#waiting.splice(0));
+      if (callers.length === 0) continue;
+      const cut = newId();
+      try {
+        const holders = await this.#take(
+          cut,
+          callers.map(({ ticket }) => ticket),
+        );
+        for (const { ticket, resolve } of callers) resolve({ cut, ticket, ...holders });
+      } catch (error) {
+        for (const { reject } of callers) reject(asNodeError(error));
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  #admit(callers: readonly Caller[]): Caller[] {
+    const { clock, held, store } = this.#deps;
+    const admitted = new Map<string, number>();
+    const refusalOf = ({ ticket: { user }, deadlineMs }: Caller): NodeError | undefined => {
+      if (!store.leads(COORDINATING_GROUP)) return store.log.notLeader(COORDINATING_GROUP);
+      if (clock.monotonic() >= deadlineMs) return new NodeError('UNAVAILABLE', 'Earlier snapshots took too long.');
+      return held.refusal(user, admitted.get(user) ?? 0);
+    };
+    return callers.filter((caller) => {
+      const refusal = refusalOf(caller);
+      if (refusal !== undefined) caller.reject(refusal);
+      else admitted.set(caller.ticket.user, (admitted.get(caller.ticket.user) ?? 0) + 1);
+      return refusal === undefined;
+    });
+  }
+
+  async #leaders(): Promise<readonly string[]> {
+    const { participant, coordinator, peers, groupCount, clock } = this.#deps;
+    if (participant.ledGroups().length === groupCount) return [peers.nodeId];
+    const last = this.#last;
+    const connected = [peers.nodeId, ...peers.reachable()];
+    const isRecent = last !== undefined && clock.monotonic() - last.atMs < LEADERS_KNOWN_MS;
+    if (isRecent && last.leaders.every((id) => connected.includes(id))) return last.leaders;
+    return [...(await coordinator.leaders()).keys()];
+  }
+
+  async #take(cut: string, tickets: readonly Ticket[]): Promise<Holders> {
+    const { clock } = this.#deps;
+    const leaders = await this.#leaders();
+    const startMs = clock.monotonic();
+    this.#last = undefined;
+    try {
+      if (this.#preparesFirst) await Promise.all(leaders.map((id) => this.#member(id).prepare({ cut })));
+      // Range validations get at least as much time as they have waited.
+      const preparedMs = this.#preparesFirst ? clock.monotonic() - startMs : 0;
+      const holdMs = clock.monotonic();
+      const holders = await this.#hold(cut, leaders, tickets).finally(() => {
+        const heldMs = leaders.length === 1 ? 0 : Math.min(PAUSE_MS_MAX, clock.monotonic() - holdMs);
+        this.#restUntilMs = Math.max(holdMs + (1 + REST_FACTOR) * heldMs, clock.monotonic() + preparedMs);
+      });
+      this.#last = { leaders: holders.holders, atMs: clock.monotonic() };
+      return holders;
+    } catch (error) {
+      this.#preparesFirst = true;
+      for (const id of leaders) {
+        this.#member(id)
+          .release({ cut, positions: [], committed: [], tickets: [] })
+          .catch(() => {});
+      }
+      throw error;
+    }
+  }
+
+  async #hold(cut: string, leaders: readonly string[], tickets: readonly Ticket[]): Promise<Holders> {
+    const { coordinator, peers, groupCount } = this.#deps;
+    const reports = new Map<string, HoldReport>();
+    const gathered = await coordinator.gather(leaders, async (id) => {
+      const report = await this.#member(id).hold({ cut });
+      reports.set(id, report);
+      return report.positions;
+    });
+    if (!gathered.isComplete) throw gathered.missingError((group) => peers.membersOf(group));
+    const byLeader = gathered.byLeader();
+    const holders = [...byLeader.keys()];
+    const recorded = new Set(holders.flatMap((id) => reports.get(id)!.committed));
+    this.#preparesFirst = holders.some((id) => reports.get(id)!.hasPrepared);
+    await coordinator.confirm(leaders, byLeader, async (id, positions) => {
+      const committed = reports.get(id)?.prepared.filter((name) => recorded.has(name)) ?? [];
+      const { unconfirmed } = await this.#member(id).release({ cut, positions, committed, tickets });
+      return positions.filter(({ group }) => !unconfirmed.includes(group));
+    });
+    const holderOfGroup = new Array<number>(groupCount);
+    holders.forEach((id, at) => {
+      for (const { group } of byLeader.get(id)!) holderOfGroup[groupIndexOf(group)] = at;
+    });
+    return { holders, holderOfGroup };
+  }
+
+  #member(memberId: string): SnapshotMember {
+    return this.#deps.members(memberId, STEP_MS_MAX);
+  }
+}

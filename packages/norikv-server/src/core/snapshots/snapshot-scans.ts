@@ -1,0 +1,180 @@
+import type { Clock } from 'nori-io';
+import { LIMITS } from 'norikv-protocol';
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { asNodeError } from '../../domain/node-error.js';
+import {
+  decodePartRequest,
+  decodePartResponse,
+  encodePartRequest,
+  encodePartResponse,
+  GroupSet,
+} from '../../domain/peer-calls/scan-part.js';
+import type { ScanPage, ScanQuery } from '../../ports/kv.js';
+import type { Claim, SnapshotView } from '../../ports/snapshot-calls.js';
+import type { Router } from '../requests/router.js';
+import { PageBuilder, type PageShape } from '../scan/page-builder.js';
+import { partBytesMax, SMALL_PAGE_MAX, shareOf } from '../scan/part-limits.js';
+import { pageOf, shapeOf } from '../scan/scan.js';
+import { ScanAdmission } from '../scan/scan-admission.js';
+import { joinParts } from '../scan/scan-merge.js';
+import { rangeOf } from '../scan/scan-range.js';
+import { type Merged, SHARED_SKIP_BUDGET } from '../scan/scan-read.js';
+import { ScanSlicer } from '../scan/scan-slicer.js';
+import type { Store } from '../store/store.js';
+import type { HeldCuts } from './held-cuts.js';
+import { byHolder, type HolderCalls, holderOf } from './holder-calls.js';
+import type { Mirrors } from './mirrors.js';
+import type { PinnedPage, PinnedState } from './pinned-state.js';
+
+/** A page that waits longer for a holder leaves its admission slot to the scans of other snapshots. */
+const LATE_PART_MS = 100;
+const NO_GROUPS = GroupSet.ofSize(0);
+
+export interface SnapshotScansDependencies {
+  readonly nodeId: string;
+  readonly store: Store;
+  readonly router: Router;
+  readonly held: HeldCuts;
+  readonly holders: HolderCalls;
+  readonly mirrors: Mirrors;
+  readonly clock: Clock;
+}
+
+interface PageRequest extends PinnedPage {
+  readonly view: SnapshotView;
+  readonly deadlineMs: number;
+}
+
+/** Reads the pages of snapshots. Each group comes from a mirror or from its holder, whichever member leads it now. */
+export class SnapshotScans {
+  readonly #deps: SnapshotScansDependencies;
+  readonly #admission: ScanAdmission;
+  readonly #allGroups: readonly GroupId[];
+
+  constructor(deps: SnapshotScansDependencies) {
+    this.#deps = deps;
+    this.#admission = new ScanAdmission(deps.clock);
+    this.#allGroups = Array.from({ length: deps.router.groupCount }, (_, at) => groupIdAt(at));
+  }
+
+  /** @throws NodeError */
+  async page(view: SnapshotView, query: ScanQuery): Promise<ScanPage> {
+    const { router, mirrors, clock } = this.#deps;
+    const { prefix, deadlineMs } = query;
+    const slicer = new ScanSlicer(query, clock);
+    const skipMs = skipMsWithin(deadlineMs - clock.monotonic());
+    const page = { view, deadlineMs, shape: shapeOf(query), range: rangeOf(query), slicer, skipMs };
+    const only = router.groupOfPrefix(prefix);
+    const groups = only === undefined ? this.#allGroups : [only];
+    const read = (asksWhole: boolean): Promise<Merged> =>
+      this.#read(groups, page, mirrors.find(view, prefix), asksWhole).catch((error: unknown) => {
+        if (asNodeError(error).code !== 'CORRUPTION') throw error;
+        mirrors.drop();
+        return this.#read(groups, page, undefined, asksWhole);
+      });
+    slicer.check();
+    const merged = await this.#admission.run(query, async () => {
+      const first = await read(false);
+      const { keysMax } = page.shape;
+      const isShort = keysMax <= SMALL_PAGE_MAX && first.count < keysMax && first.resume !== undefined;
+      return isShort && view.holders.length > 1 ? read(true) : first;
+    });
+    const isLong = merged.resume !== undefined && (query.token.length > 0 || merged.count > SMALL_PAGE_MAX);
+    if (isLong && this.#gainsFromMirror(groups, page)) mirrors.request(view, prefix);
+    return pageOf(merged, page.shape);
+  }
+
+  /** As for ordinary scans, a member reads its followers only if it can cache them. */
+  #gainsFromMirror(groups: readonly GroupId[], { view, shape }: PageRequest): boolean {
+    const { store, nodeId } = this.#deps;
+    const canCache = !store.storage.exceedsCache || (shape.content !== 'values' && store.storage.cachesKeys);
+    return canCache && groups.some((group) => store.isActive(group) && holderOf(view, group) !== nodeId);
+  }
+
+  /** @param asksWhole whether each holder is asked for a whole page instead of its share */
+  async #read(
+    groups: readonly GroupId[],
+    page: PageRequest,
+    mirror: PinnedState | undefined,
+    asksWhole: boolean,
+  ): Promise<Merged> {
+    const { nodeId, held, holders } = this.#deps;
+    const { view, shape, range, deadlineMs } = page;
+    const isLocal = (group: GroupId): boolean => mirror?.positions.has(group) ?? holderOf(view, group) === nodeId;
+    const local = groups.filter(isLocal);
+    const needed = byHolder(view, groups, (group) => group);
+    const remote = [
+      ...byHolder(
+        view,
+        groups.filter((group) => !isLocal(group)),
+        (group) => group,
+      ),
+    ];
+    holders.renewOthers(view, needed);
+    if (mirror === undefined && remote.length === 0) return held.scan(view, local, page);
+    if (local.length === 0 && remote.length === 1)
+      return this.#admission.whileBlocked(this.#ask(...remote[0]!, page, shape), LATE_PART_MS);
+
+    const limit = Math.min(shape.keysMax, LIMITS.scanLimitMax);
+    const content = shape.content === 'values' ? 'values' : 'keys';
+    const bytesMax = partBytesMax(remote.length + Math.min(1, local.length));
+    const parts = Promise.all(
+      remote.map(([holder, its]) => {
+        const keysMax = asksWhole ? limit : shareOf(limit, its.length / groups.length);
+        return this.#ask(holder, its, page, { ...shape, content, keysMax, bytesMax });
+      }),
+    );
+    const confirmed = mirror && holders.renew(view, [...needed.keys()], deadlineMs);
+    const responses = this.#admission.whileBlocked(Promise.all([parts, confirmed]), LATE_PART_MS);
+    const merge = async (): Promise<Merged> => {
+      if (local.length > 0) return mirror?.scan(local, page, parts) ?? held.scan(view, local, page, parts);
+      const { entries, resume } = joinParts(await parts, range.reverse);
+      const built = new PageBuilder(shape);
+      const fits = entries.every((entry) => built.addRemote(entry));
+      return { entries: built.entries, count: built.count, resume: fits ? resume : built.last };
+    };
+    const merged = merge();
+    // The page must have its admission slot back before it ends.
+    await Promise.allSettled([responses, merged]);
+    await responses;
+    return merged;
+  }
+
+  #ask(
+    holder: string,
+    its: readonly GroupId[],
+    { view, range, deadlineMs }: PageRequest,
+    shape: PageShape,
+  ): Promise<Merged> {
+    const { holders, router } = this.#deps;
+    const { content, withExpiry, keysMax, bytesMax } = shape;
+    const groups = GroupSet.ofSize(router.groupCount);
+    for (const group of its) groups.add(group);
+    const wanted = {
+      groups,
+      limit: Number.isFinite(keysMax) ? keysMax : 0,
+      bytesMax,
+      withExpiry,
+      keysOnly: content === 'keys',
+    };
+    return holders.call(holder, deadlineMs, async (member, timeoutMs) => {
+      const part = encodePartRequest({ ...range, ...wanted, timeoutMs, consistency: 'lease', maxStalenessMs: 0 });
+      const response = await member.scan({ cut: view.cut, ticket: view.ticket, part, countOnly: content === 'count' });
+      return { ...decodePartResponse(response.part), count: response.count };
+    });
+  }
+
+  /** Reads this holder's part for another member. @throws NodeError */
+  async servePart(claim: Claim, part: Uint8Array, countOnly: boolean): Promise<{ part: Uint8Array; count: number }> {
+    const { held, clock } = this.#deps;
+    const request = decodePartRequest(part);
+    const shape = { ...shapeOf({ ...request, countOnly }), bytesMax: request.bytesMax };
+    const slicer = new ScanSlicer({ deadlineMs: clock.monotonic() + request.timeoutMs, signal: undefined }, clock);
+    const page = { range: request, shape, slicer, skipMs: skipMsWithin(request.timeoutMs) };
+    const { entries, resume, count } = await held.scan(claim, [...request.groups], page);
+    return { part: encodePartResponse({ served: request.groups, blank: NO_GROUPS, resume, entries }), count };
+  }
+}
+
+const skipMsWithin = (timeoutMs: number): number =>
+  Math.min(SHARED_SKIP_BUDGET.maxMs, SHARED_SKIP_BUDGET.share * timeoutMs);

@@ -1,0 +1,68 @@
+// The calls between members for clients' snapshots. proto/peer/v1/snapshots.proto describes the fields.
+import type { GroupId } from '../domain/cluster/groups.js';
+import type { StoredValue } from './stored-value.js';
+
+export interface Ticket {
+  readonly id: string;
+  readonly user: string;
+}
+
+/** One caller's snapshot. */
+export interface Claim {
+  readonly cut: string;
+  readonly ticket: Ticket;
+}
+
+export interface SnapshotView extends Claim {
+  readonly holders: readonly string[];
+  readonly holderOfGroup: readonly number[];
+}
+
+export interface CutPosition {
+  readonly group: GroupId;
+  readonly term: number;
+  readonly index: number;
+}
+
+export interface PinnedPosition extends CutPosition {
+  readonly timeMs: number;
+}
+
+export interface HoldReport {
+  readonly positions: readonly CutPosition[];
+  readonly prepared: readonly string[];
+  readonly committed: readonly string[];
+  readonly hasPrepared: boolean;
+}
+
+export interface ReleaseRequest {
+  readonly cut: string;
+  readonly positions: readonly CutPosition[];
+  readonly committed: readonly string[];
+  readonly tickets: readonly Ticket[];
+}
+
+/** What a member does for snapshots. Every method rejects with a `NodeError`. */
+export interface SnapshotMember {
+  open(request: { readonly ticket: Ticket; readonly timeoutMs: number }): Promise<SnapshotView>;
+  prepare(request: { readonly cut: string }): Promise<object>;
+  hold(request: { readonly cut: string }): Promise<HoldReport>;
+  release(request: ReleaseRequest): Promise<{ readonly unconfirmed: readonly GroupId[] }>;
+  get(request: Claim & { readonly keys: readonly Uint8Array[] }): Promise<{ readonly values: readonly StoredValue[] }>;
+  scan(
+    request: Claim & { readonly part: Uint8Array; readonly countOnly: boolean },
+  ): Promise<{ readonly part: Uint8Array; readonly count: number }>;
+  describe(
+    request: Claim,
+  ): Promise<{ readonly positions: readonly PinnedPosition[]; readonly lockedKeys: readonly Uint8Array[] }>;
+  close(request: Claim & { readonly message: string }): Promise<object>;
+}
+
+/** Any member, including this one. The calls to another one time out. */
+export type SnapshotMembers = (memberId: string, timeoutMs: number) => SnapshotMember;
+
+export interface SnapshotViewCodec {
+  encode(view: SnapshotView): Uint8Array;
+  /** Undefined: the bytes are malformed. */
+  decode(bytes: Uint8Array): SnapshotView | undefined;
+}

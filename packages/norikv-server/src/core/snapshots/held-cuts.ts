@@ -24,6 +24,8 @@ const OVERRIDE_BYTES = 128;
 const ENDINGS_MAX = 4096;
 /** How long health reports that a snapshot was ended or refused. */
 const REPORTED_MS = 60_000;
+/** The estimate of pinned space falls only with compaction. So long after it has ended a cut, the limit is doubled. */
+const RECLAIM_MS = 10_000;
 const CONCURRENT_GETS = 16;
 const RETRY_AFTER_MS = 1_000;
 const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
@@ -257,9 +259,10 @@ export class HeldCuts {
 
   /** The limit that a pin exceeds. One after which nothing was written costs no space, so it outlasts a low disk. */
   excessOf(state: PinnedState, { isLow, freeBytes }: DiskSpace): 'space' | 'disk' | undefined {
-    const { nowMs, pinnedBytesMax } = this.#deps;
+    const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const bytes = state.retainedBytes(nowMs());
-    if (bytes > pinnedBytesMax) return 'space';
+    const isReclaiming = this.#eviction !== undefined && clock.monotonic() - this.#eviction.atMs < RECLAIM_MS;
+    if (bytes > (isReclaiming ? 2 : 1) * pinnedBytesMax) return 'space';
     return bytes > freeBytes || (isLow && (bytes > 0 || state.isOutdated)) ? 'disk' : undefined;
   }
 

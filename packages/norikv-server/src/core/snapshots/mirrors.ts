@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyBytes } from '../../domain/watch/key-ranges.js';
 import { keyText } from '../../domain/codec/byte-text.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { PinnedPosition, SnapshotView } from '../../ports/snapshot-calls.js';
 import type { Router } from '../requests/router.js';
 import { ReplicaCatchUp } from '../scan/replica-catch-up.js';

@@ -1,9 +1,9 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
-import { keyBytes } from '../../domain/watch/key-ranges.js';
 import { NO_VERSION } from '../../domain/kv/read.js';
 import type { TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
@@ -112,8 +112,8 @@ export class SnapshotService implements SnapshotViews {
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       try {
- const view = await this.#attempt(user, untilMs);
- if (view !== undefined) return codec.encode(view);
+        const view = await this.#attempt(user, untilMs);
+        if (view !== undefined) return codec.encode(view);
       } catch (error) {
         cause = asNodeError(error);
         if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
@@ -129,7 +129,10 @@ export class SnapshotService implements SnapshotViews {
   async #attempt(user: string, untilMs: number): Promise<SnapshotView | undefined> {
     const { leaderOf, newId, clock } = this.#deps;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonic()));
-    const coordinator = leaderOf(COORDINATING_GROUP) ?? this.#lastCoordinator ?? (await within(clock, leftMs(), (this.#locating ??= this.#locate())));
+    const coordinator =
+      leaderOf(COORDINATING_GROUP) ??
+      this.#lastCoordinator ??
+      (await within(clock, leftMs(), (this.#locating ??= this.#locate())));
     if (coordinator === undefined) return undefined;
     // The call outlasts its caller, so that a view that comes too late can be closed.
     const member = this.#members(coordinator, leftMs() + STEP_MS_MAX);
@@ -140,7 +143,10 @@ export class SnapshotService implements SnapshotViews {
       this.#lastCoordinator = coordinator;
       return view;
     }
-    opening.then((late) => this.#holders.close(late, ''), () => {});
+    opening.then(
+      (late) => this.#holders.close(late, ''),
+      () => {},
+    );
     return undefined;
   }
 

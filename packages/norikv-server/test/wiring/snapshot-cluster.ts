@@ -1,0 +1,78 @@
+// A virtual cluster with the operations of snapshots, on text keys.
+import { text, utf8 } from '../core/fixture.js';
+import { putOf, requestOf, transact, txnOf, valuesOf } from '../core/txns.js';
+import { VirtualCluster } from './virtual-cluster.js';
+
+export const GROUPS = [1, 2, 3];
+
+export class SnapshotCluster extends VirtualCluster {
+  running: string[] = [];
+
+  static async launch(leaderPlacement, size = 3, config = {}) {
+    const cluster = new SnapshotCluster(size, GROUPS.length, { leaderPlacement, ...config });
+    await cluster.bootstrap();
+    cluster.running = Object.keys(cluster.nodes);
+    // No group has been used yet.
+    await cluster.end(await cluster.open());
+    const leaders = () => new Set(GROUPS.map(cluster.leaderOf));
+    const wanted = leaderPlacement === 'spread' ? Math.min(size, 3) : 1;
+    await cluster.until(() => leaders().size === wanted && !leaders().has(undefined));
+    await cluster.pass(500);
+    return cluster;
+  }
+
+  pass = (ms) => this.clock.advanceAsync(ms);
+  storeOf = (id) => this.nodes[id].parts.opened.store;
+  memberOf = (id) => this.nodes[id].parts.snapshots.member;
+  leaderOf = (group) => this.running.find((id) => this.storeOf(id).leads(group));
+  othersOf = (id) => this.running.filter((other) => other !== id);
+  gauge = (id, name) => this.nodes[id].registry.snapshot().find((each) => each.name.endsWith(name)).series[0].value;
+  openCounts = () => this.running.map((id) => this.gauge(id, 'kv_snapshots_open'));
+
+  keyIn(group, prefix = 'k') {
+    for (let i = 0; ; i++) if (this.nodes.n1.parts.router.groupOf(utf8(prefix + i)) === group) return prefix + i;
+  }
+
+  async moveLeader(group, to) {
+    const replicaOn = (id) => this.nodes[id].parts.opened.log.control(group).group;
+    if (this.leaderOf(group) !== to) replicaOn(this.leaderOf(group)).transferLeader(replicaOn(to).replicaId);
+    await this.until(() => this.leaderOf(group) === to, 10);
+  }
+
+  writing = (writes, via = this.running[0]) => transact(this.nodes[via].forwarder, { writes });
+  write = (writes, via?) => this.settle(Promise.all(writes.map((write) => this.writing([write], via))));
+  set = (keys, value, via?) =>
+    this.write(
+      keys.map((key) => putOf(key, value)),
+      via,
+    );
+
+  call = (fields, via = this.running[0], user?) =>
+    this.nodes[via].forwarder.txn(requestOf({}, { txn: { ...txnOf({}), ...fields }, user }));
+  opening = async (via?, user?) => (await this.call({ openView: 'snapshot' }, via, user)).view;
+  open = (via?, user?) => this.settle(this.opening(via, user));
+  get = async (view, keys, via?, user?) =>
+    valuesOf(await this.settle(this.call({ view, reads: keys.map(utf8) }, via, user)));
+
+  async end(view, via?, user?) {
+    await this.settle(this.call({ view, closeView: true }, via, user));
+    await this.pass(20);
+  }
+
+  /** Without a view, those of an ordinary scan. */
+  async pages(view, options = {}, via = this.running[0]) {
+    const defaults = { prefix: utf8(''), limit: 0, reverse: false, startExclusive: false, endInclusive: false };
+    const query = { ...defaults, consistency: 'lease', maxStalenessMs: 0, deadlineMs: Number.POSITIVE_INFINITY, view };
+    const pages = [];
+    do {
+      const token = pages.at(-1)?.nextToken ?? utf8('');
+      pages.push(await this.settle(this.nodes[via].forwarder.scan({ ...query, ...options, token })));
+    } while (pages.at(-1).nextToken.length > 0);
+    return pages;
+  }
+
+  async scan(view, options?, via?) {
+    const entries = (await this.pages(view, options, via)).flatMap((page) => page.entries);
+    return entries.map(({ key, value }) => `${text(key)}=${text(value)}`);
+  }
+}

@@ -1,0 +1,371 @@
+// Clients' snapshots on real nodes in virtual time.
+import { Rng } from 'nori-testkit';
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
+import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { text, utf8 } from '../core/fixture.js';
+import { deleteOf, putOf, touchOf } from '../core/txns.js';
+import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
+import { isReady } from './virtual-cluster.js';
+
+const KEYS = Array.from({ length: 30 }, (_, i) => `a${10 + i}`);
+const OLD = KEYS.map((key) => `${key}=old`);
+const TICKET = { id: 't', user: '' };
+const ROOMY = { diskBytes: 1e12, diskFreeBytes: 1e12 };
+
+let c: SnapshotCluster;
+const launch = async (...options) => {
+  c = await SnapshotCluster.launch(...options);
+  await c.set(KEYS, 'old');
+};
+const failure = (code, message) => ({ code, message: expect.stringMatching(message) });
+const sweep = (id, disk = ROOMY) => c.nodes[id].parts.snapshots.sweep(disk, false);
+const problemsOf = (id) => snapshotConditions({ snapshots: sweep(id) }).map(({ code }) => code);
+const dropProposals = ({ writes }, kind) => {
+  const propose = writes.propose.bind(writes);
+  vi.spyOn(writes, 'propose').mockImplementation((group, proposal, ...rest) => {
+    if (proposal.kind !== kind) propose(group, proposal, ...rest);
+  });
+};
+
+afterEach(() => {
+  c.close();
+  vi.restoreAllMocks();
+});
+
+test.each([
+  ['spread', 1],
+  ['gather', 3],
+  ['spread', 3],
+  ['spread', 5],
+])('with %s leaders on %i nodes, every node returns what an ordinary scan returned at the cut', async (...options) => {
+  await launch(...options);
+  await c.write([putOf('{t}1', 'x', 600_000), putOf('{t}2', 'y')]);
+  const bounds = { start: utf8('a12'), startExclusive: true, end: utf8('a31'), endInclusive: true };
+  const queries = [
+    { withExpiry: true },
+    { countOnly: true },
+    { prefix: utf8('{t}'), limit: 1 },
+    { limit: 7, withExpiry: true },
+    { ...bounds, reverse: true, limit: 4 },
+    { ...bounds, keysOnly: true },
+    { countOnly: true, limit: 9 },
+  ];
+  const readAll = async (view, via) => {
+    const results = [];
+    for (const query of queries) {
+      const pages = await c.pages(view, query, via);
+      const entries = pages
+        .flatMap((page) => page.entries)
+        .map((e) => ({ ...e, key: text(e.key), value: text(e.value) }));
+      results.push(
+        entries,
+        pages[0].entries.length,
+        pages.reduce((sum, { count = 0 }) => sum + count, 0),
+      );
+    }
+    return results;
+  };
+  const expected = await readAll();
+  const views = await c.settle(Promise.all(c.running.map((id) => c.opening(id))));
+  await c.write([...KEYS.slice(9).map((key, i) => (i % 2 ? deleteOf(key) : putOf(key, 'new'))), putOf('a205', 'new')]);
+  for (const [at, via] of c.running.entries()) {
+    expect(await readAll(views.at(at - 1), via)).toEqual(expected);
+    expect(await c.get(views[0], [...KEYS, 'a205'], via)).toEqual([...KEYS.map(() => 'old'), undefined]);
+  }
+});
+
+describe('the cut', () => {
+  const hold = async (id, cut = 'c') => {
+    const { positions } = await c.settle(c.memberOf(id).hold({ cut }));
+    const request = { cut, positions, committed: [], tickets: [TICKET] };
+    return async () => (await c.settle(c.memberOf(id).release(request))).unconfirmed;
+  };
+
+  test('holds commits until its release, and is not confirmed after a commit', async () => {
+    await launch('spread');
+    const [id, key, done] = [c.leaderOf(2), c.keyIn(2), vi.fn()];
+    const release = await hold(id);
+    void c.writing([putOf(key, '1')]).then(done);
+    await c.pass(100);
+    expect(done).not.toHaveBeenCalled();
+    expect(await release()).toEqual([]);
+    await c.pass(20);
+    expect(done).toHaveBeenCalled();
+    await expect(hold(id, 'early')).rejects.toThrow('has just held');
+    await expect(hold(id)).rejects.toThrow('has ended');
+    await c.pass(1500);
+    const late = await hold(id, 'late');
+    await c.set([key], '2');
+    expect(await late()).toEqual([2]);
+  });
+
+  test('is not confirmed by a leader that may have been replaced', async () => {
+    await launch('spread');
+    const id = c.leaderOf(2);
+    const release = await hold(id);
+    c.partition(id, c.othersOf(id));
+    await c.pass(950);
+    expect(await release()).toEqual([2]);
+  });
+
+  test.each(['spread', 'gather'])('has a write that only the followers have applied (%s)', async (placement) => {
+    await launch(placement);
+    const [id, key] = [c.leaderOf(2), c.keyIn(2)];
+    c.nodes[id].syncMs = 100;
+    void c.writing([putOf(key, '1')]);
+    await c.until(() => c.nodes[id].parts.opened.history.commitIndex(2) > c.storeOf(id).position(2).index, 1);
+    const { positions } = await c.settle(c.memberOf(id).hold({ cut: 'c' }));
+    expect(positions.find(({ group }) => group === 2).index).toBe(c.nodes[id].parts.opened.history.commitIndex(2));
+  });
+
+  test('does not fall between a range validation and its decision', async () => {
+    await launch('spread');
+    const id = c.leaderOf(2);
+    const { validations } = c.storeOf(id);
+    const leave = await validations.enter();
+    const [opened, entered] = [vi.fn(), vi.fn((next) => next())];
+    const opening = c.opening().then(opened);
+    await c.pass(50);
+    void validations.enter().then(entered);
+    await c.pass(50);
+    expect([opened.mock.calls, entered.mock.calls]).toEqual([[], []]);
+    leave();
+    await c.settle(opening);
+    expect(entered).toHaveBeenCalled();
+    await c.pass(500);
+    const release = await hold(id);
+    (await c.settle(validations.enter()))();
+    expect(await release()).toEqual([2]);
+  });
+
+  test.each([
+    ['spread', 0.1],
+    ['gather', 0],
+  ])('with %s leaders holds commits for at most %f of the time', async (placement, share) => {
+    await launch(placement);
+    const heldSeconds = () => c.running.map((id) => c.gauge(id, 'snapshot_hold_seconds_total'));
+    const before = heldSeconds();
+    const untilMs = c.clock.monotonic() + 300;
+    let opened = 0;
+    const loop = async (via) => {
+      for (; c.clock.monotonic() < untilMs; opened++)
+        await c.call({ view: await c.opening(via), closeView: true }, via);
+    };
+    await c.settle(Promise.all(c.othersOf(c.leaderOf(1)).map(loop)));
+    expect(opened).toBeGreaterThan(4);
+    for (const [at, seconds] of heldSeconds().entries()) expect(seconds - before[at]).toBeLessThanOrEqual(0.3 * share);
+  });
+
+  test('follows a failover of its coordinator, and fails without a quorum', async () => {
+    await launch('spread');
+    const stop = (id) => {
+      c.nodes[id].kill();
+      c.running = c.othersOf(id);
+    };
+    stop(c.leaderOf(1));
+    expect(await c.scan(await c.open())).toEqual(OLD);
+    stop(c.running[0]);
+    await c.pass(3000);
+    await expect(c.open()).rejects.toMatchObject(failure('QUORUM_UNAVAILABLE', 'Cannot open a snapshot. Raft group'));
+  });
+});
+
+describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
+  test('a prepared part is visible exactly if its home has decided, and postpones an expiry until then', async () => {
+    await launch(placement);
+    const [added, deleted, touched, home] = [c.keyIn(1, 'ka'), c.keyIn(1, 'kd'), c.keyIn(1, 'kt'), c.keyIn(3, 'kz')];
+    await c.write([putOf(deleted, 'old'), putOf(touched, 'old', 100)]);
+    const { writes } = c.storeOf(c.leaderOf(3));
+    const write = writes.write.bind(writes);
+    let decide: () => void;
+    vi.spyOn(writes, 'write').mockImplementation((group, proposal) => {
+      if (proposal.kind === 'decide') decide = () => write(group, proposal);
+      else write(group, proposal);
+    });
+    const participant = c.storeOf(c.leaderOf(1));
+    dropProposals(participant, 'resolve');
+    const txn = c.writing([putOf(added, 'new'), deleteOf(deleted), touchOf(touched, 60_000), putOf(home, 'new')]);
+    await c.pass(150);
+    const before = await c.open();
+    decide();
+    await c.settle(txn);
+    const after = await c.open();
+    expect(participant.tableOf(1).hasLocks).toBe(true);
+    expect(await c.get(before, [added, deleted, touched, home])).toEqual([undefined, 'old', 'old', undefined]);
+    expect(await c.get(after, [added, deleted, touched, home])).toEqual(['new', undefined, 'old', 'new']);
+    const committed = [...OLD, `${added}=new`, `${touched}=old`, `${home}=new`];
+    for (const via of c.running) {
+      expect(await c.scan(before, { limit: 5 }, via)).toEqual([...OLD, `${deleted}=old`, `${touched}=old`]);
+      expect(await c.scan(after, { limit: 5, reverse: true }, via)).toEqual(committed.toReversed());
+      expect(await c.scan(after, { limit: 1 }, via)).toEqual(committed);
+    }
+  });
+
+  test('a long scan moves to the local replicas, and still fails once the snapshot is closed', async () => {
+    await launch(placement);
+    const view = await c.open();
+    await c.write([putOf('a38', 'new'), deleteOf('a37'), putOf('a5', 'new')]);
+    const [via] = c.othersOf(c.leaderOf(1));
+    const asked = vi.spyOn(c.memberOf(c.leaderOf(1)), 'scan');
+    expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
+    expect(asked.mock.calls.length).toBeLessThan(8);
+    await c.end(view, c.leaderOf(1));
+    await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('COMPACTED', 'it was closed'));
+  });
+
+  test('a snapshot survives leader changes and a missing link, and fails clearly without its holder', async () => {
+    await launch(placement);
+    const holder = c.leaderOf(2);
+    const [via, third] = c.othersOf(holder);
+    const view = await c.open();
+    for (const group of GROUPS) await c.moveLeader(group, third);
+    await c.set(KEYS, 'new');
+    c.partition(holder, [via]);
+    expect(await c.scan(view, {}, via)).toEqual(OLD);
+    await c.pass(8000);
+    expect(await c.scan(view, {}, via)).toEqual(OLD);
+    for (const id of c.running) await c.end(await c.open(id), third);
+    c.wires.release();
+    const disk = c.nodes[holder].kill();
+    await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('UNAVAILABLE', `Node ${holder} holds a part`));
+    const restarted = c.start(holder, { disk });
+    await c.until(() => isReady(restarted));
+    await expect(c.scan(view, {}, via)).rejects.toMatchObject(
+      failure('COMPACTED', `${holder}: the node has restarted`),
+    );
+    await c.pass(50);
+    expect(c.openCounts()).toEqual([0, 0, 0]);
+  });
+});
+
+test("a snapshot survives the replacement and the removal of its holder's replica", async () => {
+  await launch('spread');
+  const id = c.leaderOf(2);
+  const view = await c.open();
+  await c.set(KEYS, 'new');
+  await c.moveLeader(2, c.othersOf(id)[0]);
+  await c.pass(300);
+  const source = c.storeOf(c.leaderOf(2));
+  const copy = source.snapshots.take(2, source.position(2));
+  await c.settle(
+    c
+      .storeOf(id)
+      .snapshots.stage(2, copy.read(0))
+      .then((staged) => staged.install()),
+  );
+  await c.pass(500);
+  expect(await c.scan(view)).toEqual(OLD);
+  await c.settle(c.nodes[id].parts.opened.log.retire(2));
+  await c.pass(500);
+  expect(await c.scan(view)).toEqual(OLD);
+  expect(await c.get(view, KEYS)).toEqual(KEYS.map(() => 'old'));
+});
+
+test('a key that expired in an idle group is absent, also after a restart, and a later expiry is ignored', async () => {
+  await launch('spread', 1);
+  dropProposals(c.storeOf('n1'), 'sweep');
+  await c.write([putOf('k1', 'x', 100), putOf('k2', 'x', 5000)]);
+  const early = await c.open();
+  await c.pass(150);
+  expect(await c.get(await c.open(), ['k1', 'k2'])).toEqual([undefined, 'x']);
+  await c.settle(c.storeOf('n1').storage.flush());
+  expect(await c.get(early, ['k1', 'k2'])).toEqual(['x', 'x']);
+  const node = c.start('n1', { disk: c.nodes.n1.kill() });
+  await c.until(() => isReady(node));
+  const expiresAtMs = (await c.pages(undefined, { prefix: utf8('k2'), withExpiry: true }))[0].entries[0].expiresAtMs;
+  // The sweep would advance the group's time by itself.
+  dropProposals(c.storeOf('n1'), 'sweep');
+  await c.pass(expiresAtMs - c.clock.now() + 1);
+  expect(await c.scan(await c.open())).toEqual(OLD);
+});
+
+describe('limits', () => {
+  test('each caller of a shared cut closes only its own snapshot, and each user has a limit', async () => {
+    await launch('spread', 3, { maxSnapshotsPerUser: 2 });
+    const via = c.leaderOf(1);
+    const results = await c.settle(
+      Promise.allSettled(['ann', 'ann', 'ann', 'bob'].map((user) => c.opening(via, user))),
+    );
+    expect(results[2].reason).toMatchObject(failure('RESOURCE_EXHAUSTED', 'max-snapshots-per-user'));
+    expect(problemsOf(via)).toEqual(['SNAPSHOT_LIMIT']);
+    const [first, second] = results.map(({ value }) => value);
+    for (const id of c.running) await c.end(first, id, 'ann');
+    const { clusterId } = c.nodes.n1.service.cluster();
+    const altered = (fields) => encodeView({ ...decodeView(second, clusterId), ...fields }, clusterId);
+    await c.end(altered({ user: 'bob' }), via, 'bob');
+    await expect(c.get(altered({ user: 'bob' }), KEYS, via, 'bob')).rejects.toThrow('belongs to another user');
+    await expect(c.get(altered({ state: utf8('garbled') }), KEYS)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+    await expect(c.scan(first)).rejects.toMatchObject(failure('COMPACTED', 'it was closed'));
+    expect(await c.scan(second)).toEqual(OLD);
+    await c.open(via, 'ann');
+    expect(c.openCounts()).toEqual([3, 3, 3]);
+  });
+
+  test('reads of one holder keep a snapshot on all, and an abandoned one ends', async () => {
+    await launch('spread');
+    const [used, abandoned] = [await c.open(), await c.open()];
+    await c.pass(32_000);
+    await c.get(used, ['a10']);
+    await c.pass(32_000);
+    expect(c.openCounts()).toEqual([1, 1, 1]);
+    expect(await c.scan(used)).toEqual(OLD);
+    await expect(c.scan(abandoned)).rejects.toMatchObject(failure('COMPACTED', 'not read for 60 s'));
+  });
+
+  test('a low disk ends a snapshot once it keeps anything from being reclaimed', async () => {
+    await launch('spread', 1);
+    const old = await c.open();
+    await c.set(KEYS, 'new');
+    const current = await c.open();
+    sweep('n1', { diskBytes: 1e9, diskFreeBytes: 5e7 });
+    await expect(c.scan(old)).rejects.toMatchObject(failure('COMPACTED', 'disk space is low'));
+    expect(await c.get(current, ['a10'])).toEqual(['new']);
+  });
+
+  const rng = new Rng(1);
+  const tableBytes = () => c.storeOf('n1').storage.stats().tableBytes;
+  /** Writes 600 kB. */
+  const fill = async (ttlMs = 0) => {
+    for (const key of KEYS) await c.write([{ ...putOf(key, '', ttlMs), value: rng.bytes(20_000) }]);
+    await c.settle(c.storeOf('n1').storage.flush());
+    await c.pass(1000);
+  };
+
+  test('the oldest snapshot ends at the limit of pinned space', async () => {
+    await launch('spread', 1, { maxPinnedBytes: 900_000 });
+    await fill();
+    const oldest = await c.open();
+    await fill();
+    await fill();
+    expect(problemsOf('n1')).toEqual(['SNAPSHOT_OLD']);
+    await c.open();
+    await fill();
+    await fill();
+    await expect(c.scan(oldest)).rejects.toMatchObject(failure('COMPACTED', 'max-pinned-mb'));
+    expect(problemsOf('n1')).toContain('SNAPSHOT_LIMIT');
+    expect(c.openCounts()).toEqual([1]);
+  });
+
+  test.each(['overwritten', 'deleted', 'expired'])(
+    '%s values stay readable, and their space returns on an idle node',
+    async (how) => {
+      await launch('spread', 1);
+      await fill(how === 'expired' ? 5000 : 0);
+      const view = await c.open();
+      const expected = await c.scan(view);
+      if (how === 'overwritten') for (let i = 0; i < 2; i++) await fill();
+      if (how === 'deleted') await c.write(KEYS.map(deleteOf));
+      await c.pass(30_000);
+      await c.settle(c.storeOf('n1').storage.flush());
+      await c.pass(20_000);
+      expect(expected).toHaveLength(KEYS.length);
+      expect((await c.scan(view)).join() === expected.join()).toBe(true);
+      const pinned = tableBytes();
+      await c.end(view);
+      await c.pass(30_000);
+      expect(pinned - tableBytes()).toBeGreaterThan(450_000);
+      expect(c.gauge('n1', 'snapshot_pinned_bytes')).toBe(0);
+    },
+  );
+});

@@ -26,6 +26,7 @@ export const stats: Command = {
         keyspaces: db.keyspaces().map((name) => ({ name, ...db.keyspace(name).settings })),
         marks: db.durableMarks().size,
         logBytes: await sizeOfLog(dir),
+        bytesByKey: args.fs.encryption && (await db.bytesByKey()),
       };
       await writeOut(args.has('json') ? `${JSON.stringify({ dir, ...asJson(summary) })}\n` : asText(summary));
     } finally {
@@ -41,19 +42,22 @@ interface Summary {
   readonly marks: number;
   /** Undefined if the database has no WAL. */
   readonly logBytes: number | undefined;
+  /** Undefined without encryption keys. */
+  readonly bytesByKey: Record<string, number> | undefined;
 }
 
 /** Infinite numbers become null in JSON. */
-const asJson = ({ stats: found, keyspaces, marks, logBytes }: Summary) => ({
+const asJson = ({ stats: found, keyspaces, marks, logBytes, bytesByKey }: Summary) => ({
   ownLog: logBytes !== undefined,
   logBytes: logBytes ?? 0,
   marks,
   keyspaces,
+  bytesByKey,
   ...found,
   backgroundError: found.backgroundError?.message,
 });
 
-const asText = ({ stats: found, keyspaces, marks, logBytes }: Summary): string => {
+const asText = ({ stats: found, keyspaces, marks, logBytes, bytesByKey }: Summary): string => {
   const rows = [['level', 'tables', 'bytes', 'target', 'score']];
   for (const { level, tables, bytes, targetBytes, score } of found.levels) {
     const target = Number.isFinite(targetBytes) ? mib(targetBytes) : '-';
@@ -71,6 +75,7 @@ const asText = ({ stats: found, keyspaces, marks, logBytes }: Summary): string =
     `keyspaces: ${keyspaces.length === 0 ? 'only the default one' : keyspaces.map(keyspaceText).join(', ')}`,
     `range tombstones: ${found.rangeTombstones}`,
     `marks: ${marks}`,
+    ...Object.entries(bytesByKey ?? {}).map(([id, bytes]) => `encryption key ${id}: ${mib(bytes)}`),
   ];
   return `${formatTable(rows)}${lines.join('\n')}\n`;
 };

@@ -1,8 +1,7 @@
 import type { FileSystem } from 'nori-io';
 
-/** Wraps `fs`, overriding how it opens files. */
+/** Wraps `fs`, overriding how it opens files. It hides `encryption`, through which the override could be bypassed. */
 export const withOpening = (fs: FileSystem, opening: Partial<Pick<FileSystem, 'open' | 'openSync'>>): FileSystem => ({
-  ...(fs.encryption && { encryption: fs.encryption }),
   open: (path, mode) => fs.open(path, mode),
   openSync: (path, mode) => fs.openSync(path, mode),
   readdir: (path) => fs.readdir(path),

@@ -17,7 +17,7 @@ import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
 import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
 import type { ResolvedOptions } from '../context/options.js';
-import { type DirectoryState, inspectDirectory, LOCK_FILE, manifestNumber } from '../manifest/directory.js';
+import { type DirectoryState, inspectDirectory, LOCK_FILE, LOG_DIR, manifestNumber } from '../manifest/directory.js';
 import { removeOldCaches, requireDatabaseKeys } from '../manifest/directory-keys.js';
 import { Manifest } from '../manifest/manifest.js';
 
@@ -38,7 +38,8 @@ export const openDirectory = async (options: ResolvedOptions): Promise<OpenDirec
   const { fs, dir } = options;
   // Validate before the first change, so that a foreign directory, or one of a newer version, is left untouched.
   const seen = await inspectWanted(options);
-  if (seen.kind === 'database' && seen.isEncrypted) await requireDatabaseKeys(fs, dir);
+  const hasLostCurrent = seen.kind === 'empty' && seen.names.includes(LOG_DIR);
+  if (hasLostCurrent || (seen.kind === 'database' && seen.isEncrypted)) await requireDatabaseKeys(fs, dir);
   if (seen.kind === 'missing') await fs.mkdir(dir);
   // Run both concurrently and wait for both, so that a failure leaves nothing in flight.
   const [named, locked] = await Promise.allSettled([

@@ -38,7 +38,8 @@ export class PreopenedTables {
   /** A file system that returns the preopened files. Opening one transfers its ownership. */
   get fs(): FileSystem {
     const fs = this.#fs;
-    return withOpening(fs, { open: (path, mode) => this.#take(path) ?? fs.open(path, mode) });
+    const preopened = withOpening(fs, { open: (path, mode) => this.#take(path) ?? fs.open(path, mode) });
+    return fs.encryption ? { ...preopened, encryption: fs.encryption } : preopened;
   }
 
   /** Closes the files that were not taken. */

@@ -1,6 +1,6 @@
 // The workload of sigkill.integration.test.ts, as both a program and a library.
 //
-//   node sigkill-load.mjs <directory> <existing operations> <seed>
+//   node sigkill-load.mjs <directory> <existing operations> <seed> [<test key>]
 //
 // The program opens a database with the built package and writes batches with mixed durability until it is killed. For
 // each acknowledged batch it prints the batch number and the letter of its durability.
@@ -45,10 +45,11 @@ const print = (line) => {
   }
 };
 
-const writeUntilKilled = async (dir, first, seed) => {
+const writeUntilKilled = async (dir, first, seed, encryptionKeys) => {
   const { Lsm } = await import('../../dist/index.js');
   const db = await Lsm.open({
     dir,
+    encryptionKeys,
     memtableBytes: 64 * 1024,
     tableBytes: 64 * 1024,
     levelBytesBase: 128 * 1024,
@@ -69,7 +70,7 @@ const writeUntilKilled = async (dir, first, seed) => {
   }
 };
 
-const [, program, dir, first, seed] = process.argv;
+const [, program, dir, first, seed, key] = process.argv;
 if (program !== undefined && import.meta.url === pathToFileURL(program).href) {
-  await writeUntilKilled(String(dir), Number(first), Number(seed));
+  await writeUntilKilled(String(dir), Number(first), Number(seed), key);
 }

@@ -3,6 +3,7 @@
 // with sync, batch or os. Requires the build.
 //
 //   NORI_KILL_ROUNDS=200 npx vitest run packages/nori-lsm/test/recovery/sigkill.integration.test.ts
+
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,7 +11,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { A } from '../../../nori-io/test/encryption/helpers.js';
 import { Lsm } from '../../src/index.js';
 import { text, withSeed } from '../support.js';
 import { batchAt, COUNTER } from './sigkill-load.mjs';
@@ -20,16 +22,16 @@ const LOAD = fileURLToPath(new URL('./sigkill-load.mjs', import.meta.url));
 const ACKNOWLEDGEMENTS_MAX = 4000;
 
 let dir: string;
-beforeAll(async () => {
+beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'nori-lsm-sigkill-'));
 });
-afterAll(() => rm(dir, { recursive: true }));
+afterEach(() => rm(dir, { recursive: true }));
 
 /** Runs a writer from batch `first` until it has acknowledged enough. Returns its last acknowledgement. */
-const writeAndKill = async (first: number, rng: Rng): Promise<number> => {
+const writeAndKill = async (first: number, rng: Rng, keys: string[] = []): Promise<number> => {
   let enough = rng.range(1, ACKNOWLEDGEMENTS_MAX);
   let promised = 0;
-  const child = spawn(process.execPath, [LOAD, dir, String(first), String(rng.int(2 ** 30))], {
+  const child = spawn(process.execPath, [LOAD, dir, String(first), String(rng.int(2 ** 30)), ...keys], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = new Promise<NodeJS.Signals | null>((resolve) => child.once('close', (_, signal) => resolve(signal)));
@@ -44,8 +46,8 @@ const writeAndKill = async (first: number, rng: Rng): Promise<number> => {
 };
 
 /** Throws unless the database holds a prefix of the batches that reaches `promised`. Returns its length. */
-const checkPrefix = async (promised: number): Promise<number> => {
-  const db = await Lsm.open({ dir });
+const checkPrefix = async (promised: number, encryptionKeys?: string[]): Promise<number> => {
+  const db = await Lsm.open({ dir, encryptionKeys });
   const count = Number(text(db.getSync(COUNTER)) ?? 0);
   expect(count).toBeGreaterThanOrEqual(promised);
   const expected = new Map<string, string>();
@@ -64,17 +66,24 @@ const checkPrefix = async (promised: number): Promise<number> => {
   return count;
 };
 
-test(`a process killed while writing keeps its acknowledged writes (${ROUNDS} rounds)`, {
-  timeout: 60_000 + ROUNDS * 20_000,
-}, async () => {
-  const seed = seedFromEnv();
-  await withSeed(seed, async () => {
-    const rng = new Rng(seed);
-    let count = 0;
-    for (let round = 0; round < ROUNDS; round++) {
-      const promised = await writeAndKill(count, rng);
-      expect(promised).toBeGreaterThan(count);
-      count = await checkPrefix(promised);
-    }
-  });
-});
+test.each([
+  ['plaintext', undefined],
+  ['encrypted', [A]],
+])(
+  `%s: a process killed while writing keeps its acknowledged writes (${ROUNDS} rounds)`,
+  {
+    timeout: 60_000 + ROUNDS * 20_000,
+  },
+  async (_, keys) => {
+    const seed = seedFromEnv();
+    await withSeed(seed, async () => {
+      const rng = new Rng(seed);
+      let count = 0;
+      for (let round = 0; round < ROUNDS; round++) {
+        const promised = await writeAndKill(count, rng, keys);
+        expect(promised).toBeGreaterThan(count);
+        count = await checkPrefix(promised, keys);
+      }
+    });
+  },
+);

@@ -90,22 +90,28 @@ const ALL: readonly TestedClient[] = [
       'limited counts',
     ],
   },
-  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs'] },
+  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs', 'views'] },
   {
     id: 'python',
     name: 'Python, asyncio',
     toolchain: PYTHON,
     driver: python(VENV, 'asyncio'),
-    without: ['limited counts'],
+    without: ['limited counts', 'views'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
     driver: python(OLDEST, 'threads'),
-    without: ['limited counts', 'cancellation'],
+    without: ['limited counts', 'cancellation', 'views'],
   },
-  { id: 'java', name: 'Java', toolchain: JAVA, driver: ['java', '@clients/java/target/driver.args'] },
+  {
+    id: 'java',
+    name: 'Java',
+    toolchain: JAVA,
+    driver: ['java', '@clients/java/target/driver.args'],
+    without: ['views'],
+  },
 ];
 
 const selected = process.env.NORI_CLIENTS?.toLowerCase().match(/[^\s,]+/g) ?? ALL.map(({ id }) => id);

@@ -17,6 +17,7 @@ import { contendForLock, LOCKS } from './coordination/locks.js';
 import { RANGES } from './coordination/ranges.js';
 import { CaseRunner } from './coordination/runner.js';
 import { TRANSACTIONS } from './coordination/transactions.js';
+import { VIEWS } from './coordination/views.js';
 import { relayCursor, WATCHES } from './coordination/watches.js';
 import { Driver, type DriverClient, expectedFields, readable, withKeyPrefix } from './driver.js';
 import { FAILOVER_TIMEOUT_MS, runFailover } from './failover.js';
@@ -29,6 +30,7 @@ import { Fixture, SCENARIO_TIMEOUT_MS } from './scenarios/scenario.js';
 import { TRANSACTION_FAULTS } from './scenarios/transactions.js';
 import { UNHEALTHY_NODES } from './scenarios/unhealthy-nodes.js';
 import { UPDATES } from './scenarios/update.js';
+import { VIEW_FAULTS } from './scenarios/views.js';
 import { WATCH_FAULTS } from './scenarios/watches.js';
 import type { ScriptedNode } from './scripted-cluster.js';
 import { SECURED_TIMEOUT_MS, SecuredCluster } from './secured.js';
@@ -138,7 +140,7 @@ describe.concurrent('one node', () => {
   );
 
   // The locks are first, because they wait longest.
-  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS, ...RANGES]) {
+  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS, ...RANGES, ...VIEWS]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>
       runner.run(each, client, driver),
     );
@@ -179,7 +181,7 @@ describe.concurrent('a node that holds the feature level', () => {
 describe.concurrent('scripted clusters', () => {
   for (const { name, needs, run } of [
     ...[...UNHEALTHY_NODES, ...ONE_CLUSTER, ...LOCK_FAULTS, ...WATCH_FAULTS],
-    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES],
+    ...[...OUTCOMES, ...TRANSACTION_FAULTS, ...UPDATES, ...CALLS, ...RANGE_PAGES, ...VIEW_FAULTS],
   ]) {
     testEach(name, { timeout: SCENARIO_TIMEOUT_MS, needs }, async (client, driver) => {
       const fixture = new Fixture(client, driver);

@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline';
 import { parseVersion, formatVersion as toText } from '../../packages/norikv-client/dist/index.js';
 
 const [entry, ...endpoints] = process.argv.slice(2);
-const { NoriClient } = await import(`../../packages/norikv-client/dist/${entry}.js`);
+const { NoriClient, DELETE, KEEP } = await import(`../../packages/norikv-client/dist/${entry}.js`);
 
 const bytes = (text) => (text === undefined ? undefined : new Uint8Array(Buffer.from(text, 'base64')));
 const base64 = (value) => Buffer.from(value).toString('base64');
@@ -52,6 +52,34 @@ const locks = new Map();
 /** By the `cancelAs` of their calls. */
 const controllers = new Map();
 
+/** The steps of `snapshot` and `transact` that are not reads. */
+const actions = {
+  put: ({ key, value, ...options }, tx) => tx.put(bytes(key), bytes(value), options),
+  delete: ({ key }, tx) => tx.delete(bytes(key)),
+  increment: ({ key, ...options }, tx) => tx.increment(bytes(key), counter(options)),
+  touch: ({ key, ttlMs = null }, tx) => tx.touch(bytes(key), { ttlMs }),
+  check: (check, tx) => tx.check(toCheck(check)),
+  add: async ({ key, by }, tx) => tx.putJson(bytes(key), ((await tx.getJson(bytes(key))) ?? 0) + Number(by)),
+  close: (_, snapshot) => snapshot.close(),
+  fail: () => Promise.reject(Object.assign(new Error('The function failed'), { code: 'CALLBACK' })),
+  async outside({ request: { op, ...request }, always }, _, db, run) {
+    if (always || run === 1) await operations[op](request, db);
+  },
+};
+
+const runSteps = async (steps, target, db, run) => {
+  const results = [];
+  for (const { op, catch: isCaught, ...step } of steps) {
+    try {
+      results.push((await (actions[op] ?? operations[op])(step, target, db, run)) ?? {});
+    } catch (error) {
+      if (!isCaught) throw error;
+      results.push({ caught: error.code });
+    }
+  }
+  return results;
+};
+
 const operations = {
   async connect({ tls, caFile, caPem: ca, serverName, token, callback, consistency, ...options }, _, client) {
     tokens.set(client, token);
@@ -86,16 +114,17 @@ const operations = {
     const { deleted, version } = await db.delete(key, options);
     return { deleted, version: toText(version) };
   },
-  async update({ key, fail, ...options }, db) {
+  async update({ key, fail, action, ...options }, db) {
     const failure = new Error('The function failed');
     const increment = (found) => {
       if (fail) throw failure;
+      if (action !== undefined) return action === 'keep' ? KEEP : DELETE;
       return String(found === undefined ? 1 : Number(Buffer.from(found.value).toString()) + 1);
     };
-    const { value, version } = await db.update(bytes(key), increment, options).catch((error) => {
+    const stored = await db.update(bytes(key), increment, options).catch((error) => {
       throw error === failure ? Object.assign(error, { code: 'CALLBACK' }) : error;
     });
-    return { value: base64(value), version: toText(version) };
+    return stored === undefined ? { value: null } : toEntry(stored);
   },
   async batch({ operations: each, ...options }, db) {
     const results = await db.batch(each.map(withBytes), options);
@@ -108,6 +137,28 @@ const operations = {
   },
   async count(request, db) {
     return { count: await db.count(withBounds(request)) };
+  },
+  async page(request, db) {
+    const { entries, cursor } = await db.page(withBounds(request));
+    return { entries: entries.map((entry) => ({ key: base64(entry.key), ...toEntry(entry) })), cursor };
+  },
+  async putJson({ key, json, ...options }, db) {
+    return { version: toText((await db.putJson(bytes(key), json, options)).version) };
+  },
+  async getJson({ key, ...options }, db) {
+    return { json: await db.getJson(bytes(key), options) };
+  },
+  async snapshot({ steps, ...options }, db) {
+    const snapshot = await db.snapshot(options);
+    return { results: await runSteps(steps, snapshot, db, 1).finally(() => snapshot.close()) };
+  },
+  async transact({ steps, ...options }, db) {
+    let runs = 0;
+    try {
+      return { results: await db.transact((tx) => runSteps(steps, tx, db, ++runs), options), runs };
+    } catch (error) {
+      throw Object.assign(error, { runs });
+    }
   },
   async deletePrefix({ prefix, ...options }, db) {
     return { deleted: await db.deletePrefix(bytes(prefix), options) };
@@ -176,7 +227,8 @@ const operations = {
     await locks.get(name).lock.release();
   },
   async increment({ key, ...options }, db) {
-    return { value: String(await db.increment(bytes(key), counter(options))) };
+    const result = await db.increment(bytes(key), counter(options));
+    return { value: String(result.value ?? result), expiresAtMs: result.expiresAtMs };
   },
   async touch(request, db) {
     const { key, ...options } = withBytes(request);
@@ -202,9 +254,9 @@ for await (const line of createInterface({ input: process.stdin })) {
   }
   const response = inSpan(traceparent, () => operations[op](request, clients.get(client), client)).then(
     (result) => ({ id, ...result }),
-    ({ code, message, details }) => {
-      const { current, deleted } = details ?? {};
-      return { id, error: { code, message, deleted, ...(current === undefined ? {} : { current: toText(current) }) } };
+    ({ code, message, details, runs }) => {
+      const { current, deleted, expiresAtMs } = details ?? {};
+      return { id, error: { code, message, deleted, expiresAtMs, runs, current: current && toText(current) } };
     },
   );
   const written = response.then((result) => process.stdout.write(`${JSON.stringify(result)}\n`));

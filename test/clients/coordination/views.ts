@@ -1,0 +1,211 @@
+// Snapshots, callback transactions, pages and JSON values. clients/views.md has the rules and the requests.
+import { expect } from 'vitest';
+import VECTORS from '../page-cursors.json' with { type: 'json' };
+import { eventually, range } from '../scenarios/scenario.js';
+import type { Session } from '../session.js';
+import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
+
+const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
+const put = (key: string, value: string, more = {}) => ({ op: 'put', key, value, ...more });
+const add = (key: string, by: number) => ({ op: 'add', key, by: `${by}` });
+const outside = (request: object, always?: true) => ({ op: 'outside', request, always });
+const transact = (db: Session, ...steps: object[]) =>
+  db.call<{ runs: number; results: object[] }>({ op: 'transact', steps });
+const failure = async (db: Session, ...steps: object[]) => (await db.send({ op: 'transact', steps })).error;
+const values = (db: Session, ...keys: string[]) => Promise.all(keys.map(async (key) => (await db.get(key))?.value));
+const error = (code: string, message: RegExp) => ({ code, message: expect.stringMatching(message) });
+const latin1 = (hex: string) => Buffer.from(hex, 'hex').toString('latin1');
+
+const page = async (db: Session, options: object) => {
+  const { entries, cursor } = await db.call<{ entries: { key: string }[]; cursor?: string }>({
+    op: 'page',
+    ...options,
+  });
+  return { keys: entries.map(({ key }) => key), cursor };
+};
+
+const CASES: readonly CoordinationCase[] = [
+  {
+    name: 'a snapshot shows no later write, and cannot be read after it is closed',
+    async run({ untagged: db }) {
+      await Promise.all([db.put('a', '1'), db.put('b', '2')]);
+      const writes = [put('a', '3'), { op: 'delete', key: 'b' }, put('c', '4'), put('d', '5')];
+      const steps = [
+        ...writes.map((write) => outside(write)),
+        get('a'),
+        { op: 'getMany', keys: [...range(1000).map(String), 'b', 'c'] },
+        { op: 'scan', prefix: '', reverse: true },
+        { op: 'count', prefix: '' },
+        { op: 'close' },
+        get('a', { catch: true }),
+      ];
+      const { results } = await db.call<{ results: object[] }>({ op: 'snapshot', steps });
+      expect(results.slice(writes.length)).toMatchObject([
+        { value: '1' },
+        { values: [...new Array(1000).fill(null), '2', null] },
+        { entries: [{ key: 'b' }, { key: 'a', value: '1' }] },
+        { count: 2 },
+        {},
+        { caught: 'INVALID_ARGUMENT' },
+      ]);
+      expect(await db.call({ op: 'count', prefix: '', snapshot: true })).toEqual({ count: 3 });
+      expect((await db.call({ op: 'scan', prefix: '', snapshot: true, limit: 1 })).entries).toMatchObject([
+        { value: '3' },
+      ]);
+    },
+  },
+  {
+    name: 'concurrent transfers by transact lose no update',
+    async run({ untagged: db }) {
+      await Promise.all(range(8).map((i) => transact(db, add(`${i % 2}`, -1), add('sum', 1))));
+      expect(await values(db, '0', '1', 'sum')).toEqual(['-4', '-4', '8']);
+    },
+  },
+  {
+    name: 'transact sees and merges its own writes',
+    async run({ untagged: db }) {
+      await Promise.all([db.put('b', 'old'), db.put('t', 'kept')]);
+      const { results } = await transact(
+        db,
+        ...[put('a', '1', { ttlMs: HOUR_MS }), put('a', '2', { keepTtl: true }), { op: 'delete', key: 'b' }],
+        ...['2', '3'].map((by) => ({ op: 'increment', key: 'n', by })),
+        { op: 'touch', key: 't', ttlMs: HOUR_MS },
+        { op: 'getMany', keys: ['a', 'b', 't'] },
+      );
+      expect(results.at(-1)).toMatchObject({ values: ['2', null, 'kept'] });
+      expect(await values(db, 'a', 'b', 'n')).toEqual(['2', undefined, '5']);
+      for (const key of ['a', 't']) expect(await db.get(key)).toMatchObject({ expiresAtMs: inHours(1) });
+    },
+  },
+  {
+    name: 'transact reruns after a changed key, a phantom and a caught conflict',
+    async run({ untagged: db }) {
+      await transact(db, add('a', 1), outside(put('a', '10')));
+      expect(await values(db, 'a')).toEqual(['11']);
+      const counted = await transact(db, { op: 'count', prefix: 'c:' }, outside(put('c:1', '')), put('c:2', ''));
+      expect(counted.results[0]).toEqual({ count: 1 });
+      const scanned = await transact(db, { op: 'scan', prefix: 's:' }, outside(put('s:1', '')), put('x', ''));
+      expect(scanned.results[0]).toMatchObject({ entries: [{ key: 's:1' }] });
+      const caught = await transact(
+        db,
+        get('a'),
+        outside(put('a', '0')),
+        outside(put('b', '0')),
+        get('b', { catch: true }),
+      );
+      expect(caught.results).toMatchObject([{ value: '0' }, {}, {}, { value: '0' }]);
+    },
+  },
+  {
+    name: 'a failed function, check, bound or limit ends transact without a write or a rerun',
+    async run({ untagged: db }) {
+      const version = await db.put('lock', 'lost');
+      const held = { op: 'check', key: 'lock', version: await db.put('lock', 'held') };
+      const lost = { ...held, version };
+      const readFirst = error('INVALID_ARGUMENT', /read first/i);
+      for (const [expected, ...steps] of [
+        [{ code: 'CALLBACK' }, { op: 'fail' }],
+        [error('VERSION_MISMATCH', /lock/), lost],
+        [{ code: 'ALREADY_EXISTS' }, { op: 'check', key: 'lock', absent: true }],
+        [{ code: 'VERSION_MISMATCH' }, { op: 'touch', key: 'none' }],
+        [{ code: 'OUT_OF_RANGE' }, { op: 'increment', key: 'n', max: '0' }],
+        [readFirst, { op: 'increment', key: 'n' }, get('n')],
+        [readFirst, { op: 'scan', prefix: 'a' }],
+        [readFirst, { op: 'count', start: 'a', end: 'b' }],
+        [error('INVALID_ARGUMENT', /1,?000/), ...range(1000).map((i) => put(`${i}`, ''))],
+      ]) {
+        expect(await failure(db, put('a', ''), ...steps)).toMatchObject({ ...expected, runs: 1 });
+      }
+      expect(await failure(db, get('a'), lost)).toMatchObject({ code: 'VERSION_MISMATCH' });
+      expect((await transact(db, { op: 'count', prefix: '' }, held)).results[0]).toEqual({ count: 1 });
+    },
+  },
+  {
+    name: 'the deadline of transact names the contended key or range',
+    async run({ db }) {
+      let timeoutMs = 200;
+      for (const read of [get('busy'), { op: 'count', prefix: 'busy' }]) {
+        const steps = [read, outside(put('busy', ''), true), put('a', '')];
+        await eventually(async () => {
+          timeoutMs += 200;
+          expect((await db.send({ op: 'transact', steps, timeoutMs })).error).toMatchObject(
+            error('DEADLINE_EXCEEDED', /busy/),
+          );
+        });
+      }
+      expect(await db.get('a')).toBeUndefined();
+    },
+  },
+  {
+    name: 'pages are full, end without a cursor, and stay within their bounds',
+    async run({ untagged: db }) {
+      await Promise.all([...'abcd'].map((key) => db.put(key, '')));
+      for (const [reverse, order, bound] of [
+        [false, 'abcd', { start: 'd' }],
+        [true, 'dcba', { end: 'b' }],
+      ] as const) {
+        const options = { prefix: '', limit: 2, reverse };
+        const { keys, cursor } = await page(db, { ...options, cursor: '' });
+        expect(keys).toEqual([...order.slice(0, 2)]);
+        expect(await page(db, { ...options, cursor })).toEqual({ keys: [...order.slice(2)] });
+        expect(await page(db, { ...options, cursor, ...bound })).toEqual({ keys: [order[3]] });
+        expect(await page(db, { ...options, cursor, ...(reverse ? { start: 'd' } : { end: 'a' }) })).toEqual({
+          keys: [],
+        });
+      }
+    },
+  },
+  {
+    name: 'page cursors match the shared vectors',
+    async run({ raw: db }) {
+      for (const { prefix, key, reverse, cursor } of VECTORS.valid) {
+        const keys = [latin1(key), reverse ? latin1(prefix) : `${latin1(key)}\0`];
+        await Promise.all(keys.map((each) => db.put(each, '')));
+        const options = { prefix: latin1(prefix), reverse, limit: 1 };
+        expect(await page(db, options)).toEqual({ keys: [keys[0]], cursor });
+        expect(await page(db, { ...options, cursor })).toEqual({ keys: [keys[1]] });
+      }
+      for (const { prefix, reverse, cursor } of VECTORS.invalid) {
+        await db.fails({ op: 'page', prefix: latin1(prefix), reverse, cursor }, 'INVALID_ARGUMENT');
+      }
+    },
+  },
+  {
+    name: 'JSON values round-trip, and an invalid one names its key',
+    async run({ db }) {
+      const json = { name: 'Zoë', seats: [4, 5], paid: true };
+      await db.call({ op: 'putJson', key: 'a', json, ttlMs: HOUR_MS });
+      expect(await db.call({ op: 'getJson', key: 'a' })).toEqual({ json });
+      await db.put('a', '\xef\xbb\xbf[1]');
+      expect(await db.call({ op: 'getJson', key: 'a' })).toEqual({ json: [1] });
+      for (const value of ['', '{', '"\xff"']) {
+        await db.put('culprit', value);
+        expect((await db.send({ op: 'getJson', key: 'culprit' })).error).toMatchObject(
+          error('INVALID_ARGUMENT', /culprit/),
+        );
+      }
+    },
+  },
+  {
+    name: 'an increment and its OUT_OF_RANGE report when the counter expires',
+    async run({ db }) {
+      const request = { op: 'increment', key: 'rate', max: '1', ttlMs: HOUR_MS };
+      const { value, expiresAtMs } = await db.call({ ...request, withExpiry: true });
+      expect([value, expiresAtMs]).toEqual(['1', inHours(1)]);
+      expect((await db.send(request)).error).toMatchObject({ code: 'OUT_OF_RANGE', expiresAtMs });
+    },
+  },
+  {
+    name: 'an update can keep or delete its key',
+    async run({ db }) {
+      const version = await db.put('a', '1');
+      expect(await db.call({ op: 'update', key: 'a', action: 'keep' })).toMatchObject({ value: '1', version });
+      for (const action of ['delete', 'delete', 'keep']) {
+        expect((await db.call({ op: 'update', key: 'a', action })).value).toBeUndefined();
+        expect(await db.get('a')).toBeUndefined();
+      }
+    },
+  },
+];
+
+export const VIEWS = CASES.map((each) => ({ ...each, name: `views: ${each.name}`, needs: 'views' }));

@@ -1,0 +1,46 @@
+// Snapshots and callback transactions under the failure contract.
+import { expect } from 'vitest';
+import { expectCode, expectOneWrite, put, type Scenario } from './scenario.js';
+
+export const VIEW_FAULTS: readonly Scenario[] = [
+  {
+    name: 'views: transact does not rerun after an unknown outcome',
+    needs: 'views',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      cluster.script = ({ kind }) => (kind === 'write' ? 'OUTCOME_UNKNOWN' : 'serve');
+      expect((await db.send({ op: 'transact', steps: [put('a')] })).error).toMatchObject({
+        code: 'OUTCOME_UNKNOWN',
+        runs: 1,
+      });
+      expectOneWrite(cluster.attemptsOf('a'));
+    },
+  },
+  {
+    name: 'views: transact does not commit after a failed read that its function has caught',
+    needs: 'views',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      cluster.script = ({ key }) => (key === 'secret' ? 'PERMISSION_DENIED' : 'serve');
+      const steps = [put('a'), { op: 'get', key: 'secret', catch: true }];
+      expect((await db.send({ op: 'transact', steps })).error).toMatchObject({ code: 'PERMISSION_DENIED', runs: 1 });
+      expect(cluster.attempts.filter(({ kind }) => kind === 'write')).toEqual([]);
+    },
+  },
+  {
+    name: 'views: a node that returns no view causes UNIMPLEMENTED',
+    needs: 'views',
+    async run(fixture) {
+      const { cluster, db } = await fixture.connected(1);
+      for (const request of [
+        { op: 'snapshot', steps: [] },
+        ...['scan', 'count'].map((op) => ({ op, prefix: 'a', snapshot: true })),
+        { op: 'transact', steps: [{ op: 'get', key: 'a' }, put('a')] },
+        { op: 'transact', steps: [{ op: 'count', prefix: 'a' }, put('a')] },
+      ]) {
+        expectCode(await db.send(request), 'UNIMPLEMENTED');
+      }
+      expect(cluster.attempts.filter(({ kind }) => kind !== 'get')).toEqual([]);
+    },
+  },
+];

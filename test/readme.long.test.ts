@@ -70,8 +70,8 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
         expect(blocks[0]).toContain('127.0.0.1:7447');
         const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
         expect(output).toBe('alice\nuser:42\n');
-        const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 3);
-        expect(lines).toEqual(['true', 'put show:7:ann row 4', 'put show:7:sold 1']);
+        const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 2);
+        expect(lines).toEqual(['true', 'put seat:7:ann {"row":4}']);
       } finally {
         await node.stop();
       }

@@ -31,7 +31,7 @@ export const serveSnapshots = ({ config, opened, cluster, cuts, ...rest }: Snaps
     history: opened.history,
     peers,
     remote: snapshotCaller(routedCalls(calls, relayCaller(calls), rest.clock)),
-    isMember: (memberId) => meta.state.nodes.has(memberId),
+    isMember: (memberId) => meta.state.nodes.has(memberId) || calls.reachable().includes(memberId),
     leaderOf: (group) => opened.log.leaderOf(group)?.nodeId,
     codec: snapshotViewCodec,
     perUserMax: config.maxSnapshotsPerUser ?? PER_USER_DEFAULT,

@@ -142,6 +142,8 @@ describe('values', () => {
       blockCacheBytes: 2 * 1024 * 1024,
       logSegmentBytes: 128 * 1024 * 1024,
       historyBytes: 256 * 1024 * 1024,
+      maxSnapshotsPerUser: 256,
+      maxPinnedBytes: 4096 * 1024 * 1024,
       snapshotBytesPerSecond: 32 * 1024 * 1024,
       scrubBytesPerSecond: 4 * 1024 * 1024,
       scrubIntervalMs: 86_400_000,

@@ -1,6 +1,7 @@
 // Each mutant removes one part of a rule of docs/rules.md, and names the test that must then fail. See README.md.
 
 import { CONTENTION_MUTANTS } from './contention-mutants.js';
+import { DIRECTED_SNAPSHOT_MUTANTS } from './directed-snapshot-mutants.js';
 import { ENCRYPTION_MUTANTS } from './encryption-mutants.js';
 import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js';
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
@@ -240,6 +241,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...CUT_MUTANTS,
   ...ENCRYPTION_MUTANTS,
   ...DIRECTED_SCAN_MUTANTS,
+  ...DIRECTED_SNAPSHOT_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
   ...CONTENTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,

@@ -318,6 +318,7 @@ describe('limits', () => {
     const old = await c.open();
     await c.set(KEYS, 'new');
     const current = await c.open();
+    await c.pass(1000);
     sweep('n1', { diskBytes: 1e9, diskFreeBytes: 5e7 });
     await expect(c.scan(old)).rejects.toMatchObject(failure('COMPACTED', 'disk space is low'));
     expect(await c.get(current, ['a10'])).toEqual(['new']);

@@ -13,8 +13,9 @@ import type { Part } from '../scan/scan-merge.js';
 import type { Merged } from '../scan/scan-read.js';
 import type { PinnedPage, PinnedState } from './pinned-state.js';
 
-/** A snapshot ends when it has not been read for so long. */
-const IDLE_MS = 60_000;
+const IDLE_MS = LIMITS.snapshotIdleMsMax;
+/** Short reads keep working on a low disk. */
+const SPARED_MS = 1_000;
 /** A read reaches the holders that it does not need only this often. */
 export const RENEW_MS = 2_000;
 /** Of all users together. Each cut slows compaction a little. */
@@ -245,7 +246,7 @@ export class HeldCuts {
     }
     for (const cut of this.#cuts.values()) {
       const reason = this.excessOf(cut.state, disk);
-      if (reason === undefined) break;
+      if (reason === undefined || (reason === 'disk' && atMs - cut.openedMs < SPARED_MS)) break;
       this.#evict(cut, reason);
     }
     const [oldest] = this.#cuts.values();

@@ -66,10 +66,10 @@ export const PEER_CALLS = {
   space: { method: 22, service: SpaceService },
   /** A limit on writes, from a node whose log would otherwise outgrow its disk during a snapshot. */
   pacing: { method: 23, service: PacingService },
-  /** The baselines and validations of callback transactions. */
-  transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
   /** Opening, reading and closing the snapshots of clients. */
   snapshots: { method: 24, isRead: true, service: SnapshotsService },
+  /** The baselines and validations of callback transactions. */
+  transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

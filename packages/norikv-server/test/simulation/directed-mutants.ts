@@ -7,6 +7,7 @@ import { type DirectedMutant, directed, patch, raft, testsOf } from './mutant.js
 import { DIRECTED_SCAN_MUTANTS } from './scan-mutants.js';
 import { SHARED_LOCK_MUTANTS } from './shared-lock-mutants.js';
 import { TWO_PHASE_COMMIT_MUTANTS } from './two-phase-commit-mutants.js';
+import { TXN_VIEW_MUTANTS } from './txn-view-mutants.js';
 
 const leaseReads = testsOf('wiring/lease-reads.integration');
 const raftLeases = testsOf('../../nori-raft/test/core/leases');
@@ -243,6 +244,7 @@ export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
   ...DIRECTED_SCAN_MUTANTS,
   ...DIRECTED_SNAPSHOT_MUTANTS,
   ...TWO_PHASE_COMMIT_MUTANTS,
+  ...TXN_VIEW_MUTANTS,
   ...CONTENTION_MUTANTS,
   ...SHARED_LOCK_MUTANTS,
 ];

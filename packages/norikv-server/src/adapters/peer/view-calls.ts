@@ -12,8 +12,8 @@ import { attemptOf, messageOf, RESPONSE_SLACK_MS } from './txn-calls.js';
 const TIMEOUT_MS = 2_000;
 
 export const txnViewCodec: TxnViewCodec = {
-  encode: ({ baselines, lane, ticket }) =>
-    toBinary(TransactionViewSchema, create(TransactionViewSchema, { baselines: [...baselines], lane, ticket })),
+  encode: ({ baselines, queue, ticket }) =>
+    toBinary(TransactionViewSchema, create(TransactionViewSchema, { baselines: [...baselines], queue, ticket })),
   decode(state) {
     try {
       const view = fromBinary(TransactionViewSchema, state);
@@ -44,8 +44,8 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
       const { isUnchanged, index, cause, keyCount } = response;
       return { conflict: isUnchanged ? undefined : { index, cause: CONFLICT_CAUSES[cause] ?? 'unknown' }, keyCount };
     },
-    async finish(lane, ticket, hasConflict) {
-      await call(member, 'finish', { lane, ticket, hasConflict }, TIMEOUT_MS);
+    async finish(queue, ticket, hasConflict) {
+      await call(member, 'finish', { queue, ticket, hasConflict }, TIMEOUT_MS);
     },
   });
 };
@@ -68,8 +68,8 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         if (conflict === undefined) return { isUnchanged: true, keyCount };
         return { index: conflict.index, cause: CONFLICT_CAUSES.indexOf(conflict.cause), keyCount };
       },
-      async finish({ lane, ticket, hasConflict }) {
-        await calls.finish(lane, ticket, hasConflict);
+      async finish({ queue, ticket, hasConflict }) {
+        await calls.finish(queue, ticket, hasConflict);
         return {};
       },
     },

@@ -22,7 +22,7 @@ import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { groupsOf, hashOf } from './ranges.js';
-import { RivalLanes } from './rival-lanes.js';
+import { RivalQueues } from './rival-queues.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
 /** How often the first read gets a new view before its caller learns of a conflict. */
@@ -54,7 +54,7 @@ export interface TxnViewsDependencies extends Omit<ViewLeadersDependencies, 'gro
 /**
  * The server's side of callback transactions (docs/rules.md, 21). They are optimistic, so a client holds no lock.
  *
- *  1. Open: wait for the rivals, if there are any ({@link RivalLanes}). Then take a baseline of each leader
+ *  1. Open: wait for the rivals, if there are any ({@link RivalQueues}). Then take a baseline of each leader
  *     ({@link ViewLeaders}, {@link Baselines}). These are the view, which only the client stores.
  *  2. Read: do an ordinary get or scan, and *then* let the leaders confirm that what it covered has not changed since
  *     their baselines ({@link ChangeDetector}). All results were therefore current at the moment of the last baseline.
@@ -71,7 +71,7 @@ export class TxnViews implements TransactionViews {
   readonly #baselines: Baselines;
   readonly #detector: ChangeDetector;
   readonly #leaders: ViewLeaders;
-  readonly #lanes: RivalLanes;
+  readonly #queues: RivalQueues;
   readonly #opened: Counter;
   readonly #queued: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
@@ -85,11 +85,11 @@ export class TxnViews implements TransactionViews {
     this.#baselines = baselines;
     this.#detector = new ChangeDetector({ store, clock, baselines });
     this.#leaders = new ViewLeaders({ ...deps, groups, callsOf: (member) => this.#callsOf(member) });
-    this.#lanes = new RivalLanes(clock);
+    this.#queues = new RivalQueues(clock);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
-      finish: async (lane, ticket, hasConflict) => this.#lanes.finish(lane, ticket, hasConflict),
+      finish: async (queue, ticket, hasConflict) => this.#queues.finish(queue, ticket, hasConflict),
     };
     txns.onCommitted((group, part) => baselines.onCommitted(group, part));
     this.#opened = meter.counter('norikv_txn_views_total', undefined, {
@@ -105,8 +105,8 @@ export class TxnViews implements TransactionViews {
 
   async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
-    const lane = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
-    let ticket = this.#lanes.enter(lane, deadlineMs);
+    const queue = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
+    let ticket = this.#queues.enter(queue, deadlineMs);
     this.#opened.inc();
     if (typeof ticket !== 'number') {
       this.#queued.inc();
@@ -116,7 +116,7 @@ export class TxnViews implements TransactionViews {
       const round = this.#leaders.remoteBaselines();
       const remote = round === undefined ? [] : await round;
       // The local baseline is taken last, so that no write falls between it and a local read.
-      const view = { baselines: [this.#baselines.issue(), ...remote], lane, ticket };
+      const view = { baselines: [this.#baselines.issue(), ...remote], queue, ticket };
       const result = await this.#get(view.baselines, request);
       if (typeof result !== 'string') return { ...result, view: this.#deps.codec.encode(view) };
       if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict(view, result);
@@ -217,12 +217,12 @@ export class TxnViews implements TransactionViews {
   }
 
   /** If the report is lost, the transaction's slot expires. */
-  #finish({ baselines, lane, ticket }: TxnView, hasConflict: boolean): void {
+  #finish({ baselines, queue, ticket }: TxnView, hasConflict: boolean): void {
     const { peers } = this.#deps;
     const { member } = baselines[0]!;
     if (member !== peers.nodeId && !peers.reachable().includes(member)) return;
     this.#callsOf(member)
-      .finish(lane, ticket, hasConflict)
+      .finish(queue, ticket, hasConflict)
       .catch(() => {});
   }
 

@@ -16,7 +16,7 @@ export interface TxnView {
   /** Of the member that has opened the view, and then of the others that led groups. */
   readonly baselines: readonly Baseline[];
   /** A hash of the transaction's first key or prefix, by which its rivals are paced. */
-  readonly lane: number;
-  /** Its slot in that lane. 0: it has none. */
+  readonly queue: number;
+  /** Its slot in that queue. 0: it has none. */
   readonly ticket: number;
 }

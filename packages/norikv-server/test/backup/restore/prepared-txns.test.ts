@@ -85,3 +85,27 @@ test('the restore of a recovery lists dropped parts, and commits whose part is l
   source.machines.get(group)!.index = 3;
   expect(await doubtsOf()).toEqual([{ kind: 'incomplete', home, group }]);
 });
+
+test.each([true, false])(
+  'a part whose home is its own group is settled too (in snapshots: %s)',
+  async (inSnapshots) => {
+    await using source = await SourceGroups.open(1);
+    const home = source.router.groupOf(bytesOf('decided'));
+    const attempt = { home, term: 2, counter: 1 };
+    const write = (step, ...writes) =>
+      source.write({ identity: undefined, operations: [], txn: txnOf({ writes }), step }, home);
+    const { term, index, verdict } = await write({ kind: 'prepare', attempt }, putOf('decided', 'new'));
+    await write({ kind: 'prepare', attempt: { ...attempt, counter: 2 } }, putOf('undecided', 'new'));
+    const votes = [{ group: home, term, index, verdict, bytes: 0 }];
+    await write({ kind: 'decide', attempt, layout: { checks: [], reads: [], writes: [0] }, votes });
+    if (inSnapshots) await source.snapshot(home);
+    for (const kind of ['full', 'recovery']) {
+      const fs = new MemoryFileSystem();
+      const { doubtfulTxns = [] } = await restore(fs, source.reader({ kind }));
+      expect(doubtfulTxns.flatMap(({ keys }) => keys.map(textOf))).toEqual(kind === 'full' ? [] : ['undecided']);
+      await using restored = await openRestored(fs);
+      expect(restored.rows()).toEqual({ decided: `new ${term}.${index} 0` });
+      expect(restored.machines.get(home).txns.isEmpty).toBe(true);
+    }
+  },
+);

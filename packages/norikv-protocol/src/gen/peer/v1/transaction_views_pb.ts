@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file peer/v1/transaction_views.proto.
  */
 export const file_peer_v1_transaction_views: GenFile = /*@__PURE__*/
-  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIlUKD1RyYW5zYWN0aW9uVmlldxIkCgliYXNlbGluZXMYASADKAsyES5wZWVyLnYxLkJhc2VsaW5lEgwKBGxhbmUYAiABKAcSDgoGdGlja2V0GAMgASgNIkcKCEJhc2VsaW5lEg4KBm1lbWJlchgBIAEoCRIOCgZhbmNob3IYAiABKAESCwoDc2VxGAMgASgBEg4KBnNlcmlhbBgEIAEoASIUChJHZXRCYXNlbGluZVJlcXVlc3QiRwoTR2V0QmFzZWxpbmVSZXNwb25zZRIjCghiYXNlbGluZRgBIAEoCzIRLnBlZXIudjEuQmFzZWxpbmUSCwoDbGVkGAIgAygNItIBCg9WYWxpZGF0ZVJlcXVlc3QSIwoIYmFzZWxpbmUYASABKAsyES5wZWVyLnYxLkJhc2VsaW5lEi4KBnJhbmdlcxgCIAMoCzIeLnBlZXIudjEuVmFsaWRhdGVSZXF1ZXN0LlJhbmdlEiEKB2F0dGVtcHQYAyABKAsyEC5wZWVyLnYxLkF0dGVtcHQSEgoKdGltZW91dF9tcxgEIAEoDRozCgVSYW5nZRIOCgZncm91cHMYASADKA0SDQoFc3RhcnQYAiABKAwSCwoDZW5kGAMgASgMItQBChBWYWxpZGF0ZVJlc3BvbnNlEhQKDGlzX3VuY2hhbmdlZBgBIAEoCBINCgVpbmRleBgCIAEoDRIuCgVjYXVzZRgDIAEoDjIfLnBlZXIudjEuVmFsaWRhdGVSZXNwb25zZS5DYXVzZRIRCglrZXlfY291bnQYBCABKA0iWAoFQ2F1c2USFQoRQ0FVU0VfVU5TUEVDSUZJRUQQABIRCg1DQVVTRV9XUklUVEVOEAESEQoNQ0FVU0VfRVhQSVJFRBACEhIKDkNBVVNFX1BSRVBBUkVEEAMiQwoNRmluaXNoUmVxdWVzdBIMCgRsYW5lGAEgASgHEg4KBnRpY2tldBgCIAEoDRIUCgxoYXNfY29uZmxpY3QYAyABKAgiEAoORmluaXNoUmVzcG9uc2Uy2AEKEFRyYW5zYWN0aW9uVmlld3MSSAoLR2V0QmFzZWxpbmUSGy5wZWVyLnYxLkdldEJhc2VsaW5lUmVxdWVzdBocLnBlZXIudjEuR2V0QmFzZWxpbmVSZXNwb25zZRI/CghWYWxpZGF0ZRIYLnBlZXIudjEuVmFsaWRhdGVSZXF1ZXN0GhkucGVlci52MS5WYWxpZGF0ZVJlc3BvbnNlEjkKBkZpbmlzaBIWLnBlZXIudjEuRmluaXNoUmVxdWVzdBoXLnBlZXIudjEuRmluaXNoUmVzcG9uc2ViBnByb3RvMw", [file_peer_v1_transactions]);
+  fileDesc("Ch9wZWVyL3YxL3RyYW5zYWN0aW9uX3ZpZXdzLnByb3RvEgdwZWVyLnYxIlYKD1RyYW5zYWN0aW9uVmlldxIkCgliYXNlbGluZXMYASADKAsyES5wZWVyLnYxLkJhc2VsaW5lEg0KBXF1ZXVlGAIgASgHEg4KBnRpY2tldBgDIAEoDSJHCghCYXNlbGluZRIOCgZtZW1iZXIYASABKAkSDgoGYW5jaG9yGAIgASgBEgsKA3NlcRgDIAEoARIOCgZzZXJpYWwYBCABKAEiFAoSR2V0QmFzZWxpbmVSZXF1ZXN0IkcKE0dldEJhc2VsaW5lUmVzcG9uc2USIwoIYmFzZWxpbmUYASABKAsyES5wZWVyLnYxLkJhc2VsaW5lEgsKA2xlZBgCIAMoDSLSAQoPVmFsaWRhdGVSZXF1ZXN0EiMKCGJhc2VsaW5lGAEgASgLMhEucGVlci52MS5CYXNlbGluZRIuCgZyYW5nZXMYAiADKAsyHi5wZWVyLnYxLlZhbGlkYXRlUmVxdWVzdC5SYW5nZRIhCgdhdHRlbXB0GAMgASgLMhAucGVlci52MS5BdHRlbXB0EhIKCnRpbWVvdXRfbXMYBCABKA0aMwoFUmFuZ2USDgoGZ3JvdXBzGAEgAygNEg0KBXN0YXJ0GAIgASgMEgsKA2VuZBgDIAEoDCLUAQoQVmFsaWRhdGVSZXNwb25zZRIUCgxpc191bmNoYW5nZWQYASABKAgSDQoFaW5kZXgYAiABKA0SLgoFY2F1c2UYAyABKA4yHy5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2UuQ2F1c2USEQoJa2V5X2NvdW50GAQgASgNIlgKBUNhdXNlEhUKEUNBVVNFX1VOU1BFQ0lGSUVEEAASEQoNQ0FVU0VfV1JJVFRFThABEhEKDUNBVVNFX0VYUElSRUQQAhISCg5DQVVTRV9QUkVQQVJFRBADIkQKDUZpbmlzaFJlcXVlc3QSDQoFcXVldWUYASABKAcSDgoGdGlja2V0GAIgASgNEhQKDGhhc19jb25mbGljdBgDIAEoCCIQCg5GaW5pc2hSZXNwb25zZTLYAQoQVHJhbnNhY3Rpb25WaWV3cxJICgtHZXRCYXNlbGluZRIbLnBlZXIudjEuR2V0QmFzZWxpbmVSZXF1ZXN0GhwucGVlci52MS5HZXRCYXNlbGluZVJlc3BvbnNlEj8KCFZhbGlkYXRlEhgucGVlci52MS5WYWxpZGF0ZVJlcXVlc3QaGS5wZWVyLnYxLlZhbGlkYXRlUmVzcG9uc2USOQoGRmluaXNoEhYucGVlci52MS5GaW5pc2hSZXF1ZXN0GhcucGVlci52MS5GaW5pc2hSZXNwb25zZWIGcHJvdG8z", [file_peer_v1_transactions]);
 
 /**
  * The content of ViewEnvelope.transaction.
@@ -30,12 +30,12 @@ export type TransactionView = Message<"peer.v1.TransactionView"> & {
   /**
    * A hash of the transaction's first key or prefix.
    *
-   * @generated from field: fixed32 lane = 2;
+   * @generated from field: fixed32 queue = 2;
    */
-  lane: number;
+  queue: number;
 
   /**
-   * Its slot in that lane. 0: it has none.
+   * Its slot in that queue. 0: it has none.
    *
    * @generated from field: uint32 ticket = 3;
    */
@@ -260,9 +260,9 @@ export const ValidateResponse_CauseSchema: GenEnum<ValidateResponse_Cause> = /*@
  */
 export type FinishRequest = Message<"peer.v1.FinishRequest"> & {
   /**
-   * @generated from field: fixed32 lane = 1;
+   * @generated from field: fixed32 queue = 1;
    */
-  lane: number;
+  queue: number;
 
   /**
    * @generated from field: uint32 ticket = 2;

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
 import { ViewLeaders } from '../../src/core/views/view-leaders.js';
+import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
 import { scanQuery, text, utf8 } from '../core/fixture.js';
 import { check, deleteOf, incrementOf, putOf, requestOf, touchOf, txnOf, valuesOf } from '../core/txns.js';
@@ -90,7 +91,7 @@ const start = async (size, leaderPlacement, config = {}) => {
   [a, b, c] = GROUPS.map((group) => keyIn(group, (i) => `seat:${i}`));
   // The first view finds groups that have not started.
   expect(await count(await open())).toBe(0);
-  if (leaderPlacement === 'gathered') await cluster.until(() => new Set(GROUPS.map(leaderOf)).size === 1);
+  if (leaderPlacement === 'gather') await cluster.until(() => new Set(GROUPS.map(leaderOf)).size === 1);
   await pass(100);
   via = leaderOf(3);
 };
@@ -131,8 +132,17 @@ describe.each([
     await write(putOf(a, '1', 500));
     const view = await open();
     expect(await count(view)).toBe(1);
-    await pass(1_500);
-    await expectConflicts(view, a);
+    // A prompt sweep writes a tombstone. A late one only raises the horizon, and leaves the key to compaction.
+    const { writes } = storeOf(1);
+    const propose = writes.propose.bind(writes);
+    const sweeps = vi.spyOn(writes, 'propose').mockImplementation((group, proposal, settled, ...rest) => {
+      if (proposal.kind === 'sweep') settled(new NodeError('UNAVAILABLE', 'The log is busy.'));
+      else propose(group, proposal, settled, ...rest);
+    });
+    await pass(600);
+    expect([await get(view, a), await count(view)]).toEqual(['CONFLICT', 'CONFLICT']);
+    sweeps.mockRestore();
+    await pass(3_000);
     await compact();
     await expectConflicts(view, a);
     expect(await count(await open())).toBe(0);
@@ -311,7 +321,7 @@ describe('on several nodes', () => {
   };
 
   test('with gathered leaders, a transaction makes no call and needs no other member', async () => {
-    await start(3, 'gathered');
+    await start(3, 'gather');
     kill(running.find((id) => id !== via));
     const { mock } = vi.spyOn(partsOf(via).cluster.calls, 'call');
     const view = await open();
@@ -321,7 +331,7 @@ describe('on several nodes', () => {
   });
 
   test('a new leader does not use the baseline of another member', async () => {
-    await start(3, 'gathered');
+    await start(3, 'gather');
     const other = running.find((id) => id !== via);
     await settle(partsOf(other).txnViews.calls.baseline());
     const view = await open();

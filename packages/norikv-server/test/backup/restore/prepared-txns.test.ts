@@ -93,7 +93,7 @@ test.each([true, false])(
     const home = source.router.groupOf(bytesOf('decided'));
     const attempt = { home, term: 2, counter: 1 };
     const write = (step, ...writes) =>
-      source.write({ identity: undefined, operations: [], txn: txnOf({ writes }), step }, home);
+      source.write({ identity: undefined, operations: [], txn: txnOf({ writes }), step });
     const { term, index, verdict } = await write({ kind: 'prepare', attempt }, putOf('decided', 'new'));
     await write({ kind: 'prepare', attempt: { ...attempt, counter: 2 } }, putOf('undecided', 'new'));
     const votes = [{ group: home, term, index, verdict, bytes: 0 }];

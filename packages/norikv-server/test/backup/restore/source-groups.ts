@@ -66,7 +66,8 @@ export class SourceGroups {
 
   /** Applies and archives one entry. */
   async write(command: Command, timeMs = this.timeMs): Promise<ApplyResult> {
-    const group = this.router.groupOf((command.txn?.writes ?? command.operations)[0]!.key);
+    const [first] = command.txn?.writes ?? command.operations;
+    const group = first ? this.router.groupOf(first.key) : command.step.attempt.home;
     const format = command.step !== undefined ? (command.step.shares ? 6 : 5) : command.txn === undefined ? 2 : 3;
     if (!this.machines.has(group)) {
       this.machines.set(group, new GroupStateMachine(group, dedupLimitsFor(this.router.groupCount)));

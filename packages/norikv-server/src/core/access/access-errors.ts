@@ -55,7 +55,7 @@ export const TOKEN_JUST_LEARNED = new NodeError(
 export const UNCLASSIFIED = new NodeError('PERMISSION_DENIED', 'The method has no access rule, so nobody may call it.');
 
 /** What a user can lack. */
-export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'admin';
+export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'view' | 'admin';
 
 /** What a request names and the user has no grant for: a key, a prefix, or a range. */
 export type Denied = Uint8Array | KeyRange;
@@ -98,6 +98,8 @@ const lacking = (name: string, permission: Permission, operation: string, denied
       return `may not scan ${what}: a range must lie within one granted prefix. ${grant} --read PREFIX`;
     case 'delete':
       return `may not delete ${what}: a range must lie within one write grant. ${grant} --write PREFIX`;
+    case 'view':
+      return `may not open a snapshot or transaction without any grant. ${grant} --read PREFIX`;
     case 'admin':
       return `is not an admin, which "${operation}" requires. Use the root token or an admin's token.`;
   }

@@ -53,11 +53,13 @@ class PrefixSet {
 
 /** The keys that one user may read and write. Checking a key allocates nothing. */
 export class Grants {
+  readonly isEmpty: boolean;
   readonly #readable: PrefixSet;
   readonly #writable: PrefixSet;
 
   constructor({ isAdmin, grants }: Permissions) {
     const all = isAdmin ? [{ prefix: NO_BYTES, canWrite: true }] : grants;
+    this.isEmpty = all.length === 0;
     this.#readable = new PrefixSet(all.map(({ prefix }) => prefix));
     this.#writable = new PrefixSet(all.filter(({ canWrite }) => canWrite).map(({ prefix }) => prefix));
   }

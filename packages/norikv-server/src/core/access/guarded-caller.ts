@@ -90,12 +90,14 @@ class GuardedNode implements KvNode {
     return error === undefined ? this.#operations.txn(request) : Promise.reject(error);
   }
 
-  #txnError({ checks, reads, writes, unchanged }: Txn): NodeError | undefined {
+  #txnError({ checks, reads, writes, unchanged, openView }: Txn): NodeError | undefined {
     const grants = this.#guard.account?.grants;
     for (const { key } of writes) if (!grants?.canWrite(key)) return this.#guard.denyKeys('write', 'txn', key);
     for (const { key } of checks) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     for (const key of reads) if (!grants?.canRead(key)) return this.#guard.denyKeys('read', 'txn', key);
     if (grants === undefined) return this.#guard.deny('read', 'txn');
+    // A view raises the feature level and pins disk space, which a token for monitoring must not cause.
+    if (openView !== undefined && grants.isEmpty) return this.#guard.deny('view', 'txn');
     if (unchanged === undefined) return undefined;
     for (const range of unchanged) if (!grants.canReadRange(range)) return this.#guard.denyKeys('scan', 'txn', range);
     return undefined;

@@ -16,6 +16,9 @@ export const homeKeyOf = ({ checks, reads, writes }: Txn, groupOf: (key: Uint8Ar
     groupOf(key) > groupOf(home) ? key : home,
   );
 
+const viewBytes = ({ view, unchanged }: Txn): number =>
+  (view?.length ?? 0) + (unchanged?.reduce((bytes, { start, end }) => bytes + start.length + end.length, 0) ?? 0);
+
 /** A transaction that this node has refused, on its way to the leader. */
 export class ForwardedTxn implements ForwardedRequest {
   readonly group: GroupId;
@@ -40,7 +43,7 @@ export class ForwardedTxn implements ForwardedRequest {
   ) {
     this.group = group;
     this.key = key;
-    this.bytes = txnBytes(request.txn);
+    this.bytes = txnBytes(request.txn) + viewBytes(request.txn);
     this.deadlineMs = request.deadlineMs;
     this.#request = request;
     this.#node = node;

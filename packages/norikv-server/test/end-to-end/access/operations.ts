@@ -13,6 +13,7 @@ const ALLOWED = {
   probe: CREDENTIALS,
   public: [...WITHOUT_USER, ...USERS],
   user: USERS,
+  anyGrant: ['stranger', 'reader', 'writer', 'admin', 'root'],
   read: ['reader', 'writer', 'admin', 'root'],
   write: ['writer', 'admin', 'root'],
   admin: ['admin', 'root'],
@@ -107,7 +108,7 @@ export const RPC_SAMPLES: Readonly<Record<string, readonly Sample<object>[]>> = 
       request: (key) => ({ ...putTxn(key), checks: [{ kind: 2, key: utf8(foreign(key)) }] }),
     },
   ],
-  'norikv.v1.Kv/OpenView': [{ allowed: 'user', request: () => ({ kind: ViewKind.TRANSACTION }) }],
+  'norikv.v1.Kv/OpenView': [{ allowed: 'anyGrant', request: () => ({ kind: ViewKind.TRANSACTION }) }],
   'norikv.v1.Kv/CloseView': [{ allowed: 'user', result: 'INVALID_ARGUMENT', request: () => ({ view }) }],
   'norikv.v1.Kv/Watch': [
     { name: 'key', allowed: 'read', request: (key) => ({ keys: [utf8(key)] }) },
@@ -205,7 +206,7 @@ export const HTTP_SAMPLES: Readonly<Record<string, readonly Sample<HttpRequest>[
       request: (key) => json({ reads: [foreign(key)], writes: [jsonPut(key)] }),
     },
   ],
-  'POST /view': [{ allowed: 'user', request: () => ({ search: '?kind=transaction' }) }],
+  'POST /view': [{ allowed: 'anyGrant', request: () => ({ search: '?kind=transaction' }) }],
   'DELETE /view': [{ allowed: 'user', result: 'HTTP 400', request: () => ({ search: '?view=AAAA' }) }],
   // The key holds no number.
   'POST /increment/{key}': [{ allowed: 'write', result: 'HTTP 409', request: () => ({}) }],

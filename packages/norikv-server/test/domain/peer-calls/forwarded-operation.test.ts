@@ -7,6 +7,7 @@ import {
   encodeForwarded,
   encodeResults,
   type ForwardedResult,
+  isForwardedRead,
 } from '../../../src/domain/peer-calls/forwarded-operation.js';
 
 const seed = seedFromEnv();
@@ -144,5 +145,25 @@ test("a lock's wait and ticket follow the bytes that older nodes read", () => {
   const result = { ok: false, reason: 'check', index: 0, current: undefined } as const;
   const results = [{ kind: 'txn', result: { ...result, ticket: 300 } }] as const;
   expect([...encodeResults(results)]).toEqual([...encodeResults([{ kind: 'txn', result }]), 0xac, 2]);
+  expect(decodeResults(encodeResults(results))).toEqual(results);
+});
+
+test('a commit in a view keeps its view and ranges, in a fixed encoding', () => {
+  const unchanged = [{ start: bytes('a'), end: bytes('') }];
+  const txn = { checks: [], reads: [], writes: [{ kind: 'delete', key: bytes('k') }], view: bytes('v'), unchanged };
+  const identity = { clientId: 'c', sequence: 2, floor: 1, ageMs: 0 };
+  const request = { timeoutMs: 9, operation: { kind: 'txn', txn, identity } };
+  const encoded = encodeForwarded(request);
+  expect(Buffer.from(encoded).toString('hex')).toBe('0900000501630201000f1a05080212016b3201763a030a0161');
+  expect(decodeForwarded(encoded)).toEqual(request);
+  expect(isForwardedRead(encoded)).toBe(false);
+});
+
+test.each([
+  [{ reason: 'changed' }, '0106080200'],
+  [{ reason: 'bounds', expiresAtMs: 7 }, '01060202000007'],
+])('the rejection %j has a fixed encoding', (fields, hex) => {
+  const results = [{ kind: 'txn', result: { ok: false, index: 2, ...fields } }];
+  expect(Buffer.from(encodeResults(results)).toString('hex')).toBe(hex);
   expect(decodeResults(encodeResults(results))).toEqual(results);
 });

@@ -11,8 +11,8 @@ import { coveredRange } from '../scan/covered-range.js';
 
 export interface ViewBackend {
   readonly features: FeatureGate;
-  readonly snapshots?: SnapshotViews;
-  readonly transactionViews?: TransactionViews;
+  readonly snapshots: SnapshotViews;
+  readonly transactionViews: TransactionViews;
   /** Takes a transaction over several groups to the leader of its home, which may be this node. */
   readonly forwardTxn: (request: TxnRequest) => Promise<TxnResult>;
 }
@@ -21,10 +21,6 @@ export interface ViewBackend {
 export const withoutRedirect = (cause: unknown): never => {
   const error = asNodeError(cause);
   throw error.code === 'NOT_LEADER' ? new NodeError('UNAVAILABLE', error.message, { cause }) : error;
-};
-
-const unsupported = (name: string): never => {
-  throw new NodeError('UNIMPLEMENTED', `This node does not support ${name}.`);
 };
 
 /**
@@ -63,7 +59,8 @@ export class ViewDispatcher {
     if (txn.openView !== undefined) return this.#open(txn.openView, request);
     const view = await this.#admit(txn.view!, user);
     if (txn.closeView) {
-      if (view.kind === 'snapshot') await this.#snapshots.close(view, request.deadlineMs).catch(withoutRedirect);
+      if (view.kind === 'snapshot')
+        await this.#backend.snapshots.close(view, request.deadlineMs).catch(withoutRedirect);
       return { ok: true, reads: [], writes: [] };
     }
     if (isViewRead(txn)) return this.#readerOf(view.kind).read(view, new PlainTxn(request)).catch(withoutRedirect);
@@ -71,21 +68,22 @@ export class ViewDispatcher {
       throw invalid('A snapshot allows only reads, so nothing was written. Use a transaction view to check or write.');
     }
     if (!request.followsRedirects) return this.#backend.forwardTxn(request).catch(withoutRedirect);
-    return this.#transactions.commit(view, request);
+    return this.#backend.transactionViews.commit(view, request);
   }
 
   async #open(kind: ViewKind, request: TxnRequest): Promise<TxnResult> {
     await this.#backend.features.requireViews();
     const { user = '' } = request;
     const plain = new PlainTxn(request);
-    const opening = kind === 'snapshot' ? this.#openSnapshot(user, plain) : this.#transactions.openAndRead(plain);
+    const opening =
+      kind === 'snapshot' ? this.#openSnapshot(user, plain) : this.#backend.transactionViews.openAndRead(plain);
     const { reads, view: state } = await opening.catch(withoutRedirect);
     return { ok: true, reads, writes: [], view: encodeView({ kind, user, state }, this.#clusterId) };
   }
 
   /** Closes the snapshot again if the caller will not receive it. */
   async #openSnapshot(user: string, request: TxnRequest): Promise<Pick<TxnSuccess, 'reads'> & { view: Uint8Array }> {
-    const snapshots = this.#snapshots;
+    const { snapshots } = this.#backend;
     const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs) };
     try {
       const reads = request.txn.reads.length === 0 ? [] : (await snapshots.read(view, request)).reads;
@@ -106,15 +104,7 @@ export class ViewDispatcher {
   }
 
   #readerOf(kind: ViewKind): SnapshotViews | TransactionViews {
-    return kind === 'snapshot' ? this.#snapshots : this.#transactions;
-  }
-
-  get #snapshots(): SnapshotViews {
-    return this.#backend.snapshots ?? unsupported('snapshots');
-  }
-
-  get #transactions(): TransactionViews {
-    return this.#backend.transactionViews ?? unsupported('callback transactions');
+    return kind === 'snapshot' ? this.#backend.snapshots : this.#backend.transactionViews;
   }
 
   get #clusterId(): Uint8Array {

@@ -2,7 +2,6 @@
 // its message must not be logged.
 
 import { displayKey } from '../../domain/display-text.js';
-import { excerpt } from '../../domain/excerpt.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
 import { NodeError } from '../../domain/node-error.js';
 import { compareKeys, prefixEnd } from '../scan/scan-range.js';
@@ -61,13 +60,11 @@ export type Permission = 'read' | 'write' | 'scan' | 'delete' | 'watch' | 'view'
 export type Denied = Uint8Array | KeyRange;
 
 /** A request is denied before its sizes are checked, and a frame may have thousands of denials. */
-const SHOWN_BYTES_MAX = 128;
+const SHOWN_BYTES_MAX = 80;
 
 const shown = (key: Uint8Array): string => {
-  const text = displayKey(key.subarray(0, SHOWN_BYTES_MAX + 1));
-  const short = excerpt(text, SHOWN_BYTES_MAX);
-  const marked = short === text && key.length > SHOWN_BYTES_MAX + 1 ? `${text}…` : short;
-  return text.startsWith("$'") ? marked : `"${marked}"`;
+  const text = displayKey(key.subarray(0, SHOWN_BYTES_MAX));
+  return (text.startsWith("$'") ? text : `"${text}"`) + (key.length > SHOWN_BYTES_MAX ? '…' : '');
 };
 
 const rangeText = ({ start, end }: KeyRange): string => {

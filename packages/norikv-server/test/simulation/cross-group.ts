@@ -116,7 +116,7 @@ export const checkSettled = (sim: Simulation): Promise<void> =>
       for (const group of store.activeGroups()) {
         const { parts: prepared, records } = store.tableOf(group)!;
         if (prepared.size + records.size === 0) continue;
-        return `Group ${group} has ${prepared.size} parts and ${records.size} commit records on ${nodeId} after healing`;
+        return `Group ${group} has ${prepared.size} parts and ${records.size} records on ${nodeId} after healing`;
       }
     }
     return undefined;

@@ -95,8 +95,20 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     patch(BASELINES, ' && seq <= write.seq', ''),
   ),
   directed(
+    'part-read-by-an-older-view',
+    views('reads an unresolved part'),
+    'A get returns the write of a part that has committed after its view was opened.',
+    patch('core/views/current-values', 'baseline.serial', 'Infinity'),
+  ),
+  directed(
+    'part-read-without-a-lease',
+    views('does not read its unresolved part'),
+    'A deposed leader returns the write of a committed part.',
+    patch('core/views/current-values', 'this.#store.reads.leases()(group) && ', ''),
+  ),
+  directed(
     'no-lease',
-    views('a deposed leader'),
+    views('does not validate'),
     'A deposed leader validates.',
     patch(DETECTOR, '!hasLease(group) || ', ''),
   ),

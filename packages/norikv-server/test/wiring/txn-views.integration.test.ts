@@ -4,6 +4,7 @@ import { LIMITS } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
+import { Participant } from '../../src/core/txn/participant.js';
 import { ViewLeaders } from '../../src/core/views/view-leaders.js';
 import { NodeError } from '../../src/domain/node-error.js';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
@@ -276,6 +277,39 @@ describe('on one node', () => {
     expect(valuesOf(await settle(first))).toEqual(['1', '1']);
   });
 
+  test('a get reads an unresolved part only if that had committed before the view', async () => {
+    const decide = hold(LeaderCalls.prototype, 'prepare', 'after');
+    const resolve = hold(Participant.prototype, 'resolve', 'before');
+    const transfer = send({ writes: [putOf(a, '1'), putOf(c, '1')] });
+    await pass(50);
+    const before = await open();
+    const undecided = read(before, a);
+    await pass(50);
+    decide();
+    const { writes } = await settle(transfer);
+    const decided = read(before, a);
+    expect((await run({ view: await open(), reads: [a] })).reads).toMatchObject([{ version: writes[0].version }]);
+    expect(storeOf(1).tableOf(1).hasLocks).toBe(true);
+    resolve();
+    expect(await settle(Promise.all([undecided, decided]))).toEqual(['CONFLICT', 'CONFLICT']);
+  });
+
+  test('a contended commit that has lost locks nothing, and its rejection is final', async () => {
+    await run({ view: await open(), checks: [check(a, 'present')] });
+    const checks = [check(b, 'absent'), check(a, 'absent')];
+    const parts = { view: await open(), checks, writes: [putOf(a, '1'), incrementOf(b)] };
+    const attempt = (sequence) => send(parts, { identity: { ...IDENTITY, sequence } });
+    const prepare = vi.spyOn(LeaderCalls.prototype, 'prepare');
+    const [won, duplicate, lost] = await settle(Promise.all([1, 1, 2].map(attempt)));
+    expect(duplicate).toEqual(won);
+    expect(lost).toEqual({ ok: false, reason: 'check', index: 0, current: won.writes[1].version });
+    expect(prepare).toHaveBeenCalledTimes(1);
+    await write(deleteOf(b));
+    expect(await settle(attempt(3))).toMatchObject({ reason: 'check', index: 1 });
+    await write(deleteOf(a));
+    expect([await settle(attempt(2)), (await settle(attempt(4))).ok]).toEqual([lost, true]);
+  });
+
   test('a view lasts 10 s, and then its anchor is released', async () => {
     await pass(4_500);
     const view = await open();
@@ -369,6 +403,23 @@ describe('on several nodes', () => {
     await write(putOf(a, '1'));
     const request = { baseline, ranges: [{ ...SEATS, groups: [1] }], timeoutMs: 1_000 };
     expect(await settle(calls.validate(request))).toBeInstanceOf(Error);
+  });
+
+  test('a deposed leader does not read its unresolved part', async () => {
+    await start(3, 'spread');
+    const [deposed, other] = [leaderOf(1), via];
+    hold(Participant.prototype, 'resolve', 'before');
+    await write(putOf(a, '1'), putOf(c, '1'));
+    via = deposed;
+    const view = await open();
+    expect(await get(view, a)).toEqual(['1']);
+    running = running.filter((id) => id !== deposed);
+    cluster.partition(deposed, running);
+    await cluster.until(() => leaderOf(1) !== undefined);
+    via = other;
+    await write(putOf(a, '2'));
+    via = deposed;
+    expect(await run({ openView: 'transaction', reads: [a] })).toBeInstanceOf(Error);
   });
 
   test('a silent leader delays one view, and no transaction on a hash tag elsewhere', async () => {

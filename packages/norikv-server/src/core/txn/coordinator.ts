@@ -3,7 +3,7 @@ import type { ErrorCodeName } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { Outcome } from '../../domain/dedup/outcome.js';
 import { NO_OPERATIONS } from '../../domain/kv/command.js';
-import { keysOf, type Txn, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
+import { keysOf, type Txn, type TxnFailure, type TxnResult, txnBytes } from '../../domain/kv/txn.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, type TxnPart, withinReadLimit } from '../../domain/txn/parts.js';
 import { type AttemptId, nameOf, type TxnLayout, type Vote } from '../../domain/txn/step.js';
@@ -39,15 +39,19 @@ export interface CoordinatorDependencies {
   readonly resolver: Resolver;
 }
 
-/** Returns the position of a range that has changed since the transaction read it, if any. @throws NodeError */
-export type RangeValidator = (attempt: AttemptId) => Promise<number | undefined>;
+/** What the commit of a callback transaction may add. It has at most one of these. */
+export interface CommitInView {
+  /** Returns the position of a range that has changed since the transaction read it, if any. @throws NodeError */
+  readonly validate?: ((attempt: AttemptId) => Promise<number | undefined>) | undefined;
+  /** A check that has just been seen to fail. Nothing is prepared, and the decision only stores this rejection. */
+  readonly failure?: TxnFailure | undefined;
+}
 
 const NO_KEYS: Txn = { checks: [], reads: [], writes: [] };
 
-interface Attempt {
+interface Attempt extends CommitInView {
   readonly parts: readonly TxnPart[];
   layout: TxnLayout;
-  readonly validate: RangeValidator | undefined;
   /** Set from the validation on, while no snapshot may be cut. */
   leaveGate?: () => void;
   readonly id: AttemptId;
@@ -72,6 +76,15 @@ const notPrepared = (group: GroupId, cause: unknown): NodeError => {
     retryAfterMs: error.retryAfterMs ?? RETRY_AFTER_MS,
   });
 };
+
+/** A vote that stands for no prepare. */
+const voteAgainst = ({ home, term }: AttemptId, verdict: TxnFailure): Vote => ({
+  group: home,
+  term,
+  index: 0,
+  verdict,
+  bytes: 0,
+});
 
 const orThrow = (result: TxnResult | NodeError): TxnResult => {
   if (result instanceof NodeError) throw result;
@@ -117,12 +130,16 @@ export class Coordinator {
   }
 
   /** @throws NodeError, which is `NOT_LEADER` only about the home */
-  async run(request: TxnRequest, split: SplitTxn, validate?: RangeValidator): Promise<TxnResult> {
+  async run(request: TxnRequest, split: SplitTxn, { validate, failure }: CommitInView = {}): Promise<TxnResult> {
     const { store, clock } = this.#deps;
     const { txn, identity } = request;
-    const { layout } = split;
     const home = split.parts.at(-1)!.group;
-    const parts = validate === undefined ? split.parts : [...split.parts, { group: home, txn: NO_KEYS }];
+    let { parts, layout } = split;
+    if (validate !== undefined) parts = [...split.parts, { group: home, txn: NO_KEYS }];
+    else if (failure !== undefined) {
+      parts = [{ group: home, txn: NO_KEYS }];
+      layout = { checks: layout.checks.map(() => 0), reads: [], writes: layout.writes.map(() => 0) };
+    }
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
     if (this.#parts >= PARTS_MAX || this.#bytes > BYTES_MAX) throw tooManyPrepared('on its coordinating node');
@@ -139,7 +156,7 @@ export class Coordinator {
         const refusal = store.writes.readOnlyReason(home);
         if (refusal !== undefined) throw refusal;
         const id = { home, term, counter: ++this.#counter };
-        const attempt: Attempt = { id, request, parts, layout, validate, arrivedMs, asked: new Set(), busyAt };
+        const attempt: Attempt = { id, request, parts, layout, validate, failure, arrivedMs, asked: new Set(), busyAt };
         const result = await this.#attempt(attempt);
         if (result !== 'busy') return orThrow(result);
         busyAt = attempt.busyAt;
@@ -160,6 +177,7 @@ export class Coordinator {
         ? this.#prepareAtOnce(attempt, parts.length - 1)
         : this.#prepareFrom(attempt, busyAt));
       if (votes === 'busy') return votes;
+      if (attempt.failure !== undefined) votes.push(voteAgainst(attempt.id, attempt.failure));
       if (attempt.validate !== undefined) await this.#validate(attempt, votes);
       if (attempt.layout.writes.length === 0) return await this.#read(attempt, votes);
       this.#checkWanted(attempt);
@@ -182,8 +200,7 @@ export class Coordinator {
     const changed = await attempt.validate!(id);
     if (changed === undefined) return;
     attempt.layout = { ...layout, checks: [...layout.checks, ...new Array<number>(changed + 1).fill(votes.length)] };
-    const verdict = { ok: false, reason: 'check', index: changed, current: undefined } as const;
-    votes.push({ group: id.home, term: id.term, index: 0, verdict, bytes: 0 });
+    votes.push(voteAgainst(id, { ok: false, reason: 'check', index: changed, current: undefined }));
   }
 
   /** Prepares the first `count` parts without waiting for locks. */

@@ -9,7 +9,7 @@ import type { TxnRequest } from '../../ports/kv.js';
 import type { LockInDoubt, MemberTxnCalls, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { TxnStore } from '../store/store.js';
 import { ContentionMonitor } from './contention-monitor.js';
-import { Coordinator, type RangeValidator } from './coordinator.js';
+import { type CommitInView, Coordinator } from './coordinator.js';
 import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
 import { Participant } from './participant.js';
 import { Resolver } from './resolver.js';
@@ -79,8 +79,8 @@ export class CrossGroupTxns {
   }
 
   /** See {@link Coordinator.run}. */
-  run(request: TxnRequest, split: SplitTxn, validate?: RangeValidator): Promise<TxnResult> {
-    return this.#coordinator.run(request, split, validate);
+  run(request: TxnRequest, split: SplitTxn, inView?: CommitInView): Promise<TxnResult> {
+    return this.#coordinator.run(request, split, inView);
   }
 
   /** Sets the listener that learns of a part's commit before its resolve is applied. */

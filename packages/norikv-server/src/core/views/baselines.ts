@@ -122,8 +122,9 @@ export class Baselines {
     if (!parts.has(part)) parts.set(part, this.#serial);
   }
 
-  isCommitted(group: GroupId, part: PreparedPart): boolean {
-    return this.#committed.get(group)?.has(part) === true;
+  /** @param serial a baseline before which this member must have learned of the commit */
+  isCommitted(group: GroupId, part: PreparedPart, serial = Number.POSITIVE_INFINITY): boolean {
+    return (this.#committed.get(group)?.get(part) ?? serial) < serial;
   }
 
   /** Whether the key's write at `seq` belongs to a transaction that had committed before the baseline. */

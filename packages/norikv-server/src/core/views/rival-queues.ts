@@ -11,8 +11,11 @@ const STEPS = { conflict: -1, commit: 0.1, silence: 1 } as const;
 /** A slot is held for a few times the usual duration of the queue's transactions, within these bounds. */
 const HOLD_FACTOR = 3;
 const HOLD_MS_MIN = 20;
-const HOLD_MS_MAX = 250;
-const WAIT_MS_MAX = 2_000;
+const HOLD_MS_MAX = 1_000;
+const HOLD_MS_AT_START = 250;
+/** Waiters that are admitted out of turn mostly conflict, so each uses most of its time first. */
+const WAIT_SHARE = 0.8;
+const WAIT_MS_MAX = 10_000;
 const IDLE_MS = 2_000;
 const QUEUES_MAX = 1_024;
 const WAITERS_MAX = 10_000;
@@ -44,7 +47,7 @@ interface Queue {
  * commits widen it, so transactions that only share a key which they read are not held back.
  *
  * A slot is no lock, and safety does not depend on it. A transaction that only reads, throws or stalls reports no end:
- * its slot soon expires, which widens the window. A waiter is admitted regardless after half of its time.
+ * its slot soon expires, which widens the window. A waiter is admitted regardless before its deadline.
  */
 export class RivalQueues {
   readonly #clock: Clock;
@@ -68,7 +71,7 @@ export class RivalQueues {
         this.#waiterCount--;
         resolve(this.#occupy(queue));
       };
-      const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - this.#clock.monotonic()) / 2));
+      const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - this.#clock.monotonic()) * WAIT_SHARE));
       const timer = this.#clock.setTimer(waitMs, admit);
       queue.waiters.add(admit);
       this.#waiterCount++;
@@ -91,7 +94,7 @@ export class RivalQueues {
   #create(name: number): Queue {
     // The waiters of a dropped queue are admitted as its slots expire.
     if (this.#queues.size >= QUEUES_MAX) this.#queues.delete(this.#queues.keys().next().value!);
-    const durationMs = HOLD_MS_MAX / HOLD_FACTOR;
+    const durationMs = HOLD_MS_AT_START / HOLD_FACTOR;
     const queue: Queue = { name, window: WINDOW_AT_START, durationMs, usedMs: 0, slots: new Map(), waiters: new Set() };
     this.#queues.set(name, queue);
     return queue;

@@ -7,7 +7,7 @@ import type { KeyRange } from '../../domain/kv/scan-range.js';
 import type { TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
-import { mergeResults, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
+import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { Baseline, TxnView } from '../../domain/txn/view.js';
 import type { KvOperations, ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
@@ -21,12 +21,16 @@ import { coveredRange, successor } from '../scan/covered-range.js';
 import type { CrossGroupTxns } from '../txn/cross-group-txns.js';
 import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
+import { CommitsInFlight } from './commits-in-flight.js';
+import { CurrentValues } from './current-values.js';
 import { groupsOf, hashOf } from './ranges.js';
 import { RivalQueues } from './rival-queues.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
 /** How often the first read gets a new view before its caller learns of a conflict. */
 const REOPENS_MAX = 4;
+/** How long a request waits for the commits of its rivals. */
+const IN_FLIGHT_WAIT_MS = 250;
 
 const CAUSES: Readonly<Record<ConflictCause, string>> = {
   unknown:
@@ -72,6 +76,8 @@ export class TxnViews implements TransactionViews {
   readonly #detector: ChangeDetector;
   readonly #leaders: ViewLeaders;
   readonly #queues: RivalQueues;
+  readonly #inFlight: CommitsInFlight;
+  readonly #current: CurrentValues;
   readonly #opened: Counter;
   readonly #queued: Counter;
   readonly #conflicts: Readonly<Record<'read' | 'check' | 'range', Counter>>;
@@ -86,6 +92,8 @@ export class TxnViews implements TransactionViews {
     this.#detector = new ChangeDetector({ store, clock, baselines });
     this.#leaders = new ViewLeaders({ ...deps, groups, callsOf: (member) => this.#callsOf(member) });
     this.#queues = new RivalQueues(clock);
+    this.#inFlight = new CommitsInFlight(clock);
+    this.#current = new CurrentValues(store, router, baselines);
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
@@ -113,6 +121,7 @@ export class TxnViews implements TransactionViews {
       ticket = await ticket;
     }
     for (let reopens = 0; ; reopens++) {
+      if (ticket > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.remoteBaselines();
       const remote = round === undefined ? [] : await round;
       // The local baseline is taken last, so that no write falls between it and a local read.
@@ -125,7 +134,8 @@ export class TxnViews implements TransactionViews {
 
   async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
     const view = this.#deps.codec.decode(state);
-    const result = await this.#get(view.baselines, request);
+    const get = (): Promise<TxnSuccess | ConflictCause> => this.#get(view.baselines, request);
+    const result = await (view.ticket > 0 ? this.#inFlight.after(request.txn.reads, IN_FLIGHT_WAIT_MS, get) : get());
     if (typeof result === 'string') throw this.#readConflict(view, result);
     return result;
   }
@@ -139,10 +149,9 @@ export class TxnViews implements TransactionViews {
   }
 
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
-    const { codec, node } = this.#deps;
-    const view = codec.decode(state);
-    const { unchanged } = request.txn;
-    const result = await (unchanged ? this.#commitRanges(view, unchanged, request) : node.txn(new PlainTxn(request)));
+    const view = this.#deps.codec.decode(state);
+    const isContended = view.ticket > 0 && request.txn.writes.length > 0;
+    const result = await (isContended ? this.#commitInTurn(view, request) : this.#commit(view, request));
     const hasConflict = !result.ok && (result.reason === 'check' || result.reason === 'changed');
     if (hasConflict) this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
     if (hasConflict || view.ticket > 0) this.#finish(view, hasConflict);
@@ -153,12 +162,29 @@ export class TxnViews implements TransactionViews {
     this.#baselines.close();
   }
 
-  #commitRanges(view: TxnView, ranges: readonly KeyRange[], request: TxnRequest): Promise<TxnResult> {
-    const { router, txns } = this.#deps;
-    const split = splitTxn(request.txn, (key) => router.groupOf(key));
-    return txns.run(request, split, async (attempt) => {
-      return (await this.#validate(view, ranges, attempt, request.deadlineMs))?.index;
+  /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
+  #commitInTurn(view: TxnView, request: TxnRequest): Promise<TxnResult> {
+    const { checks, writes } = request.txn;
+    const keys = checks.map(({ key }) => key);
+    return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
+      const failure = this.#current.failureOf(checks);
+      if (failure !== undefined) return this.#deps.txns.run(request, this.#split(request), { failure });
+      const commit = this.#commit(view, request);
+      this.#inFlight.add(writes, commit);
+      return commit;
     });
+  }
+
+  #commit(view: TxnView, request: TxnRequest): Promise<TxnResult> {
+    const { unchanged } = request.txn;
+    if (unchanged === undefined) return this.#deps.node.txn(new PlainTxn(request));
+    return this.#deps.txns.run(request, this.#split(request), {
+      validate: async (attempt) => (await this.#validate(view, unchanged, attempt, request.deadlineMs))?.index,
+    });
+  }
+
+  #split({ txn }: TxnRequest): SplitTxn {
+    return splitTxn(txn, (key) => this.#deps.router.groupOf(key));
   }
 
   #validate(
@@ -172,8 +198,7 @@ export class TxnViews implements TransactionViews {
   }
 
   async #get(baselines: readonly Baseline[], request: TxnRequest): Promise<TxnSuccess | ConflictCause> {
-    const { router } = this.#deps;
-    const { parts, layout } = splitTxn(request.txn, (key) => router.groupOf(key));
+    const { parts, layout } = this.#split(request);
     const gets = parts.map((part) => this.#getPart(baselines, part, request));
     const verdicts = gets.length === 1 ? [await gets[0]!] : await Promise.all(gets);
     const cause = verdicts.find((verdict) => typeof verdict === 'string');
@@ -191,6 +216,9 @@ export class TxnViews implements TransactionViews {
     { deadlineMs, trace }: TxnRequest,
   ): Promise<TxnVerdict | ConflictCause> {
     const { store, peers, forwarder } = this.#deps;
+    const own = baselines.find(({ member }) => member === peers.nodeId);
+    const locked = own && txn.reads.length === 1 ? this.#current.readLocked(group, txn.reads[0]!, own) : undefined;
+    if (locked !== undefined) return { ok: true, reads: [locked], writes: [] };
     let verdict: TxnVerdict | undefined;
     try {
       if (store.log.mayLead(group)) verdict = await store.reads.txns.evaluate(group, txn, deadlineMs);
@@ -199,7 +227,6 @@ export class TxnViews implements TransactionViews {
     }
     if (verdict !== undefined) {
       // The applied state is at least the one that was read, so it needs no second proof of leadership.
-      const own = baselines.find(({ member }) => member === peers.nodeId);
       let cause: ConflictCause | undefined | 'not_cached';
       for (const key of txn.reads) cause ??= this.#detector.changeOf(group, key, own);
       if (cause !== 'not_cached') return cause ?? verdict;

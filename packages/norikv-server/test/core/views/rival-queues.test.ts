@@ -35,9 +35,9 @@ test('a stalled transaction loses its slot, and many of them end the queueing', 
   expect(tickets).toHaveLength(500);
 });
 
-test('a waiter keeps half of its time', async () => {
+test('a waiter is admitted before its deadline', async () => {
   const { clock, tickets } = await contended(10, 100);
-  await clock.advanceAsync(50);
+  await clock.advanceAsync(80);
   expect(tickets).toHaveLength(10);
 });
 

@@ -16,11 +16,14 @@ import { stopServers } from './servers.mjs';
 const WORKER_MIB = 1024;
 const PORTS_PER_WORKER = 3;
 const OPEN_PEER = { etcd: openEtcd, etcd3: openEtcd, redis: openRedis };
+/** Prints an encryption key that is no secret. */
+export const KEY_COMMAND = `'${process.execPath}' -p "Buffer.alloc(32).toString('base64')"`;
 /** The variants that are named after a setting. */
 const PRESETS = {
   auto: { 'leader-placement': 'auto' },
   spread: { 'leader-placement': 'spread' },
   gather: { 'leader-placement': 'gather' },
+  encrypted: { 'encryption-key-command': KEY_COMMAND },
   one: { workers: 1 },
 };
 const IDLE = { cores: 0.15, coresPerProcess: 0.03, sampleMs: 200 };
@@ -91,12 +94,12 @@ export const closeClusters = async () => {
 
 /**
  * Returns the servers that earlier rounds and workloads have used, or starts them and calls `fill`. If one variant has
- * lost a server, all start again, so that they keep the same history.
+ * lost a server, all start again, so that they keep the same history. So do they for another `plan.scope`.
  * @type {(variant: string, plan: Plan, fill: (cluster: any) => Promise<unknown>) => Promise<any>}
  */
 export const sharedCluster = async (variant, plan, fill) => {
   const isBroken = [...shared.values()].some(({ servers }) => servers.some((server) => server.hasEnded()));
-  const scope = JSON.stringify([plan.nodes, plan.env]);
+  const scope = JSON.stringify([plan.nodes, plan.env, plan.scope]);
   if (isBroken || scope !== sharedScope) await closeClusters();
   sharedScope = scope;
   if (!shared.has(variant)) {

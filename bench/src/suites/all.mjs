@@ -4,6 +4,7 @@ import { backup } from './backup.mjs';
 import { cluster } from './cluster.mjs';
 import { coordination } from './coordination.mjs';
 import { embedded } from './embedded.mjs';
+import { encryption } from './encryption.mjs';
 import { everyday } from './everyday.mjs';
 import { grpc } from './grpc.mjs';
 import { impaired } from './impaired.mjs';
@@ -33,6 +34,7 @@ export const SUITES = {
   coordination,
   workers,
   security,
+  encryption,
   backup,
   'long-link': longLink,
   repair,

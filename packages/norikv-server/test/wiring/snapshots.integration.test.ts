@@ -1,8 +1,10 @@
 // Clients' snapshots on real nodes in virtual time.
+
 import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { text, utf8 } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
@@ -207,9 +209,10 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
     const view = await c.open();
     await c.write([putOf('a38', 'new'), deleteOf('a37'), putOf('a5', 'new')]);
     const [via] = c.othersOf(c.leaderOf(1));
-    const asked = vi.spyOn(c.memberOf(c.leaderOf(1)), 'scan');
+    const asked = vi.spyOn(SnapshotScans.prototype, 'servePart');
     expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
-    expect(asked.mock.calls.length).toBeLessThan(8);
+    expect(asked).toHaveBeenCalled();
+    expect(asked.mock.calls.length).toBeLessThan(12);
     await c.end(view, c.leaderOf(1));
     await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('COMPACTED', 'it was closed'));
   });
@@ -300,6 +303,16 @@ describe('limits', () => {
     expect(await c.scan(second)).toEqual(OLD);
     await c.open(via, 'ann');
     expect(c.openCounts()).toEqual([3, 3, 3]);
+  });
+
+  test('a lost response of the coordinator leaves no second snapshot behind', async () => {
+    await launch('gather');
+    const coordinator = c.leaderOf(1);
+    const [via] = c.othersOf(coordinator);
+    c.wires.hold(coordinator, via, 800);
+    await c.end(await c.open(via), coordinator);
+    await c.pass(1000);
+    expect(c.openCounts()).toEqual([0, 0, 0]);
   });
 
   test('reads of one holder keep a snapshot on all, and an abandoned one ends', async () => {

@@ -1,9 +1,18 @@
 // Both sides of the `Snapshots` service (docs/formats/peer-call.md). Its messages have the shapes of the port's types,
 // except that their lists are mutable, their tickets optional and their group IDs plain numbers.
+
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
+import { decodeLogEnds, encodeLogEnds } from '../../domain/peer-calls/cut-step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
-import type { SnapshotMember, SnapshotMembers, SnapshotViewCodec } from '../../ports/snapshot-calls.js';
+import type {
+  CutPosition,
+  HoldReport,
+  ReleaseRequest,
+  SnapshotMember,
+  SnapshotMembers,
+  SnapshotViewCodec,
+} from '../../ports/snapshot-calls.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 const VIEW = PEER_CALLS.snapshots.service.method.open.output;
@@ -21,6 +30,16 @@ export const snapshotViewCodec: SnapshotViewCodec = {
   },
 };
 
+/** The messages of a hold have their positions as bytes, which are much faster to encode than a message for each. */
+type Packed<T> = Omit<T, 'positions'> & { readonly positions: Uint8Array };
+
+const pack = <T extends { readonly positions: readonly CutPosition[] }>(message: T): Packed<T> => ({
+  ...message,
+  positions: encodeLogEnds(message.positions),
+});
+
+const unpack = <T>(message: Packed<T>): T => ({ ...message, positions: decodeLogEnds(message.positions) }) as T;
+
 export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
   const call = protobufCaller(PEER_CALLS.snapshots, calls);
   return (memberId, timeoutMs) => {
@@ -31,8 +50,8 @@ export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
     return {
       open: rpc('open'),
       prepare: rpc('prepare'),
-      hold: rpc('hold'),
-      release: rpc('release'),
+      hold: (request) => rpc('hold')(request).then(unpack<HoldReport>),
+      release: (request) => rpc('release')(pack(request)),
       get: rpc('get'),
       scan: rpc('scan'),
       describe: rpc('describe'),
@@ -41,5 +60,11 @@ export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
   };
 };
 
-export const snapshotHandler = (member: SnapshotMember): CallHandler =>
-  protobufHandler(PEER_CALLS.snapshots, member as never, 'This node does not know that snapshot call.');
+export const snapshotHandler = (member: SnapshotMember): CallHandler => {
+  const calls = {
+    ...member,
+    hold: (request: { readonly cut: string }) => member.hold(request).then(pack),
+    release: (request: Packed<ReleaseRequest>) => member.release(unpack(request)),
+  };
+  return protobufHandler(PEER_CALLS.snapshots, calls as never, 'This node does not know that snapshot call.');
+};

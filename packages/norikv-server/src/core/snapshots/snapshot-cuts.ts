@@ -14,6 +14,7 @@ import type { HeldCuts } from './held-cuts.js';
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
 /** For so long after a cut, the next one goes to the same leaders without locating them. */
 const LEADERS_KNOWN_MS = 2_000;
+const OPENED_MAX = 1024;
 
 export interface SnapshotCutsDependencies {
   readonly coordinator: CutCoordinator;
@@ -52,6 +53,8 @@ type Holders = Pick<SnapshotView, 'holders' | 'holderOfGroup'>;
 export class SnapshotCuts {
   readonly #deps: SnapshotCutsDependencies;
   readonly #waiting: Caller[] = [];
+  /** By ticket: the latest views, so that a retry after a lost response does not open a second snapshot. */
+  readonly #opened = new Map<string, Promise<SnapshotView>>();
   #isRunning = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   #preparesFirst = false;
@@ -63,10 +66,15 @@ export class SnapshotCuts {
 
   /** Makes one attempt. @throws NodeError, `NOT_LEADER` if this member does not coordinate */
   open(ticket: Ticket, timeoutMs: number): Promise<SnapshotView> {
-    return new Promise((resolve, reject) => {
+    const earlier = this.#opened.get(ticket.id);
+    if (earlier !== undefined) return earlier;
+    const opening = new Promise<SnapshotView>((resolve, reject) => {
       this.#waiting.push({ ticket, deadlineMs: this.#deps.clock.monotonic() + timeoutMs, resolve, reject });
       if (!this.#isRunning) void this.#run();
     });
+    if (this.#opened.set(ticket.id, opening).size > OPENED_MAX) this.#opened.delete(this.#opened.keys().next().value!);
+    opening.catch(() => this.#opened.delete(ticket.id));
+    return opening;
   }
 
   async #run(): Promise<void> {

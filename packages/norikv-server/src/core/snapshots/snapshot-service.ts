@@ -7,7 +7,13 @@ import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type { SnapshotMember, SnapshotMembers, SnapshotView, SnapshotViewCodec } from '../../ports/snapshot-calls.js';
+import type {
+  SnapshotMember,
+  SnapshotMembers,
+  SnapshotView,
+  SnapshotViewCodec,
+  Ticket,
+} from '../../ports/snapshot-calls.js';
 import type { SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import type { CutParticipant } from '../cut/cut-participant.js';
@@ -106,14 +112,16 @@ export class SnapshotService implements SnapshotViews {
   }
 
   async open(user: string, deadlineMs: number): Promise<Uint8Array> {
-    const { clock, codec, participant } = this.#deps;
+    const { clock, codec, participant, newId } = this.#deps;
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
+    let ticket = { id: newId(), user };
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       try {
-        const view = await this.#attempt(user, untilMs);
+        const view = await this.#attempt(ticket, untilMs);
         if (view !== undefined) return codec.encode(view);
+        ticket = { id: newId(), user };
       } catch (error) {
         cause = asNodeError(error);
         if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
@@ -125,9 +133,9 @@ export class SnapshotService implements SnapshotViews {
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }
 
-  /** Undefined: the time is up, or the coordinator has been replaced without responding. */
-  async #attempt(user: string, untilMs: number): Promise<SnapshotView | undefined> {
-    const { leaderOf, newId, clock } = this.#deps;
+  /** Undefined: the time is up, or the coordinator has been replaced without responding. The ticket is then spent. */
+  async #attempt(ticket: Ticket, untilMs: number): Promise<SnapshotView | undefined> {
+    const { leaderOf, clock } = this.#deps;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonic()));
     const coordinator =
       leaderOf(COORDINATING_GROUP) ??
@@ -136,7 +144,7 @@ export class SnapshotService implements SnapshotViews {
     if (coordinator === undefined) return undefined;
     // The call outlasts its caller, so that a view that comes too late can be closed.
     const member = this.#members(coordinator, leftMs() + STEP_MS_MAX);
-    const opening = member.open({ ticket: { id: newId(), user }, timeoutMs: leftMs() });
+    const opening = member.open({ ticket, timeoutMs: leftMs() });
     while (leftMs() > 0 && (leaderOf(COORDINATING_GROUP) ?? coordinator) === coordinator) {
       const view = await within(clock, Math.min(FAILOVER_POLL_MS, leftMs()), opening);
       if (view === undefined) continue;

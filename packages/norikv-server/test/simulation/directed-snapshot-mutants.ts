@@ -66,7 +66,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'snapshot-loses-expired-keys',
-    snapshots('expired values stay'),
+    snapshots('values stay readable'),
     'Compaction drops keys that expire after the cut.',
     patch('core/snapshots/pinned-state', 'Math.min(timeMs, store.settledMachine(group)!.horizonMs)', 'Infinity'),
   ),

@@ -97,6 +97,19 @@ test.each(KEY_CHANGES)('%s rewrites an idle database, and a crash loses nothing'
   }
 });
 
+test('CURRENT keeps format 2 while only tables are encrypted', async () => {
+  const fs = await filled([A]);
+  for (let i = 0; i < 2; i++) await (await open(fs, ['plaintext', A], { autoCompact: false })).close();
+  expect(String(readFile(fs, '/db/CURRENT'))).toMatch('nori-lsm 2');
+});
+
+test('invalid keys, and a wrapper that hides the encryption, are invalid options', async () => {
+  const hiding = { ...encryptedFileSystem(new MemoryFileSystem(), [A]), encryption: undefined };
+  for (const options of [{ fs: hiding }, { fs: new MemoryFileSystem(), encryptionKeys: [] }]) {
+    await expect(Lsm.open({ dir, ...options })).rejects.toMatchObject({ code: 'LSM_INVALID_OPTIONS' });
+  }
+});
+
 test('compact rotates without autoCompact, and a table that a cursor pins still counts', async () => {
   const db = await open(await filled([A]), [B, A], { autoCompact: false });
   const cursor = db.cursor();

@@ -17,7 +17,9 @@ const STEPS = Number(process.env.NORI_STEPS ?? 40);
 
 const REQUIRED_EVENTS: readonly string[] = [
   ...KEY_FILE_FAULTS.flatMap((fault) => [`${fault} while open`, `${fault} while closed`]),
-  ...['torn by a power loss', 'discarded', 'built', 'scan with key directories', 'directory discarded'],
+  ...['torn by a power loss', 'discarded', 'built', 'scan with key directories'],
+  // With encryption, opening deletes a directory whose header is torn before a scan can discard it.
+  ...(new MemoryFileSystem().encryption ? [] : ['directory discarded']),
   ...['scan with all key files', 'scan with some key files', 'scan with no key files'],
   ...['suspended by stepsMax', 'suspended by a read', 'change under a cursor', 'value read', 'key iterated'],
 ];

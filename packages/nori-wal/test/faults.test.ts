@@ -56,13 +56,14 @@ describe('a full disk', () => {
     const wal = await openMemory(fs);
     await wal.append(bytes('before'));
     for (const writtenFraction of [0, 0.3, 0.99]) {
-      fs.inject({ on: 'write', code: 'IO_NO_SPACE', writtenFraction });
+      const fault = fs.inject({ on: 'write', code: 'IO_NO_SPACE', writtenFraction, times: Number.POSITIVE_INFINITY });
       const results = await Promise.allSettled([
         wal.append(bytes('lost')),
         wal.appendBatch([bytes('lost'), bytes('too')]),
       ]);
       for (const result of results) expect(result).toMatchObject({ reason: { code: 'WAL_NO_SPACE' } });
       expect(wal.stats().synced).toBe(wal.end);
+      fault.remove();
     }
     await wal.append(bytes('after'));
     expect(await texts(wal)).toEqual(['before', 'after']);
@@ -73,7 +74,7 @@ describe('a full disk', () => {
   test('leaves no trace of a partial write after the data that replaces it', async () => {
     const fs = new MemoryFileSystem();
     const wal = await openMemory(fs);
-    fs.inject({ on: 'write', after: 1, code: 'IO_NO_SPACE', writtenFraction: 0.99 });
+    fs.inject({ on: 'write', after: fs.encryption ? 2 : 1, code: 'IO_NO_SPACE', writtenFraction: 0.99 });
     const lost = ['lost 1', 'lost 2', 'lost 3'].map((text) => wal.append(bytes(text)));
     for (const result of await Promise.allSettled(lost)) expect(result.status).toBe('rejected');
     await wal.append(bytes('kept 1'));
@@ -139,7 +140,7 @@ describe('a full disk', () => {
       const fs = new MemoryFileSystem();
       const wal = await openMemory(fs);
       await wal.append(new Uint8Array(3000));
-      fs.inject({ ...rule, code: 'IO_NO_SPACE' });
+      fs.inject({ ...rule, code: 'IO_NO_SPACE', after: fs.encryption && rule.on === 'datasync' ? 1 : 0 });
       await expect(wal.append(new Uint8Array(2000))).rejects.toMatchObject({ code: 'WAL_NO_SPACE' });
       expect(await segmentFiles(fs)).toHaveLength(1);
       await wal.append(new Uint8Array(2000));

@@ -119,6 +119,10 @@ export const prepareCurrent = async (
   if ((await fs.stat(temporary)) !== undefined) await fs.unlink(temporary);
   const file = await baseFileSystem(fs).open(temporary, 'create');
   try {
+    if (file.encryption) {
+      const what = 'fs hides an encryptedFileSystem. Wrap the unencrypted file system, and pass encryptionKeys.';
+      throw new LsmError('LSM_INVALID_OPTIONS', what);
+    }
     await file.write([text], 0);
     await file.datasync();
   } finally {

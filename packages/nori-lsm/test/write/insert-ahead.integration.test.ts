@@ -32,6 +32,8 @@ const withLogAnswers = (fs: MemoryFileSystem, answer: (written: string) => Promi
   return new Proxy(fs, {
     get: (target, name) => {
       if (name === 'open') return open;
+      // The database would otherwise open its files below this wrapper.
+      if (name === 'encryption') return undefined;
       const found = Reflect.get(target, name) as unknown;
       return typeof found === 'function' ? found.bind(target) : found;
     },

@@ -18,6 +18,7 @@ const WAIT_SHARE = 0.8;
 const WAIT_MS_MAX = 10_000;
 const IDLE_MS = 2_000;
 const QUEUES_MAX = 1_024;
+const EXPIRED_MAX = 64;
 const WAITERS_MAX = 10_000;
 
 interface Slot {
@@ -34,6 +35,8 @@ interface Queue {
   usedMs: number;
   /** By ticket. */
   readonly slots: Map<number, Slot>;
+  /** The latest slots that have expired without a report. */
+  readonly expired: Map<number, Slot>;
   /** Each function admits one, oldest first. */
   readonly waiters: Set<() => void>;
 }
@@ -95,7 +98,15 @@ export class RivalQueues {
     // The waiters of a dropped queue are admitted as its slots expire.
     if (this.#queues.size >= QUEUES_MAX) this.#queues.delete(this.#queues.keys().next().value!);
     const durationMs = HOLD_MS_AT_START / HOLD_FACTOR;
-    const queue: Queue = { name, window: WINDOW_AT_START, durationMs, usedMs: 0, slots: new Map(), waiters: new Set() };
+    const queue: Queue = {
+      name,
+      window: WINDOW_AT_START,
+      durationMs,
+      usedMs: 0,
+      slots: new Map(),
+      expired: new Map(),
+      waiters: new Set(),
+    };
     this.#queues.set(name, queue);
     return queue;
   }
@@ -114,10 +125,15 @@ export class RivalQueues {
     queue.slots.delete(ticket);
     slot?.timer.cancel();
     queue.usedMs = this.#clock.monotonic();
-    // A report after the slot's expiry shows that the slot was too short.
-    const tookMs = slot === undefined ? HOLD_FACTOR * queue.durationMs : queue.usedMs - slot.sinceMs;
-    if (end === 'commit') queue.durationMs += (Math.min(tookMs, HOLD_MS_MAX) - queue.durationMs) / 8;
-    queue.window = Math.max(1, queue.window + STEPS[end] * (0.5 + queue.window / 10));
+    const late = queue.expired.get(ticket);
+    queue.expired.delete(ticket);
+    if (end === 'silence') queue.expired.set(ticket, slot!);
+    if (queue.expired.size > EXPIRED_MAX) queue.expired.delete(queue.expired.keys().next().value!);
+    const timed = late ?? (end === 'commit' ? slot : undefined);
+    if (timed) queue.durationMs += (Math.min(queue.usedMs - timed.sinceMs, HOLD_MS_MAX) - queue.durationMs) / 8;
+    // A transaction that was only slow takes back the step of its expiry.
+    const step = STEPS[end] - (late ? STEPS.silence : 0);
+    queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));
     for (const admit of queue.waiters) {
       if (!hasRoom(queue)) break;
       admit();

@@ -56,3 +56,13 @@ test('forgets an idle queue', async () => {
   await clock.advanceAsync(2_000);
   expect(queues.enter(NAME, 0)).toBe(0);
 });
+
+test('rivals that are slower than their slots do not widen the window', async () => {
+  const { clock, queues, tickets } = await contended(100);
+  await clock.advanceAsync(800);
+  const slow = [...tickets];
+  expect(slow.length).toBeGreaterThan(4);
+  for (const ticket of slow) queues.finish(NAME, ticket, false);
+  await clock.advanceAsync(1);
+  expect(tickets.length - slow.length).toBeLessThanOrEqual(2);
+});

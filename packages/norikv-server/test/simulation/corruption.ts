@@ -53,6 +53,7 @@ const corrupt = async (
   const kind = rng.pick(DAMAGE_KINDS);
   const content = table.groups.length === 0 ? 'effect records' : `the groups ${table.groups.join(', ')}`;
   sim.log(`${kind} in ${table.path} of ${node.nodeId}, which holds ${content}`);
+  node.harmedAtMs = Number.POSITIVE_INFINITY;
   await damageTable(disk, table.path, kind, rng);
   // Afterwards, because the deletion of a table ends its record.
   copies.add(node, table.path, table.groups);

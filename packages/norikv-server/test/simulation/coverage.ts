@@ -78,6 +78,16 @@ const REQUIRED = {
     ],
   },
   crossBackups: { common: ['restored total checked'], rare: ['part committed by a restore'] },
+  viewMixed: {
+    common: ['snapshot read', 'callback committed with a range', 'callback rerun', 'aborted read checked'],
+    rare: [
+      ...(['callback committed', 'callback unknown', 'snapshot lost', 'snapshot outlived a leader'] as const),
+      'snapshot outlived its idle time',
+    ],
+  },
+  viewSchedules: { common: ['schedule completed'], rare: [] },
+  viewMoves: { common: ['snapshot read'], rare: ['snapshot outlived a replica'] },
+  viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 
 export type CoveredEvent = (typeof REQUIRED)[keyof typeof REQUIRED]['common' | 'rare'][number];

@@ -32,12 +32,11 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
     'A power loss brings back a file of a key that has left the identity file.',
     patch(SURVEY, 'store, true)', 'store)'),
   ),
-  directed(
-    'rekeyed-before-sync',
-    nodes('a rotation'),
-    'The copy of a file replaces it before it is durable.',
-    { file: '../nori-io/src/encryption/key-usage.ts', find: 'await copy.datasync();', replace: '' },
-  ),
+  directed('rekeyed-before-sync', nodes('a rotation'), 'The copy of a file replaces it before it is durable.', {
+    file: '../nori-io/src/encryption/key-usage.ts',
+    find: 'await copy.datasync();',
+    replace: '',
+  }),
   directed(
     'small-files-keep-key',
     nodes('a rotation'),

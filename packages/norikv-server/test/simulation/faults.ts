@@ -13,6 +13,7 @@ import { writesOvertaken } from './overtaken-writes.js';
 import { shardOf } from './requesters.js';
 import type { Simulation } from './simulation.js';
 import { txnsAtDeposedLeader, txnsContended } from './transactions.js';
+import { VIEW_FAULTS } from './view-schedules.js';
 import { WIPE_FAULTS } from './wiped-disks.js';
 import { DELAY_MAX_MS, HELD_MS_MAX } from './wires.js';
 import { WORKER_FAULTS } from './workers.js';
@@ -400,6 +401,7 @@ export const FAULTS = {
   disksFilled,
   ...WORKER_FAULTS,
   ...CROSS_GROUP_FAULTS,
+  ...VIEW_FAULTS,
 } satisfies Record<string, Fault>;
 
 export type FaultName = keyof typeof FAULTS;

@@ -11,6 +11,7 @@ const READS_WITHIN_MS = 20_000;
 export const disksFilled = async (sim: Simulation, rng: Rng): Promise<void> => {
   await sim.pause(BALLAST_MS);
   const full = rng.shuffle(sim.nodes).slice(rng.int(3));
+  for (const node of full) node.harmedAtMs = Number.POSITIVE_INFINITY;
   for (const { nodeId, disk } of full) {
     sim.log(`the disk of ${nodeId} is full`);
     disk.capacityBytes = Number.MAX_SAFE_INTEGER;

@@ -1,5 +1,6 @@
 // Known bugs, put back into the source text of the simulation's bundle. The simulation must find each one.
 import { CROSS_GROUP_MUTANTS } from './cross-group-mutants.js';
+import { CUT_MUTANTS } from './cut-mutants.js';
 import { EXPIRY_MUTANTS } from './expiry-mutants.js';
 import { IMPAIRMENT_MUTANTS } from './impairment-mutants.js';
 import { mutant, patch, raft, type WorldMutant } from './mutant.js';
@@ -373,4 +374,5 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
   ...IMPAIRMENT_MUTANTS,
   ...WORKER_MUTANTS,
   ...CROSS_GROUP_MUTANTS,
+  ...CUT_MUTANTS,
 ];

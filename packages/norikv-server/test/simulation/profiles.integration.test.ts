@@ -22,6 +22,8 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['crossOneGroup', 'crossClocks', 'crossMoves', 'crossUpgrade', 'crossWipes', 'crossRecovery'] as const),
   ...(['largeMove', 'pacedMoveGathered', 'pacedReturn', 'slowLearner', 'hopelessMove'] as const),
   ...(['crossLocks', 'crossBackups', 'scanWorkersGathered'] as const),
+  ...(['viewSteps', 'viewWorkers', 'viewMoves', 'viewBackups', 'viewUpgrade', 'viewRepairs', 'viewClocks'] as const),
+  ...(['viewImpaired', 'viewFullDisks'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
@@ -33,9 +35,10 @@ const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders'
 );
 const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
 const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
+const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 17) : [];
 /** `workers` has spread leaders, so the other profile with workers takes the default. */
 const seedOf = (name: ProfileName): number =>
   name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
-const seeds = [...new Set([...others.map(seedOf), ...placements, ...copies, ...scans, ...more])];
+const seeds = [...new Set([...others.map(seedOf), ...placements, ...copies, ...scans, ...views, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

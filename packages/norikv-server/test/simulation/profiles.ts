@@ -19,7 +19,8 @@ export type Job =
   | 'history'
   | 'expire'
   | 'lock'
-  | 'follow';
+  | 'follow'
+  | 'view';
 
 export interface Profile {
   /** Cluster sizes to choose from. Default: 3. */
@@ -72,6 +73,8 @@ export interface Profile {
   readonly hasTransactions?: boolean;
   /** The keys of those jobs are in several shards, and the checks of cross-group.ts apply. */
   readonly spansGroups?: boolean;
+  /** Allows the job `view` for callers with an SDK, and applies the oracles of views.ts. Needs `spansGroups`. */
+  readonly hasViews?: boolean;
   /** The nodes start as a release without transactions or expiry events, and are upgraded during the faults. */
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
@@ -484,7 +487,43 @@ const scanWorkers = (leaderPlacement: 'spread' | 'gather', variesScanPeers: numb
 });
 const SCAN_WORKERS = { scanWorkers: scanWorkers('spread', 0), scanWorkersGathered: scanWorkers('gather', 0.5) };
 
-export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...LARGE_COPIES, ...SCAN_WORKERS };
+/** A profile with snapshots and callback transactions, and with further sequences of faults. */
+const withViews = (profile: Profile, ...faults: readonly (readonly FaultName[])[]): Profile => ({
+  ...across(profile, ...faults),
+  groups: 6,
+  callers: {
+    write: ['forwarded'],
+    transact: ['forwarded'],
+    history: ['sdk', 'forwarded'],
+    view: ['sdk', 'sdk', 'sdk'],
+  },
+  hasTransactions: true,
+  hasViews: true,
+});
+
+const VIEWS = {
+  viewMixed: withViews({ ...BASIC.txnMixed, faults: [MIXED, [...MIXED, 'txnsContended', 'quorumLost']], restMs: 400 }),
+  viewSchedules: {
+    ...withViews({ ...SLOW_TXNS, faults: [['viewsScheduled']], restMs: 5000 }),
+    groups: 3,
+    callers: { write: ['sdk'] },
+  },
+  viewSteps: withViews(
+    { ...TXNS, faults: [] },
+    ['stepInterrupted', 'decisionsDelayed', 'stepsDelayed'],
+    ['callsDelayed', 'callsDelayed', 'linksStutter', 'paused'],
+  ),
+  viewWorkers: withViews({ ...BASIC.workers, restMs: 600 }),
+  viewMoves: withViews({ ...BASIC.txnMoves, hasSmallTables: true }),
+  viewBackups: withViews(BASIC.txnBackups),
+  viewUpgrade: withViews(BASIC.txnUpgrade),
+  viewRepairs: withViews({ ...BASIC.txnCorruption, faults: [CORRUPTIONS, [...WIPES, ...DURING_REPAIR]], restMs: 900 }),
+  viewClocks: withViews({ ...BASIC.txnClocks, restMs: 400 }),
+  viewImpaired: withViews({ ...IMPAIRED, variesLeaders: false, restMs: 1200 }),
+  viewFullDisks: withViews({ ...BASIC.fullDisks, variesLeaders: false, restMs: 400 }),
+} satisfies Record<string, Profile>;
+
+export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...LARGE_COPIES, ...SCAN_WORKERS };
 
 export type ProfileName = keyof typeof PROFILES;
 
@@ -530,12 +569,19 @@ const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 /** In a range with transactions, the thousand seeds from this offset on select `fullDisks`; otherwise `encrypted`. */
 const FULL_DISKS_OFFSET = 60_000;
+/** The seeds from this offset up to those select the profiles with views. */
+const VIEWS_OFFSET = 50_000;
+/** Its length is odd, so that each profile alternates between spread and gathered leaders. */
+const VIEW_ROTATION = [...Object.keys(VIEWS), 'viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers'] as ProfileName[];
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
   if (offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) {
     return hasTransactions ? 'fullDisks' : 'encrypted';
+  }
+  if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
+    return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;
   }
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
@@ -560,6 +606,7 @@ const WITH_AUTO: readonly ProfileName[] = [
 /** The value of `leader-placement`, unless the profile's `settings` have one. */
 export const placementOf = (seed: number): (typeof PLACEMENTS)[number] => {
   const name = profileOf(seed);
+  if (name in VIEWS) return seed % 2 === 0 ? 'spread' : 'gather';
   if ('variesLeaders' in PROFILES[name]) return PLACEMENTS[seed % PLACEMENTS.length]!;
   return WITH_AUTO.includes(name) && Math.floor((seed - 1) / ROTATION.length) % 2 === 0 ? 'auto' : 'spread';
 };

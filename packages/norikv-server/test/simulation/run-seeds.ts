@@ -13,6 +13,13 @@ import { TABLE_OPTIONS_PATCH } from './small-tables.js';
 /** Effect records are trimmed once a minute, and most runs are shorter. */
 const FREQUENT_TRIMS = patch('core/history/history-retention', 'TRIM_INTERVAL_MS = 60_000', 'TRIM_INTERVAL_MS = 1000');
 
+/** A history has only four keys, which would always fit into one page of a view. */
+const SHORT_VIEW_PAGES = patch(
+  'core/service/view-dispatcher',
+  'async scan(bytes: Uint8Array, query: ScanQuery): Promise<ScanPage> {',
+  'async scan(bytes, query) { query = { ...query, limit: Math.min(query.limit || 3, Math.random() < 0.6 ? 1 : 3) };',
+);
+
 /** For test timeouts. A seed takes a few seconds. */
 export const SEED_TIMEOUT_MS = 60_000;
 
@@ -29,7 +36,7 @@ export const runSeeds = async ({ patches = [], workers = 1, onResult, ...work }:
   const threads: Worker[] = [];
   try {
     const bundle = join(dir, 'world.mjs');
-    const scaling = [...sizePatches(), ...SMALL_SWEEP_PATCHES, TABLE_OPTIONS_PATCH, FREQUENT_TRIMS];
+    const scaling = [...sizePatches(), ...SMALL_SWEEP_PATCHES, TABLE_OPTIONS_PATCH, FREQUENT_TRIMS, SHORT_VIEW_PAGES];
     await buildSimulator(bundle, [...patches, ...scaling], 'world');
     const results: SeedResult[] = [];
     // Seeds differ widely in cost, so each worker takes the next one when it is free.

@@ -173,6 +173,10 @@ export class SimulatedNode {
   onFrame: ((frame: Uint8Array) => void) | undefined;
   /** Sees each call from a peer, and returns the request that the node gets. Not in a process that has to join. */
   onCall: ((method: number, body: Uint8Array) => Uint8Array) | undefined;
+  /** How long a call from a peer waits before the node gets it. Not in a process that has to join. */
+  callDelayMs: ((method: number) => number) | undefined;
+  /** When its process last ended. Infinity once its disk has been damaged or full, which it may notice any time. */
+  harmedAtMs = -1;
   /** What the storage of the next process reports, however small its tables are. */
   residency: { readonly exceedsCache?: boolean; readonly cachesKeys?: boolean } = {};
   /** Sees the users of each process from its start. */
@@ -394,7 +398,12 @@ export class SimulatedNode {
         const cluster = current.parts?.cluster;
         if (cluster !== undefined) {
           const serve = cluster.serve.bind(cluster);
-          cluster.serve = (method, handler) => serve(method, (body) => handler(this.onCall?.(method, body) ?? body));
+          cluster.serve = (method, handler) =>
+            serve(method, (body) => {
+              const handle = () => handler(this.onCall?.(method, body) ?? body);
+              const delayMs = this.callDelayMs?.(method);
+              return delayMs ? new Promise<void>((resolve) => clock.setTimer(delayMs, resolve)).then(handle) : handle();
+            });
         }
         const transport = new TcpTransport({ ...options, net: own });
         current.transport = transport;
@@ -422,8 +431,9 @@ export class SimulatedNode {
           look({ lateMs: 0, cpuSeconds: 0, memoryBytes: 0 });
           clock.setTimer(HEALTH_INTERVAL_MS, check);
         };
-        // Health checks cost CPU time, and only these profiles check their results.
-        if (profile.hasWrongClocks || profile.takesBackups || profile.scenario !== undefined) check();
+        // Health checks cost CPU time, and only these profiles need them.
+        if (profile.hasWrongClocks || profile.takesBackups || profile.hasViews || profile.scenario !== undefined)
+          check();
         return () => {};
       },
     };
@@ -434,6 +444,7 @@ export class SimulatedNode {
     const current = this.#current;
     if (current === undefined) return;
     this.#shared.observer?.onKill?.(this);
+    this.harmedAtMs = Math.max(this.harmedAtMs, this.#shared.clock.monotonic());
     current.clock.end();
     this.#current = undefined;
     this.failure = undefined;

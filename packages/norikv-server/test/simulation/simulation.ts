@@ -49,7 +49,7 @@ const EXTRA_CALLERS_FROM = 100;
 const HEALING_MS = 60_000;
 /** A decommission must complete within this time, despite concurrent faults. */
 const DECOMMISSION_TIMEOUT_MS = 10 * 60_000;
-const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix'];
+const WRITING_JOBS: readonly Job[] = ['write', 'transact', 'history', 'lock', 'prefix', 'view'];
 
 export interface RunReport {
   readonly seed: number;
@@ -338,6 +338,7 @@ export class Simulation {
     if (hasZones) await checkZones(this);
     if (hasWorkers) await checkWorkers(this);
     if (this.profile.variesLeaders) await checkLeaders(this);
+    await this.transactions?.views?.checkReleased();
     await this.backups?.check();
   }
 

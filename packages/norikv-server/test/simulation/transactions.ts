@@ -25,6 +25,7 @@ import type { Simulation } from './simulation.js';
 import { TxnHistories } from './txn-histories.js';
 import { COUNTERS, checkInvariants, SPREAD, TxnInvariants } from './txn-invariants.js';
 import { type Cell, TXN_PREFIX, textOf } from './txn-requests.js';
+import { Views } from './views.js';
 import { plainWatch, type WatchRequest } from './watch-streams.js';
 import { Watcher } from './watcher.js';
 
@@ -35,7 +36,7 @@ const BURST_CALLS = 8;
 const HOLD_CHANCE = 0.4;
 
 /**
- * Runs the jobs `transact`, `history`, `expire`, `lock` and `follow`.
+ * Runs the jobs `transact`, `history`, `expire`, `lock`, `follow` and `view`.
  *
  * 1. From its construction on, {@link AppliedLog} records what the replicas apply. The invariants of the banks and
  *    rosters must hold after every entry.
@@ -49,6 +50,8 @@ export class Transactions implements AppliedLogObserver {
   readonly invariants: TxnInvariants;
   readonly histories: TxnHistories;
   readonly expiries: Expiries;
+  /** Undefined unless the profile has views. */
+  readonly views: Views | undefined;
   readonly #sim: Simulation;
   readonly #locks: Locks;
   readonly #rng: Rng;
@@ -61,6 +64,7 @@ export class Transactions implements AppliedLogObserver {
     this.#rng = rng;
     this.invariants = new TxnInvariants(sim);
     this.histories = new TxnHistories(sim);
+    this.views = sim.profile.hasViews ? new Views(sim, this.histories) : undefined;
     this.#locks = new Locks(sim);
     this.#log = new AppliedLog(this, sim.clock);
     this.expiries = new Expiries(sim, this.#log, rng.fork());
@@ -72,6 +76,9 @@ export class Transactions implements AppliedLogObserver {
     const lacked = sim.profile.spansGroups ? CROSS_SHARD_LEVEL : EXPIRY_LEVEL;
     const newest = (isRecent ? lacked : TRANSACTIONS_LEVEL) - 1;
     for (const node of sim.nodes) node.featureLevel = rng.range(oldest, newest);
+    if (sim.profile.hasViews)
+      for (const node of sim.nodes)
+        node.featureLevel = rng.pick([node.featureLevel, CROSS_SHARD_LEVEL, CROSS_SHARD_LEVEL]);
   }
 
   async upgrade(): Promise<void> {
@@ -105,14 +112,18 @@ export class Transactions implements AppliedLogObserver {
       throw new Error(`The feature level is ${level} while ${holder.nodeId} holds ${holder.holdFeatureLevel}`);
   }
 
-  async work(job: 'transact' | 'history' | 'expire' | 'lock' | 'follow', caller: Caller, rng: Rng): Promise<void> {
+  async work(
+    job: 'transact' | 'history' | 'expire' | 'lock' | 'follow' | 'view',
+    caller: Caller,
+    rng: Rng,
+  ): Promise<void> {
     if (job === 'follow') {
       const watcher = this.#watchers.get(caller) ?? new Watcher(this.#sim, this.#log, caller, rng);
       this.#watchers.set(caller, watcher);
       return watcher.step();
     }
     const workloads = { transact: this.invariants, history: this.histories, expire: this.expiries, lock: this.#locks };
-    await workloads[job].step(caller, rng);
+    await (job === 'view' ? this.views! : workloads[job]).step(caller, rng);
     await this.#sim.pause(rng.next() * (this.#sim.profile.restMs ?? REST_MS));
   }
 
@@ -157,6 +168,9 @@ export class Transactions implements AppliedLogObserver {
     if (changes.length > 0) checkInvariants('The applied state', (key) => state.get(key)?.value);
     this.expiries.onEntry(entry, changes);
     this.#locks.onEntry(changes, state);
+    if (this.views === undefined) return;
+    this.histories.onEntry(entry, resolved.keys());
+    this.views.onChanges(changes);
   }
 
   onViolation(error: unknown): void {
@@ -170,12 +184,14 @@ export class Transactions implements AppliedLogObserver {
     if (isHealed) {
       if (spansGroups && this.#sim.profile.callers.transact) await checkContention(this.#sim, this.#rng);
       if (spansGroups) await checkSettled(this.#sim);
+      await this.views?.checkProgress(this.#rng);
       await this.expiries.drain();
       await this.#locks.checkOrder(this.#rng);
       await Promise.all([...watchers.map((watcher) => watcher.finish()), this.invariants.check()]);
       if (spansGroups) await checkSettled(this.#sim);
     } else for (const watcher of watchers) watcher.close();
     this.histories.check();
+    this.views?.checkAborted();
     // A restored node has another log.
     recordAppliesIn(undefined);
   }

@@ -1,7 +1,8 @@
 // Short histories of transactions and plain operations on a few keys, checked for strict serializability. The model
-// holds all keys of a history together, and shares no code with the server.
+// holds all keys of a history together, and shares no code with the server. views.ts adds snapshots and callbacks.
 import { checkLinearizability, FAILED, type Operation, type Rng, type SequentialModel, UNKNOWN } from 'nori-testkit';
 import type { Caller } from './caller.js';
+import type { ObservedEntry, ObservedPart } from './group-model.js';
 import type { Request, Result, Version } from './requesters.js';
 import type { Simulation } from './simulation.js';
 import { type TextCheck, type TextTxn, type TextWrite, TXN_PREFIX, versionText } from './txn-requests.js';
@@ -25,9 +26,29 @@ interface Slot {
 
 type State = Readonly<Record<string, Slot | undefined>>;
 
+/** What a read in a snapshot or a callback has shown: the value of a key, or how many of some keys exist. */
+export type Sight =
+  | { readonly key: string; readonly value: string; readonly version: Version; readonly expiresAtMs?: number }
+  | { readonly keys: readonly string[]; readonly count: number };
+
+/** The keys of one history, in ascending order. With views, no other key starts with `prefix`. */
+export interface History {
+  readonly tag: string;
+  readonly prefix: string;
+  readonly keys: readonly string[];
+}
+
+/** A snapshot, or one run of a callback. All that it `sees` must hold at the instant of its writes. */
+interface ViewInput {
+  readonly request: 'snapshot' | 'transact';
+  readonly sees: readonly Sight[];
+  readonly txn: TextTxn;
+}
+
 /** A request as the equivalent transaction, or the moment at which the TTL that operation `id` gave to a key ends. */
 type Input = { readonly tag: string; readonly id: number } & (
   | { readonly request: Request['kind']; readonly txn: TextTxn }
+  | ViewInput
   | { readonly expires: string }
 );
 
@@ -93,6 +114,16 @@ const stepTxn = (state: State, txn: TextTxn, id: number, output: Result | typeof
   return next;
 };
 
+const stepView = (state: State, { sees, txn }: ViewInput, id: number): State | undefined => {
+  let next: State | undefined = state;
+  for (const sight of sees) {
+    if ('key' in sight) next = observe(next, sight.key, sight);
+    else if (sight.keys.filter((key) => state[key] !== undefined).length !== sight.count) return undefined;
+  }
+  // The caller of a callback does not learn the versions of its writes.
+  return next && stepTxn(next, txn, id, UNKNOWN);
+};
+
 /** A stall makes dozens of operations concurrent, and each one that is not known as a read doubles the search. */
 const isRead = (input: Input, output: Output | typeof UNKNOWN): boolean => {
   if (!('txn' in input)) return false;
@@ -110,6 +141,7 @@ const orderHint = (_: Input, output: Output): number => {
 export const TXN_MODEL: SequentialModel<State, Input, Output> = {
   init: () => ({}),
   step: (state, input, output) => {
+    if ('sees' in input) return stepView(state, input, input.id);
     if ('txn' in input) return stepTxn(state, input.txn, input.id, output!);
     return state[input.expires]?.ttlOf === input.id ? { ...state, [input.expires]: undefined } : state;
   },
@@ -125,17 +157,59 @@ export class TxnHistories {
   readonly #operations: Operation<Input, Output>[] = [];
   /** The version of each key that any caller has seen last. */
   readonly #versions = new Map<string, Version>();
+  /** With views: when the replicas have really kept each key locked. */
+  readonly #locks: { readonly keys: ReadonlySet<string>; readonly fromAt: number; untilAt: number }[] = [];
   #count = 0;
   #values = 0;
+  #lastNs = 0;
 
   constructor(sim: Simulation) {
     this.#sim = sim;
   }
 
+  /** Never the same twice, because the checker takes a call at the time of a return as concurrent with it. */
+  readonly now = (): number => {
+    this.#lastNs = Math.max(this.#lastNs + 1, Math.round(this.#sim.clock.monotonic() * 100) * 10_000);
+    return this.#lastNs / 1e6;
+  };
+
+  /** The history that the next operation belongs to. */
+  get current(): History {
+    const number = Math.floor(this.#count / OPERATIONS_PER_HISTORY);
+    const prefix = this.#sim.profile.hasViews ? `${TXN_PREFIX}${number}:` : TXN_PREFIX;
+    const tag = `${prefix}{history ${number}}`;
+    return { tag, prefix, keys: spreadKeysOf(tag).sort() };
+  }
+
+  /** A history that the random workloads leave alone. */
+  fresh(keysOf: (prefix: string) => string[]): History {
+    const prefix = `${TXN_PREFIX}fresh ${++this.#count}:`;
+    return { tag: prefix, prefix, keys: keysOf(prefix).sort() };
+  }
+
+  /** Adds a snapshot or a run of a callback. Later reads of a snapshot may still add to what it `sees`. */
+  addView({ tag }: History, operation: Operation<ViewInput, undefined>): void {
+    this.#operations.push({ ...operation, input: { tag, id: ++this.#count, ...operation.input } });
+  }
+
+  /** Sends a get, put, delete or transaction of a directed schedule. */
+  send(caller: Caller, { tag }: History, request: Exclude<Request, { kind: 'scan' | 'batch' }>): Promise<Result> {
+    const plain = request.kind === 'get' ? { reads: [request.key] } : { writes: [request as TextWrite] };
+    const txn = request.kind === 'txn' ? request.txn : plain;
+    return this.#send(caller, { tag, id: ++this.#count, request: request.kind, txn }, request);
+  }
+
+  onEntry({ prepared, timeMs }: ObservedEntry, resolved: Iterable<ObservedPart>): void {
+    const { clock } = this.#sim;
+    const fromAt = timeMs - clock.now() + clock.monotonic();
+    for (const { keys } of prepared) this.#locks.push({ keys, fromAt, untilAt: Number.MAX_SAFE_INTEGER });
+    for (const { keys } of resolved) this.#locks.findLast((lock) => lock.keys === keys)!.untilAt = clock.monotonic();
+  }
+
   /** Sends one random request of the current history. */
   async step(caller: Caller, rng: Rng): Promise<void> {
     const id = ++this.#count;
-    const tag = `${TXN_PREFIX}{history ${Math.floor(id / OPERATIONS_PER_HISTORY)}}`;
+    const { tag } = this.current;
     const { spansGroups } = this.#sim.profile;
     const keys = spansGroups ? rng.shuffle(spreadKeysOf(tag)) : rng.shuffle(KEY_NAMES).map((name) => tag + name);
     if (spansGroups && caller.kind !== 'sdk' && rng.chance(0.2)) return this.#scan(caller, rng, tag, id, keys[0]!);
@@ -152,10 +226,10 @@ export class TxnHistories {
   }
 
   async #send(caller: Caller, input: Extract<Input, { txn: TextTxn }>, request: Request): Promise<Result> {
-    const callAt = caller.nowMs();
+    const callAt = this.now();
     const result = await caller.send(request);
     const output = result.kind === 'unknown' ? UNKNOWN : result.kind === 'failed' ? FAILED : result;
-    this.#operations.push({ process: caller.number, input, output, callAt, returnAt: caller.nowMs() });
+    this.#operations.push({ process: caller.number, input, output, callAt, returnAt: this.now() });
     if (result.kind === 'value' || result.kind === 'written') this.#versions.set(request.key, result.version);
     if (result.kind !== 'committed') return result;
     for (const [at, { version }] of result.writes.entries()) this.#versions.set(input.txn.writes![at]!.key, version);
@@ -167,15 +241,20 @@ export class TxnHistories {
     // Without its closing brace, a hash tag selects all groups.
     const prefix = covered.startsWith(tag) ? rng.pick([tag, tag.slice(0, -1)]) : untagged(tag);
     const keys = spreadKeysOf(tag).filter((key) => key.startsWith(prefix));
+    await this.scan(caller, rng, { tag, prefix, keys }, id);
+  }
+
+  /** Reads the keys with one ordinary page. */
+  async scan(caller: Caller, rng: Rng, { tag, prefix, keys }: History, id = ++this.#count): Promise<void> {
     const consistency = rng.pick(['lease', 'linearizable'] as const);
     const paging = { consistency, output: 'entries', reverse: rng.chance(0.5), limit: 200 } as const;
-    const callAt = caller.nowMs();
+    const callAt = this.now();
     const output = await caller.send({ kind: 'scan', key: prefix, ...paging, token: new Uint8Array(0) });
     if (output.kind !== 'page' || output.nextToken.length > 0) return;
     this.#sim.count('scan in a history');
     for (const reads of prefix === tag ? [keys] : keys.map((key) => [key])) {
       const input = { tag, id, request: 'scan', txn: { reads } } as const;
-      this.#operations.push({ process: caller.number, input, output, callAt, returnAt: caller.nowMs() });
+      this.#operations.push({ process: caller.number, input, output, callAt, returnAt: this.now() });
     }
   }
 
@@ -217,8 +296,12 @@ export class TxnHistories {
   }
 
   /** Values are numbers, so that any key can be incremented, and far apart, so that they stay distinct. */
+  put(key: string, ttlMs = 0) {
+    return { kind: 'put', key, value: `${++this.#values * 1000}`, ttlMs } as const;
+  }
+
   #put(rng: Rng, key: string) {
-    return { kind: 'put', key, value: `${++this.#values * 1000}`, ttlMs: ttlOf(rng) } as const;
+    return this.put(key, ttlOf(rng));
   }
 
   /** The transactions that may have locked a key by then. A lock postpones its expiry. */
@@ -231,13 +314,26 @@ export class TxnHistories {
     });
   }
 
+  /**
+   * The latest time at which a key expires for snapshots. They do not wait for a lock, so even an aborted part
+   * postpones the expiry until its resolve. A key may also outlast a snapshot that is being opened when it becomes due.
+   */
+  #postponed(key: string, dueAt: number, toleranceMs: number): number {
+    const locks = this.#locks.filter(({ keys, fromAt }) => keys.has(key) && fromAt <= dueAt + toleranceMs);
+    const freeAt = Math.max(dueAt, ...locks.map(({ untilAt }) => untilAt + toleranceMs));
+    const opening = this.#operations.filter(
+      ({ input, callAt }) => 'sees' in input && input.request === 'snapshot' && callAt <= freeAt,
+    );
+    return Math.max(freeAt, ...opening.map(({ returnAt }) => returnAt!));
+  }
+
   /** @throws Error that explains why a history has no serial order */
   check(): void {
     const toleranceMs = this.#sim.shared.clocks.ms + ROUNDING_MS;
     // An expiry is an operation too. It happens one TTL after its write, within the differences between the clocks.
     const expiries = this.#operations.flatMap(({ input, output, callAt, returnAt }): Operation<Input, Output>[] => {
       if (!('txn' in input) || output === FAILED) return [];
-      if (output !== UNKNOWN && output?.kind !== 'committed' && output?.kind !== 'written') return [];
+      if (isRead(input, output)) return [];
       const expiring = input.txn.writes?.filter(({ ttlMs }) => ttlMs) ?? [];
       return expiring.map(({ key, ttlMs }) => {
         const dueAt = returnAt! + ttlMs! + toleranceMs;
@@ -248,7 +344,7 @@ export class TxnHistories {
           input: { tag: input.tag, id: input.id, expires: key },
           output: isOpen ? UNKNOWN : undefined,
           callAt: Math.max(callAt, callAt + ttlMs! - toleranceMs),
-          returnAt: Math.max(dueAt, ...holders.map((holder) => holder.returnAt!)),
+          returnAt: Math.max(this.#postponed(key, dueAt, toleranceMs), ...holders.map((holder) => holder.returnAt!)),
         };
       });
     });
@@ -259,4 +355,4 @@ export class TxnHistories {
 }
 
 /** Most TTLs end within their history. */
-const ttlOf = (rng: Rng): number => (rng.chance(0.3) ? rng.range(10, 400) : 0);
+export const ttlOf = (rng: Rng): number => (rng.chance(0.3) ? rng.range(10, 400) : 0);

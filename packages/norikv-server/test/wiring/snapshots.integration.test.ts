@@ -159,6 +159,18 @@ describe('the cut', () => {
     for (const [at, seconds] of heldSeconds().entries()) expect(seconds - before[at]).toBeLessThanOrEqual(0.3 * share);
   });
 
+  test('paces a crowd of callers only while there are writes', async () => {
+    await launch('gather', 1);
+    const waitAfterCrowd = async () => {
+      await Promise.all(Array.from({ length: 40 }, () => c.opening()));
+      const startMs = c.clock.monotonic();
+      await c.opening();
+      return c.clock.monotonic() - startMs;
+    };
+    expect(await c.settle(waitAfterCrowd())).toBeGreaterThan(30);
+    expect(await c.settle(waitAfterCrowd())).toBeLessThan(5);
+  });
+
   test('follows a failover of its coordinator, and fails without a quorum', async () => {
     await launch('spread');
     const stop = (id) => {
@@ -297,6 +309,7 @@ describe('limits', () => {
     const { clusterId } = c.nodes.n1.service.cluster();
     const altered = (fields) => encodeView({ ...decodeView(second, clusterId), ...fields }, clusterId);
     await c.end(altered({ user: 'bob' }), via, 'bob');
+    expect(c.openCounts()).toEqual([2, 2, 2]);
     await expect(c.get(altered({ user: 'bob' }), KEYS, via, 'bob')).rejects.toThrow('belongs to another user');
     await expect(c.get(altered({ state: utf8('garbled') }), KEYS)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
     await expect(c.scan(first)).rejects.toMatchObject(failure('COMPACTED', 'it was closed'));

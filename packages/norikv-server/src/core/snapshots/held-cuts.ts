@@ -224,7 +224,8 @@ export class HeldCuts {
   }
 
   #messageOf(reason: Reason): string {
-    return `The snapshot has ended on node ${this.#deps.nodeId}: ${REASONS[reason]}. Open a new snapshot and read again.`;
+    const { nodeId } = this.#deps;
+    return `The snapshot has ended on node ${nodeId}: ${REASONS[reason]}. Open a new snapshot and read again.`;
   }
 
   #evict(cut: HeldCut, reason: Reason): void {

@@ -15,6 +15,8 @@ export const COORDINATING_GROUP: GroupId = groupIdAt(0);
 /** For so long after a cut, the next one goes to the same leaders without locating them. */
 const LEADERS_KNOWN_MS = 2_000;
 const OPENED_MAX = 1024;
+/** Short reads of snapshots all go to the leaders. Under writes, each caller therefore delays the next cut so long. */
+const PACE_MS = 1;
 
 export interface SnapshotCutsDependencies {
   readonly coordinator: CutCoordinator;
@@ -57,6 +59,8 @@ export class SnapshotCuts {
   readonly #opened = new Map<string, Promise<SnapshotView>>();
   #isRunning = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
+  /** The sum of the last cut's indexes. */
+  #lastIndexSum = 0;
   #preparesFirst = false;
   #last: { readonly leaders: readonly string[]; readonly atMs: number } | undefined;
 
@@ -139,7 +143,11 @@ export class SnapshotCuts {
       const holdMs = clock.monotonic();
       const holders = await this.#hold(cut, leaders, tickets).finally(() => {
         const heldMs = leaders.length === 1 ? 0 : Math.min(PAUSE_MS_MAX, clock.monotonic() - holdMs);
-        this.#restUntilMs = Math.max(holdMs + (1 + REST_FACTOR) * heldMs, clock.monotonic() + preparedMs);
+        this.#restUntilMs = Math.max(
+          this.#restUntilMs,
+          holdMs + (1 + REST_FACTOR) * heldMs,
+          clock.monotonic() + preparedMs,
+        );
       });
       this.#last = { leaders: holders.holders, atMs: clock.monotonic() };
       return holders;
@@ -155,7 +163,7 @@ export class SnapshotCuts {
   }
 
   async #hold(cut: string, leaders: readonly string[], tickets: readonly Ticket[]): Promise<Holders> {
-    const { coordinator, peers, groupCount } = this.#deps;
+    const { coordinator, peers, groupCount, clock } = this.#deps;
     const reports = new Map<string, HoldReport>();
     const gathered = await coordinator.gather(leaders, async (id) => {
       const report = await this.#member(id).hold({ cut });
@@ -172,6 +180,9 @@ export class SnapshotCuts {
       const { unconfirmed } = await this.#member(id).release({ cut, positions, committed, tickets });
       return positions.filter(({ group }) => !unconfirmed.includes(group));
     });
+    const indexSum = [...byLeader.values()].flat().reduce((sum, { index }) => sum + index, 0);
+    if (indexSum !== this.#lastIndexSum) this.#restUntilMs = clock.monotonic() + PACE_MS * tickets.length;
+    this.#lastIndexSum = indexSum;
     const holderOfGroup = new Array<number>(groupCount);
     holders.forEach((id, at) => {
       for (const { group } of byLeader.get(id)!) holderOfGroup[groupIndexOf(group)] = at;

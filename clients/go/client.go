@@ -94,6 +94,8 @@ type core struct {
 	stopped   sync.WaitGroup
 	singles   sync.Pool
 	locks     lockSession
+	// snapshots has the *snapshotView of each open snapshot as a key.
+	snapshots sync.Map
 	// lifetime is the parent of locks and watches. It is cancelled with the cause errClosed.
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
@@ -248,7 +250,7 @@ func (c *core) awaitNodes(ctx context.Context) *Error {
 }
 
 // Close closes all connections. Pending operations fail, so wait for them first. Watches end, and locks are lost
-// without being released. Close takes up to a second if it has to withdraw a request for a lock.
+// without being released. Close takes up to a second if it has to close a snapshot or withdraw a request for a lock.
 //
 // A client that is dropped without Close keeps its connections until the garbage collector closes it, with a warning.
 func (c *Client) Close() error {
@@ -265,7 +267,10 @@ func (c *core) closeDropped() {
 
 func (c *core) close() {
 	c.endLifetime(errClosed)
+	var ending sync.WaitGroup
+	ending.Go(c.closeSnapshots)
 	c.locks.close()
+	ending.Wait()
 	c.mu.Lock()
 	already := c.closed
 	c.closed = true

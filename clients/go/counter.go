@@ -3,6 +3,7 @@ package norikv
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 type incrementOption func(*Operation)
@@ -42,19 +43,37 @@ func Increment(key string, by int64, options ...IncrementOption) Operation {
 // as 0.
 //
 // It fails with [ErrOutOfRange] if the result would overflow or be outside [Min] and [Max], and with [ErrNotANumber] if
-// the key holds anything else.
+// the key holds anything else. If a counter at its bound expires, [Error.RetryAfter] is the time until then.
 func (c *Client) Increment(ctx context.Context, key string, by int64, options ...IncrementOption) (int64, error) {
+	value, _, err := c.IncrementWithExpiry(ctx, key, by, options...)
+	return value, err
+}
+
+// IncrementWithExpiry is like [Client.Increment], and also returns when the counter expires, or zero if it does not.
+func (c *Client) IncrementWithExpiry(
+	ctx context.Context, key string, by int64, options ...IncrementOption,
+) (int64, time.Time, error) {
 	increment := Increment(key, by, options...)
 	if increment.err != nil {
-		return 0, increment.err
+		return 0, time.Time{}, increment.err
 	}
-	result, err := c.Txn(ctx).Then(increment).Commit()
+	txn := c.Txn(ctx).Then(increment)
+	result, err := txn.Commit()
 	if err != nil {
-		return 0, err
+		return 0, time.Time{}, err
 	}
 	if !result.Succeeded {
-		message := fmt.Sprintf("Adding %d to %q would take it outside its bounds. Nothing was written", by, key)
-		return 0, &Error{Code: ErrOutOfRange, Message: message, Current: result.Failure.Current}
+		return 0, txn.counterExpiry, txn.outOfBounds(result.Failure)
 	}
-	return result.Writes[0].Value, nil
+	return result.Writes[0].Value, result.Writes[0].ExpiresAt, nil
+}
+
+func (t *Txn) outOfBounds(failure TxnFailure) *Error {
+	by := t.request.Writes[failure.Index].By
+	message := fmt.Sprintf("Adding %d to %q would take it outside its bounds. Nothing was written", by, failure.Key)
+	err := &Error{Code: ErrOutOfRange, Message: message, Current: failure.Current, ExpiresAt: t.counterExpiry}
+	if !err.ExpiresAt.IsZero() {
+		err.RetryAfter = max(time.Millisecond, time.Until(err.ExpiresAt))
+	}
+	return err
 }

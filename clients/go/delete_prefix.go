@@ -27,21 +27,24 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string, options ...Del
 	if prefix == "" && !slices.Contains(options, AllowEmptyPrefix()) {
 		return 0, invalid("The prefix is empty; to delete all keys, pass norikv.AllowEmptyPrefix()")
 	}
-	request, err := Range{Prefix: prefix}.request(nil)
+	s, err := newScan(Range{Prefix: prefix}, nil)
 	if err != nil {
 		return 0, err
 	}
-	request.KeysOnly, request.ForDelete = true, true
+	s.request.KeysOnly, s.request.ForDelete = true, true
 	var deleted int64
-	for page, err := range c.pages(ctx, request, 0) {
-		if err != nil {
-			return deleted, afterDeleting(deleted, err)
-		}
-		existed, failure := c.deleteEach(ctx, page.Entries)
+	var failure *Error
+	err = c.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
+		var existed int64
+		existed, failure = c.deleteEach(ctx, page.Entries)
 		deleted += existed
-		if failure != nil {
-			return deleted, afterDeleting(deleted, failure)
-		}
+		return failure == nil
+	})
+	if failure != nil {
+		err = failure
+	}
+	if err != nil {
+		return deleted, afterDeleting(deleted, err)
 	}
 	return deleted, nil
 }

@@ -64,8 +64,11 @@ const (
 	// was written.
 	ErrOutOfRange Code = "OUT_OF_RANGE"
 	// ErrCompacted means that the changes after a watch's cursor are no longer available. Watch again with
-	// [WatchRequest.Initial] and no cursor.
+	// [WatchRequest.Initial] and no cursor. It also means that a [Snapshot] has ended or is lost; open a new one.
 	ErrCompacted Code = "COMPACTED"
+	// ErrConflict means that what a [Tx] reads has changed since its first read. Return it from the function, which
+	// [Client.Transact] then runs again.
+	ErrConflict Code = "CONFLICT"
 	// ErrLocked means that [Client.TryLock] has found the lock held.
 	ErrLocked Code = "LOCKED"
 	// ErrLockLost means that a [Lock] was not renewed in time, or that its key was deleted or overwritten.
@@ -103,6 +106,7 @@ var codeNames = map[norikvpb.ErrorCode]Code{
 	norikvpb.ErrorCode_ERROR_CODE_NOT_A_NUMBER:       ErrNotANumber,
 	norikvpb.ErrorCode_ERROR_CODE_OUT_OF_RANGE:       ErrOutOfRange,
 	norikvpb.ErrorCode_ERROR_CODE_COMPACTED:          ErrCompacted,
+	norikvpb.ErrorCode_ERROR_CODE_CONFLICT:           ErrConflict,
 }
 
 // Error returns the name of the code.
@@ -115,8 +119,10 @@ type Error struct {
 	Message string
 	// Current is the key's version for ErrVersionMismatch and ErrAlreadyExists. It is zero if the key does not exist.
 	Current Version
-	// RetryAfter is the retry delay that the node requested, or 0.
+	// RetryAfter is the retry delay that the node requested, or 0. For ErrOutOfRange it is the time until ExpiresAt.
 	RetryAfter time.Duration
+	// ExpiresAt is when the counter of an ErrOutOfRange expires, in cluster time, or zero if it does not.
+	ExpiresAt time.Time `json:",omitzero"`
 
 	cause error
 	// final means that a retry cannot help, whatever the code.
@@ -133,7 +139,7 @@ func (e *Error) Is(target error) bool {
 	return ok && (code == e.Code || (code == ErrUnavailable && e.unreachable))
 }
 
-// Unwrap returns the error of the context or of the token callback, if that ended the call.
+// Unwrap returns the error of the context, the token callback or the json package, if that ended the call.
 func (e *Error) Unwrap() error { return e.cause }
 
 var errNotFound = &Error{Code: ErrNotFound, Message: "The key does not exist"}

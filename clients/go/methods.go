@@ -51,7 +51,10 @@ type Result struct {
 
 // Put writes a value and returns its version.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Version, error) {
-	put := Put(key, value, options...)
+	return c.put(ctx, Put(key, value, options...))
+}
+
+func (c *Client) put(ctx context.Context, put Operation) (Version, error) {
 	if put.err == nil && put.row.keepsTTL {
 		return c.putKeepingTTL(ctx, put.row)
 	}

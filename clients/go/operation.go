@@ -61,6 +61,7 @@ type operation struct {
 	consistency    norikvpb.Consistency
 	maxStalenessMs uint32
 	withExpiry     bool
+	inSnapshot     bool
 	keysOnly       bool
 	deadline       time.Time
 	call           *call

@@ -19,7 +19,7 @@ type IncrementOption interface{ applyToIncrement(*Operation) error }
 // DeleteOption is [IfVersion].
 type DeleteOption interface{ applyToDelete(*row) error }
 
-// ReadOption is [Linearizable], [Stale], [IncludeExpiry] or [KeysOnly].
+// ReadOption is [Linearizable], [Stale], [IncludeExpiry], [KeysOnly] or [InSnapshot].
 type ReadOption func(*operation) error
 
 type putOption func(*row) error
@@ -131,6 +131,9 @@ func (o *operation) applyReadOptions(options []ReadOption) error {
 
 func (o *operation) applyGetOptions(options []ReadOption) error {
 	err := o.applyReadOptions(options)
+	if err == nil && o.inSnapshot {
+		return invalid("InSnapshot is an option of Scan; open a Client.Snapshot, and call its Get or GetMany")
+	}
 	if err == nil && o.keysOnly {
 		return invalid("KeysOnly is an option of Scan; a get always reads the value")
 	}

@@ -64,6 +64,14 @@ func (c *Client) run(ctx context.Context, k *call) {
 	runtime.KeepAlive(c)
 }
 
+// deadlineOf returns the deadline of a call that starts now.
+func (c *core) deadlineOf(ctx context.Context) time.Time {
+	if deadline, bounded := ctx.Deadline(); bounded {
+		return deadline
+	}
+	return time.Now().Add(c.timeout)
+}
+
 // sleep waits for the delay, or until ctx is done or the client is closed. It returns the error of ctx.
 func (c *core) sleep(ctx context.Context, delay time.Duration) error {
 	if delay > 0 {

@@ -3,6 +3,7 @@ package norikv
 import (
 	"context"
 	"iter"
+	"sync/atomic"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -30,8 +31,8 @@ type Range struct {
 	Reverse bool
 }
 
-// Scan iterates over keys in byte order, fetching one page at a time. It is not a snapshot. The iteration ends after an
-// error:
+// Scan iterates over keys in byte order, fetching one page at a time. It reads at one instant only with [InSnapshot].
+// The iteration ends after an error:
 //
 //	for entry, err := range db.Scan(ctx, norikv.Range{Prefix: "user:"}) {
 //		if err != nil {
@@ -40,85 +41,128 @@ type Range struct {
 //		fmt.Println(entry.Key)
 //	}
 func (c *Client) Scan(ctx context.Context, keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
+	return scanIn(ctx, c, keys, options)
+}
+
+// Count returns the number of keys in a range, up to its Limit, without reading values. Like [Client.Scan], it runs in
+// pages, and reads at one instant only with [InSnapshot].
+func (c *Client) Count(ctx context.Context, keys Range, options ...ReadOption) (int64, error) {
+	return countIn(ctx, c, keys, options)
+}
+
+// scan is one pass over a range.
+type scan struct {
+	keys Range
+	// request asks for the next page.
+	request    *norikvpb.ScanRequest
+	inSnapshot bool
+	// idleRenewals counts the renewals of a snapshot since the caller last took an entry.
+	idleRenewals atomic.Int32
+}
+
+// pageFunc takes a page, and reports whether the scan should continue.
+type pageFunc func(*norikvpb.ScanResponse) bool
+
+// scanSource is a Client, a Snapshot or a Tx.
+type scanSource interface {
+	runScan(context.Context, *scan, pageFunc) error
+}
+
+func scanIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		request, err := keys.request(options)
+		s, err := newScan(keys, options)
+		if err == nil {
+			err = source.runScan(ctx, s, s.eachEntry(yield))
+		}
 		if err != nil {
 			yield(Entry{}, err)
-			return
-		}
-		for page, err := range c.pages(ctx, request, keys.Limit) {
-			if err != nil {
-				yield(Entry{}, err)
-				return
-			}
-			for _, e := range page.Entries {
-				entry := Entry{Key: string(e.Key), ExpiresAt: expiryOf(e.GetExpiresAtMs())}
-				// An older node sends values even if they were not requested.
-				if !request.KeysOnly {
-					entry.Value, entry.Version = e.Value, versionOf(e.Version)
-				}
-				if !yield(entry, nil) {
-					return
-				}
-			}
 		}
 	}
 }
 
-// Count returns the number of keys in a range, up to its Limit, without reading values. Like [Client.Scan], it runs in
-// pages and is not a snapshot.
-func (c *Client) Count(ctx context.Context, keys Range, options ...ReadOption) (int64, error) {
-	request, err := keys.request(options)
+func countIn(ctx context.Context, source scanSource, keys Range, options []ReadOption) (int64, error) {
+	s, err := newScan(keys, options)
 	if err != nil {
 		return 0, err
 	}
-	request.CountOnly, request.KeysOnly, request.WithExpiry = true, false, false
+	s.request.CountOnly, s.request.KeysOnly, s.request.WithExpiry = true, false, false
 	var count int64
-	for page, err := range c.pages(ctx, request, keys.Limit) {
-		if err != nil {
-			return 0, err
-		}
+	err = source.runScan(ctx, s, func(page *norikvpb.ScanResponse) bool {
 		count += int64(keysIn(page))
+		return true
+	})
+	if err != nil {
+		return 0, err
 	}
 	return count, nil
 }
 
-// pages fetches pages until they hold limit keys, or all pages if limit is 0. It modifies request.
-func (c *Client) pages(
-	ctx context.Context, request *norikvpb.ScanRequest, limit int,
-) iter.Seq2[*norikvpb.ScanResponse, error] {
-	size := pageEntries
+func (c *Client) runScan(ctx context.Context, s *scan, take pageFunc) error {
+	if s.inSnapshot {
+		return c.scanSnapshot(ctx, s, take)
+	}
+	return s.run(take, func() (*norikvpb.ScanResponse, error) { return c.fetchPage(ctx, s.request) })
+}
+
+func (c *Client) fetchPage(ctx context.Context, request *norikvpb.ScanRequest) (*norikvpb.ScanResponse, error) {
+	page := new(norikvpb.ScanResponse)
+	err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
+	if err == nil && request.WithExpiry && len(page.Entries) > 0 && page.Entries[0].ExpiresAtMs == nil {
+		err = &Error{Code: ErrUnimplemented, Message: "The node does not return expiries; upgrade all nodes"}
+	}
+	return page, err
+}
+
+// run fetches pages up to the limit or the end of the range.
+func (s *scan) run(take pageFunc, fetch func() (*norikvpb.ScanResponse, error)) error {
+	request, limit, size := s.request, s.keys.Limit, pageEntries
 	if request.ForDelete {
 		size = pageDeletes
 	} else if request.KeysOnly || request.CountOnly {
 		size = pageKeys
 	}
-	return func(yield func(*norikvpb.ScanResponse, error) bool) {
-		for left := limit; limit == 0 || left > 0; {
-			// The node chooses the page size of an unlimited count.
-			if limit > 0 {
-				request.Limit = uint32(min(left, size))
-			} else if !request.CountOnly {
-				request.Limit = uint32(size)
-			}
-			page := new(norikvpb.ScanResponse)
-			err := c.exchange(ctx, kindScan, "", demands{scan: request}, request, page)
-			if err == nil && request.WithExpiry && len(page.Entries) > 0 && page.Entries[0].ExpiresAtMs == nil {
-				err = &Error{Code: ErrUnimplemented, Message: "The node does not return expiries; upgrade all nodes"}
-			}
-			if !yield(page, err) || err != nil || len(page.NextToken) == 0 {
-				return
-			}
-			left -= keysIn(page)
-			request.Token = page.NextToken
+	for left := limit; limit == 0 || left > 0; {
+		// The node chooses the page size of an unlimited count.
+		if limit > 0 {
+			request.Limit = uint32(min(left, size))
+		} else if !request.CountOnly {
+			request.Limit = uint32(size)
 		}
+		page, err := fetch()
+		if err != nil || !take(page) || len(page.NextToken) == 0 {
+			return err
+		}
+		left -= keysIn(page)
+		request.Token = page.NextToken
 	}
+	return nil
+}
+
+func (s *scan) eachEntry(yield func(Entry, error) bool) pageFunc {
+	return func(page *norikvpb.ScanResponse) bool {
+		for _, e := range page.Entries {
+			entry := Entry{Key: string(e.Key), ExpiresAt: expiryOf(e.GetExpiresAtMs())}
+			// An older node sends values even if they were not requested.
+			if !s.request.KeysOnly {
+				entry.Value, entry.Version = e.Value, versionOf(e.Version)
+			}
+			s.idleRenewals.Store(0)
+			if !yield(entry, nil) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+func (s *scan) isStale() bool {
+	return s.request.Consistency == norikvpb.Consistency_CONSISTENCY_STALE_OK
 }
 
 // keysIn also counts entries, which an older node sends instead of a count.
 func keysIn(page *norikvpb.ScanResponse) int { return int(page.Count) + len(page.Entries) }
 
-func (r Range) request(options []ReadOption) (*norikvpb.ScanRequest, error) {
+func newScan(r Range, options []ReadOption) (*scan, error) {
 	var read operation
 	if err := read.applyReadOptions(options); err != nil {
 		return nil, err
@@ -145,5 +189,5 @@ func (r Range) request(options []ReadOption) (*norikvpb.ScanRequest, error) {
 	if r.End != "" {
 		request.End = []byte(r.End)
 	}
-	return request, nil
+	return &scan{keys: r, request: request, inSnapshot: read.inSnapshot}, nil
 }

@@ -35,6 +35,13 @@ func Absent(key string) Check { return Check{kind: norikvpb.TxnCheck_KIND_ABSENT
 // Present holds if the key exists.
 func Present(key string) Check { return Check{kind: norikvpb.TxnCheck_KIND_PRESENT, key: key} }
 
+func (c Check) validate() error {
+	if c.kind == 0 {
+		return invalid("It is empty; create it with norikv.HasVersion, norikv.Absent or norikv.Present")
+	}
+	return cmp.Or(checkKey(c.key), c.version.check())
+}
+
 // TxnResult is the outcome of a transaction.
 type TxnResult struct {
 	// Succeeded is false if a condition did not hold. Then nothing was read or written, and Failure is set.
@@ -50,6 +57,10 @@ type ReadResult struct {
 	Entry
 	// Found is false if the key did not exist. Then only Key is set.
 	Found bool
+}
+
+func readResultOf(key string, read *norikvpb.GetResponse) ReadResult {
+	return ReadResult{Entry{key, read.Value, versionOf(read.Version), expiryOf(read.ExpiresAtMs)}, read.Found}
 }
 
 // WriteResult is the result of one write of a transaction.
@@ -84,6 +95,9 @@ const (
 	ReasonBounds Reason = "bounds"
 	// ReasonAbsent means that the key of a touch does not exist.
 	ReasonAbsent Reason = "absent"
+
+	// Only the commit of a Tx has ranges that can change.
+	reasonChanged Reason = "changed"
 )
 
 // Txn builds a transaction. If, Get and Then append, so each may be called several times and in any order. A Txn is not
@@ -96,6 +110,8 @@ type Txn struct {
 	err error
 	// ticket is the place in a lock's queue that Commit has received.
 	ticket uint64
+	// counterExpiry is not in TxnFailure, where a new field would break literals without field names.
+	counterExpiry time.Time
 }
 
 // Txn starts a transaction, which checks, reads and writes any keys in one atomic step. Keys with a common hash tag
@@ -110,11 +126,7 @@ func (c *Client) Txn(ctx context.Context) *Txn { return &Txn{client: c, ctx: ctx
 // If adds checks, which must all hold.
 func (t *Txn) If(checks ...Check) *Txn {
 	for _, check := range checks {
-		err := cmp.Or(checkKey(check.key), check.version.check())
-		if check.kind == 0 {
-			err = invalid("It is empty; create it with norikv.HasVersion, norikv.Absent or norikv.Present")
-		}
-		t.reject("check", len(t.request.Checks), err)
+		t.reject("check", len(t.request.Checks), check.validate())
 		message := &norikvpb.TxnCheck{Kind: check.kind, Key: bytesOf(check.key)}
 		if check.kind == norikvpb.TxnCheck_KIND_VERSION {
 			message.Version = &norikvpb.Version{Term: check.version.Term, Index: check.version.Index}
@@ -178,6 +190,7 @@ func (t *Txn) reject(part string, index int, err error) {
 // The client's retries apply the transaction at most once. Calling Commit again runs it again.
 func (t *Txn) Commit() (TxnResult, error) {
 	request := &t.request
+	t.counterExpiry = time.Time{}
 	switch count := len(request.Checks) + len(request.Reads) + len(request.Writes); {
 	case t.err != nil:
 		return TxnResult{}, t.err
@@ -201,6 +214,10 @@ func (t *Txn) Commit() (TxnResult, error) {
 	}
 	return t.success(response)
 }
+
+// CounterExpiry returns when the counter expires that has made Commit fail with [ReasonBounds]. It is zero if the
+// counter does not expire, and after any other result.
+func (t *Txn) CounterExpiry() time.Time { return t.counterExpiry }
 
 func (t *Txn) demands() demands {
 	d := demands{revision: txnRevision, wait: waitOf(t.request.Lock)}
@@ -243,6 +260,9 @@ func (t *Txn) rejection(message *norikvpb.TxnFailure) (TxnResult, error) {
 		failure.Reason, failure.Key = ReasonCheck, stringOf(checks[at].Key)
 	case reason == norikvpb.TxnFailure_REASON_BOUNDS && at < uint32(len(writes)):
 		failure.Reason, failure.Key = ReasonBounds, stringOf(writes[at].Key)
+		t.counterExpiry = expiryOf(message.ExpiresAtMs)
+	case reason == norikvpb.TxnFailure_REASON_CHANGED && at < uint32(len(t.request.Unchanged)):
+		failure.Reason = reasonChanged
 	case reason == norikvpb.TxnFailure_REASON_ABSENT && at < uint32(len(writes)):
 		failure.Reason, failure.Key = ReasonAbsent, stringOf(writes[at].Key)
 	default:
@@ -257,8 +277,7 @@ func (t *Txn) success(response *norikvpb.TxnResponse) (TxnResult, error) {
 	}
 	reads, writes := make([]ReadResult, len(response.Reads)), make([]WriteResult, len(response.Writes))
 	for i, read := range response.Reads {
-		entry := Entry{stringOf(t.request.Reads[i]), read.Value, versionOf(read.Version), expiryOf(read.ExpiresAtMs)}
-		reads[i] = ReadResult{entry, read.Found}
+		reads[i] = readResultOf(stringOf(t.request.Reads[i]), read)
 	}
 	for i, write := range response.Writes {
 		writes[i] = WriteResult{versionOf(write.Version), write.Deleted, write.Value, expiryOf(write.ExpiresAtMs)}

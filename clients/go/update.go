@@ -13,6 +13,14 @@ const (
 	conflictMax = 250 * time.Millisecond
 )
 
+// The function of [Client.Update] returns one of these as its error, instead of a new value. Update then succeeds.
+var (
+	// DeleteKey deletes the key, if it is still as it was read.
+	DeleteKey = errors.New("norikv: delete the key")
+	// KeepKey leaves the key unchanged.
+	KeepKey = errors.New("norikv: keep the key")
+)
+
 // Update replaces the value of a key with the result of change, and returns the stored entry. If the key does not
 // exist, found is false and current is the zero Entry.
 //
@@ -23,6 +31,8 @@ const (
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
 // [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL] and [KeepTTL]. Without either, the key
 // no longer expires. current has the key's expiry, but the returned entry does not.
+//
+// After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
 	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...PutOption,
 ) (Entry, error) {
@@ -34,32 +44,35 @@ func (c *Client) Update(
 	case change == nil:
 		return Entry{}, invalid("The function of Update is nil")
 	}
-	if _, bounded := ctx.Deadline(); !bounded {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.timeout)
-		defer cancel()
-	}
+	ctx, cancel := context.WithDeadline(ctx, c.deadlineOf(ctx))
+	defer cancel()
 	for conflicts := 1; ; conflicts++ {
 		current, err := c.Get(ctx, key)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
 			return Entry{}, err
 		}
-		value, err := change(current, found)
-		if err != nil {
-			return Entry{}, err
-		}
-		if value == nil {
+		var stored Entry
+		switch value, outcome := change(current, found); {
+		case errors.Is(outcome, KeepKey), errors.Is(outcome, DeleteKey) && !found:
+			return current, nil
+		case errors.Is(outcome, DeleteKey):
+			_, err = c.Delete(ctx, key, IfVersion(current.Version))
+		case outcome != nil:
+			return Entry{}, outcome
+		case value == nil:
 			return Entry{}, invalid("The function of Update returned nil, so nothing was written. " +
-				"Return []byte{} for an empty value, or an error to leave the key unchanged")
+				"Return []byte{} for an empty value, or norikv.KeepKey or norikv.DeleteKey as the error")
+		default:
+			condition := IfAbsent()
+			if found {
+				condition = IfVersion(current.Version)
+			}
+			stored = Entry{Key: key, Value: value}
+			stored.Version, err = c.Put(ctx, key, value, append([]PutOption{condition}, options...)...)
 		}
-		condition := IfAbsent()
-		if found {
-			condition = IfVersion(current.Version)
-		}
-		version, err := c.Put(ctx, key, value, append([]PutOption{condition}, options...)...)
 		if err == nil {
-			return Entry{Key: key, Value: value, Version: version}, nil
+			return stored, nil
 		}
 		if !errors.Is(err, ErrVersionMismatch) && !errors.Is(err, ErrAlreadyExists) {
 			return Entry{}, err

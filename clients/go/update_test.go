@@ -82,3 +82,22 @@ func TestUpdateWritesNothingIfItsFunctionFailsOrReturnsNil(t *testing.T) {
 		}
 	})
 }
+
+func TestUpdateDeletesOnlyTheVersionThatItHasRead(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		result := returning(w, Entry{}, func() (Entry, error) {
+			return db.Update(w.Context(), "key", func(Entry, bool) ([]byte, error) { return nil, DeleteKey })
+		})
+		n, get := w.arrival()
+		n.done(get)
+		w.failNext(norikvpb.ErrorCode_ERROR_CODE_VERSION_MISMATCH)
+		n.value(<-n.frames, []byte("newer"))
+		_, remove := w.arrival()
+		n.done(remove)
+		w.wantSuccess(<-result)
+		if remove.Kinds[0] != kindDelete || !slices.Equal(remove.IfVersionIndexes, []float64{6}) {
+			w.Errorf("sent %v", remove)
+		}
+	})
+}

@@ -90,7 +90,7 @@ const ALL: readonly TestedClient[] = [
       'limited counts',
     ],
   },
-  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs', 'views'] },
+  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs'] },
   {
     id: 'python',
     name: 'Python, asyncio',

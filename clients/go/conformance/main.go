@@ -45,6 +45,17 @@ type request struct {
 	All         bool      `json:"all"`
 	CancelAs    string    `json:"cancelAs"`
 
+	Snapshot bool      `json:"snapshot"`
+	JSON     any       `json:"json"`
+	Action   string    `json:"action"`
+	Steps    []request `json:"steps"`
+	Request  *request  `json:"request"`
+	Always   bool      `json:"always"`
+	Catch    bool      `json:"catch"`
+	Version  *string   `json:"version"`
+	Absent   bool      `json:"absent"`
+	Present  bool      `json:"present"`
+
 	Checks []check      `json:"checks"`
 	Reads  [][]byte     `json:"reads"`
 	Writes []request    `json:"writes"`
@@ -78,6 +89,8 @@ type response map[string]any
 func invalid(message string) error {
 	return &norikv.Error{Code: norikv.ErrInvalidArgument, Message: message}
 }
+
+func unsupported(op string) error { return &norikv.Error{Code: "UNSUPPORTED", Message: op} }
 
 // ttl returns NoExpiry if the request has no TTL.
 func (r request) ttl() (time.Duration, error) {
@@ -170,13 +183,17 @@ func (r request) context() (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-var errCallback = errors.New("the update function failed")
+var errCallback = errors.New("the function failed")
 
 func (r request) increment(current norikv.Entry, found bool) ([]byte, error) {
-	if r.Fail {
+	switch {
+	case r.Fail:
 		return nil, errCallback
-	}
-	if !found {
+	case r.Action == "delete":
+		return nil, norikv.DeleteKey
+	case r.Action == "keep":
+		return nil, norikv.KeepKey
+	case !found:
 		return []byte("1"), nil
 	}
 	count, err := strconv.Atoi(string(current.Value))
@@ -191,6 +208,20 @@ func (r request) read() []norikv.ReadOption {
 		return []norikv.ReadOption{norikv.Stale(0)}
 	}
 	return nil
+}
+
+func (r request) forScan() []norikv.ReadOption {
+	options := r.read()
+	if r.WithExpiry {
+		options = append(options, norikv.IncludeExpiry())
+	}
+	if r.KeysOnly {
+		options = append(options, norikv.KeysOnly())
+	}
+	if r.Snapshot {
+		options = append(options, norikv.InSnapshot())
+	}
+	return options
 }
 
 func (r request) keyRange() norikv.Range {
@@ -251,21 +282,20 @@ func perform(ctx context.Context, r request) (response, error) {
 		tokens.Store(r.Client, *r.Token)
 		return response{}, nil
 	case "get":
-		found, err := db.Get(ctx, string(r.Key), r.read()...)
-		if errors.Is(err, norikv.ErrNotFound) {
-			return response{"value": nil}, nil
-		}
-		return valueOf(found), err
+		return got(db.Get(ctx, string(r.Key), r.read()...))
 	case "getMany":
-		keys := stringsOf(r.Keys)
-		found, err := db.GetMany(ctx, keys, r.read()...)
-		values, entries := make([]any, len(keys)), make([]response, len(keys))
-		for i, key := range keys {
-			if entry, ok := found[key]; ok {
-				values[i], entries[i] = notNil(entry.Value), valueOf(entry)
-			}
+		return r.gotMany(db.GetMany(ctx, stringsOf(r.Keys), r.read()...))
+	case "getJson":
+		var value any
+		err := db.GetJSON(ctx, string(r.Key), &value)
+		return response{"json": value}, err
+	case "putJson":
+		options, err := r.forPut()
+		if err != nil {
+			return nil, err
 		}
-		return response{"values": values, "entries": entries}, err
+		version, err := db.PutJSON(ctx, string(r.Key), r.JSON, options...)
+		return response{"version": version}, err
 	case "put":
 		options, err := r.forPut()
 		if err != nil {
@@ -279,9 +309,6 @@ func perform(ctx context.Context, r request) (response, error) {
 			return nil, err
 		}
 		stored, err := db.Update(ctx, string(r.Key), r.increment, options...)
-		if err == errCallback {
-			return nil, &norikv.Error{Code: "CALLBACK", Message: err.Error()}
-		}
 		return response{"value": stored.Value, "version": stored.Version}, err
 	case "delete":
 		options, err := r.forDelete()
@@ -299,6 +326,10 @@ func perform(ctx context.Context, r request) (response, error) {
 		if err != nil {
 			return nil, err
 		}
+		if r.WithExpiry {
+			value, expiresAt, err := db.IncrementWithExpiry(ctx, string(r.Key), by, options...)
+			return withExpiry(response{"value": strconv.FormatInt(value, 10)}, expiresAt), err
+		}
 		value, err := db.Increment(ctx, string(r.Key), by, options...)
 		return response{"value": strconv.FormatInt(value, 10)}, err
 	case "touch":
@@ -314,8 +345,7 @@ func perform(ctx context.Context, r request) (response, error) {
 		cancel.(context.CancelFunc)()
 		return response{}, nil
 	case "count":
-		count, err := db.Count(ctx, r.keyRange(), r.read()...)
-		return response{"count": count}, err
+		return counted(db.Count(ctx, r.keyRange(), r.forScan()...))
 	case "deletePrefix":
 		var options []norikv.DeletePrefixOption
 		if r.All {
@@ -324,28 +354,15 @@ func perform(ctx context.Context, r request) (response, error) {
 		deleted, err := db.DeletePrefix(ctx, string(r.Prefix), options...)
 		return response{"deleted": deleted}, err
 	case "scan":
-		entries := []response{}
-		options := r.read()
-		if r.WithExpiry {
-			options = append(options, norikv.IncludeExpiry())
-		}
-		if r.KeysOnly {
-			options = append(options, norikv.KeysOnly())
-		}
-		for entry, err := range db.Scan(ctx, r.keyRange(), options...) {
-			if err != nil {
-				return nil, err
-			}
-			found := valueOf(entry)
-			if entry.Value == nil && entry.Version == (norikv.Version{}) {
-				found = withExpiry(response{}, entry.ExpiresAt)
-			}
-			found["key"] = []byte(entry.Key)
-			entries = append(entries, found)
-		}
-		return response{"entries": entries}, nil
+		return scanned(db.Scan(ctx, r.keyRange(), r.forScan()...))
+	case "page":
+		return paged(db.Page(ctx, r.keyRange(), r.Cursor, r.forScan()...))
+	case "snapshot":
+		return snapshot(ctx, db, r)
+	case "transact":
+		return transact(ctx, db, r)
 	}
-	return nil, &norikv.Error{Code: "UNSUPPORTED", Message: r.Op}
+	return nil, unsupported(r.Op)
 }
 
 func batch(ctx context.Context, db *norikv.Client, r request) (response, error) {
@@ -406,6 +423,9 @@ func main() {
 				cancels.Store(r.CancelAs, cancel)
 			}
 			result, err := perform(ctx, r)
+			if err == errCallback {
+				err = &norikv.Error{Code: "CALLBACK", Message: err.Error()}
+			}
 			if known := (*norikv.Error)(nil); errors.As(err, &known) {
 				failure := response{"code": known.Code, "message": known.Message}
 				if known.Current != (norikv.Version{}) {
@@ -414,7 +434,10 @@ func main() {
 				if r.Op == "deletePrefix" {
 					failure["deleted"] = result["deleted"]
 				}
-				result = response{"error": failure}
+				if r.Op == "transact" {
+					failure["runs"] = result["runs"]
+				}
+				result = response{"error": withExpiry(failure, known.ExpiresAt)}
 			} else if err != nil {
 				result = response{"error": response{"code": "INTERNAL", "message": err.Error()}}
 			}

@@ -249,7 +249,9 @@ type GetLayoutResponse struct {
 	// All members, including those that are down.
 	Members []string `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`
 	// The time of the cluster's latest backup, as far as this node knows. Absent if there is none.
-	LastBackupMs  *uint64 `protobuf:"varint,7,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
+	LastBackupMs *uint64 `protobuf:"varint,7,opt,name=last_backup_ms,json=lastBackupMs,proto3,oneof" json:"last_backup_ms,omitempty"`
+	// Whether this node encrypts its data directory.
+	IsEncrypted   bool `protobuf:"varint,8,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +333,13 @@ func (x *GetLayoutResponse) GetLastBackupMs() uint64 {
 		return *x.LastBackupMs
 	}
 	return 0
+}
+
+func (x *GetLayoutResponse) GetIsEncrypted() bool {
+	if x != nil {
+		return x.IsEncrypted
+	}
+	return false
 }
 
 type StartGroupsRequest struct {
@@ -2204,7 +2213,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"C\n" +
 	"\x10GetLayoutRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x8f\x02\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xb2\x02\n" +
 	"\x11GetLayoutResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -2214,7 +2223,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\vgroup_count\x18\x05 \x01(\rR\n" +
 	"groupCount\x12\x18\n" +
 	"\amembers\x18\x06 \x03(\tR\amembers\x12)\n" +
-	"\x0elast_backup_ms\x18\a \x01(\x04H\x00R\flastBackupMs\x88\x01\x01B\x11\n" +
+	"\x0elast_backup_ms\x18\a \x01(\x04H\x00R\flastBackupMs\x88\x01\x01\x12!\n" +
+	"\fis_encrypted\x18\b \x01(\bR\visEncryptedB\x11\n" +
 	"\x0f_last_backup_ms\"E\n" +
 	"\x12StartGroupsRequest\x12/\n" +
 	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x15\n" +

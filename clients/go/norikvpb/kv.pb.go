@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ViewKind int32
+
+const (
+	ViewKind_VIEW_KIND_UNSPECIFIED ViewKind = 0
+	// All keys at one instant during the call, whatever is written later. Keys do not expire in it. It lasts until it
+	// is closed, or has not been read for 60 seconds. A read fails with COMPACTED once it has ended or is lost.
+	ViewKind_VIEW_KIND_SNAPSHOT ViewKind = 1
+	// Reads return current data, or fail with CONFLICT if that may have changed since the view was opened. It locks
+	// nothing, and can be used for 10 seconds.
+	ViewKind_VIEW_KIND_TRANSACTION ViewKind = 2
+)
+
+// Enum value maps for ViewKind.
+var (
+	ViewKind_name = map[int32]string{
+		0: "VIEW_KIND_UNSPECIFIED",
+		1: "VIEW_KIND_SNAPSHOT",
+		2: "VIEW_KIND_TRANSACTION",
+	}
+	ViewKind_value = map[string]int32{
+		"VIEW_KIND_UNSPECIFIED": 0,
+		"VIEW_KIND_SNAPSHOT":    1,
+		"VIEW_KIND_TRANSACTION": 2,
+	}
+)
+
+func (x ViewKind) Enum() *ViewKind {
+	p := new(ViewKind)
+	*p = x
+	return p
+}
+
+func (x ViewKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ViewKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_norikv_v1_kv_proto_enumTypes[0].Descriptor()
+}
+
+func (ViewKind) Type() protoreflect.EnumType {
+	return &file_norikv_v1_kv_proto_enumTypes[0]
+}
+
+func (x ViewKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ViewKind.Descriptor instead.
+func (ViewKind) EnumDescriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{0}
+}
+
 type TxnCheck_Kind int32
 
 const (
@@ -60,11 +113,11 @@ func (x TxnCheck_Kind) String() string {
 }
 
 func (TxnCheck_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[0].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
 }
 
 func (TxnCheck_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[0]
+	return &file_norikv_v1_kv_proto_enumTypes[1]
 }
 
 func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
@@ -73,7 +126,7 @@ func (x TxnCheck_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnCheck_Kind.Descriptor instead.
 func (TxnCheck_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type TxnWrite_Kind int32
@@ -122,11 +175,11 @@ func (x TxnWrite_Kind) String() string {
 }
 
 func (TxnWrite_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[1].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
 }
 
 func (TxnWrite_Kind) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[1]
+	return &file_norikv_v1_kv_proto_enumTypes[2]
 }
 
 func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
@@ -135,7 +188,7 @@ func (x TxnWrite_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnWrite_Kind.Descriptor instead.
 func (TxnWrite_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type TxnFailure_Reason int32
@@ -148,6 +201,8 @@ const (
 	TxnFailure_REASON_BOUNDS TxnFailure_Reason = 2
 	// The key of a touch does not exist. `index` is a position in `writes`.
 	TxnFailure_REASON_ABSENT TxnFailure_Reason = 3
+	// A range has changed, or the view can no longer show that it has not. `index` is a position in `unchanged`.
+	TxnFailure_REASON_CHANGED TxnFailure_Reason = 4
 )
 
 // Enum value maps for TxnFailure_Reason.
@@ -157,12 +212,14 @@ var (
 		1: "REASON_CHECK",
 		2: "REASON_BOUNDS",
 		3: "REASON_ABSENT",
+		4: "REASON_CHANGED",
 	}
 	TxnFailure_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED": 0,
 		"REASON_CHECK":       1,
 		"REASON_BOUNDS":      2,
 		"REASON_ABSENT":      3,
+		"REASON_CHANGED":     4,
 	}
 )
 
@@ -177,11 +234,11 @@ func (x TxnFailure_Reason) String() string {
 }
 
 func (TxnFailure_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_norikv_v1_kv_proto_enumTypes[2].Descriptor()
+	return file_norikv_v1_kv_proto_enumTypes[3].Descriptor()
 }
 
 func (TxnFailure_Reason) Type() protoreflect.EnumType {
-	return &file_norikv_v1_kv_proto_enumTypes[2]
+	return &file_norikv_v1_kv_proto_enumTypes[3]
 }
 
 func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
@@ -190,7 +247,233 @@ func (x TxnFailure_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnFailure_Reason.Descriptor instead.
 func (TxnFailure_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14, 0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19, 0}
+}
+
+type OpenViewRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          ViewKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=norikv.v1.ViewKind" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenViewRequest) Reset() {
+	*x = OpenViewRequest{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenViewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenViewRequest) ProtoMessage() {}
+
+func (x *OpenViewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenViewRequest.ProtoReflect.Descriptor instead.
+func (*OpenViewRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *OpenViewRequest) GetKind() ViewKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ViewKind_VIEW_KIND_UNSPECIFIED
+}
+
+type OpenViewResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Opaque and never empty. It is valid on every node of the cluster, for the user who opened it. It grants no access:
+	// each read is checked against the user's current grants.
+	View          []byte `protobuf:"bytes,1,opt,name=view,proto3" json:"view,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenViewResponse) Reset() {
+	*x = OpenViewResponse{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenViewResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenViewResponse) ProtoMessage() {}
+
+func (x *OpenViewResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenViewResponse.ProtoReflect.Descriptor instead.
+func (*OpenViewResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *OpenViewResponse) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+type CloseViewRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	View          []byte                 `protobuf:"bytes,1,opt,name=view,proto3" json:"view,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseViewRequest) Reset() {
+	*x = CloseViewRequest{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseViewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseViewRequest) ProtoMessage() {}
+
+func (x *CloseViewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseViewRequest.ProtoReflect.Descriptor instead.
+func (*CloseViewRequest) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CloseViewRequest) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+type CloseViewResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CloseViewResponse) Reset() {
+	*x = CloseViewResponse{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CloseViewResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CloseViewResponse) ProtoMessage() {}
+
+func (x *CloseViewResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CloseViewResponse.ProtoReflect.Descriptor instead.
+func (*CloseViewResponse) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{3}
+}
+
+// The keys from `start` up to, but not including, `end`. A bound has up to 1,025 bytes, because the least key after
+// another is that key followed by a zero byte.
+type KeyRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: unbounded.
+	Start []byte `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	// Empty: unbounded. Otherwise the range has no keys unless this is greater than `start`.
+	End           []byte `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyRange) Reset() {
+	*x = KeyRange{}
+	mi := &file_norikv_v1_kv_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyRange) ProtoMessage() {}
+
+func (x *KeyRange) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_kv_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
+func (*KeyRange) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *KeyRange) GetStart() []byte {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *KeyRange) GetEnd() []byte {
+	if x != nil {
+		return x.End
+	}
+	return nil
 }
 
 type PutRequest struct {
@@ -211,7 +494,7 @@ type PutRequest struct {
 
 func (x *PutRequest) Reset() {
 	*x = PutRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[0]
+	mi := &file_norikv_v1_kv_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +506,7 @@ func (x *PutRequest) String() string {
 func (*PutRequest) ProtoMessage() {}
 
 func (x *PutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[0]
+	mi := &file_norikv_v1_kv_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +519,7 @@ func (x *PutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRequest.ProtoReflect.Descriptor instead.
 func (*PutRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{0}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PutRequest) GetKey() []byte {
@@ -290,7 +573,7 @@ type PutResponse struct {
 
 func (x *PutResponse) Reset() {
 	*x = PutResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[1]
+	mi := &file_norikv_v1_kv_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -302,7 +585,7 @@ func (x *PutResponse) String() string {
 func (*PutResponse) ProtoMessage() {}
 
 func (x *PutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[1]
+	mi := &file_norikv_v1_kv_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -315,7 +598,7 @@ func (x *PutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutResponse.ProtoReflect.Descriptor instead.
 func (*PutResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{1}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutResponse) GetVersion() *Version {
@@ -338,7 +621,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[2]
+	mi := &file_norikv_v1_kv_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -350,7 +633,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[2]
+	mi := &file_norikv_v1_kv_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -363,7 +646,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRequest) GetKey() []byte {
@@ -401,7 +684,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[3]
+	mi := &file_norikv_v1_kv_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +696,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[3]
+	mi := &file_norikv_v1_kv_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +709,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetResponse) GetFound() bool {
@@ -469,7 +752,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[4]
+	mi := &file_norikv_v1_kv_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +764,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[4]
+	mi := &file_norikv_v1_kv_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +777,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteRequest) GetKey() []byte {
@@ -530,7 +813,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[5]
+	mi := &file_norikv_v1_kv_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +825,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[5]
+	mi := &file_norikv_v1_kv_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +838,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteResponse) GetDeleted() bool {
@@ -603,14 +886,17 @@ type ScanRequest struct {
 	CountOnly bool `protobuf:"varint,13,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`
 	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
 	// that a prefix delete is denied before it deletes anything. An older node ignores this field.
-	ForDelete     bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
+	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
+	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed, and neither
+	// is `with_expiry` in a transaction view.
+	View          []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[6]
+	mi := &file_norikv_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +908,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[6]
+	mi := &file_norikv_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +921,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ScanRequest) GetPrefix() []byte {
@@ -736,6 +1022,13 @@ func (x *ScanRequest) GetForDelete() bool {
 	return false
 }
 
+func (x *ScanRequest) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
 type ScanEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -750,7 +1043,7 @@ type ScanEntry struct {
 
 func (x *ScanEntry) Reset() {
 	*x = ScanEntry{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[7]
+	mi := &file_norikv_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1055,7 @@ func (x *ScanEntry) String() string {
 func (*ScanEntry) ProtoMessage() {}
 
 func (x *ScanEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[7]
+	mi := &file_norikv_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +1068,7 @@ func (x *ScanEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanEntry.ProtoReflect.Descriptor instead.
 func (*ScanEntry) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ScanEntry) GetKey() []byte {
@@ -812,14 +1105,17 @@ type ScanResponse struct {
 	// Empty if the range is exhausted.
 	NextToken []byte `protobuf:"bytes,2,opt,name=next_token,json=nextToken,proto3" json:"next_token,omitempty"`
 	// With `count_only`: the number of keys in this page.
-	Count         uint64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Count uint64 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	// The range that this page has examined, including the gaps between its keys. The ranges of consecutive pages adjoin.
+	// Present exactly if the page was read in a view.
+	Covered       *KeyRange `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScanResponse) Reset() {
 	*x = ScanResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[8]
+	mi := &file_norikv_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1127,7 @@ func (x *ScanResponse) String() string {
 func (*ScanResponse) ProtoMessage() {}
 
 func (x *ScanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[8]
+	mi := &file_norikv_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1140,7 @@ func (x *ScanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanResponse.ProtoReflect.Descriptor instead.
 func (*ScanResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScanResponse) GetEntries() []*ScanEntry {
@@ -868,8 +1164,15 @@ func (x *ScanResponse) GetCount() uint64 {
 	return 0
 }
 
+func (x *ScanResponse) GetCovered() *KeyRange {
+	if x != nil {
+		return x.Covered
+	}
+	return nil
+}
+
 // Checks and reads see the state before the writes. The writes are applied together, and only if all checks hold.
-// A transaction has up to 1,000 checks, reads and writes in all, and at most one write per key.
+// A transaction has up to 1,000 checks, reads, writes and unchanged ranges in all, and at most one write per key.
 type TxnRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Checks []*TxnCheck            `protobuf:"bytes,1,rep,name=checks,proto3" json:"checks,omitempty"`
@@ -880,14 +1183,31 @@ type TxnRequest struct {
 	Identity *WriteIdentity `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	// Makes the transaction wait for its turn at a lock. It must consist of a check that a key is absent, and a put of
 	// that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
-	Lock          *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
+	Lock *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
+	// With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
+	// Reads in a transaction view return no expiry. A snapshot allows nothing else, and an empty request renews it.
+	//
+	// With checks or writes: the transaction view that `unchanged` refers to. `reads` is then not allowed. The node does
+	// not remember earlier reads, so a commit needs a check for each get, and a range for each page.
+	View []byte `protobuf:"bytes,6,opt,name=view,proto3" json:"view,omitempty"`
+	// Conditions: no key in these ranges was written, was deleted or has expired since `view` was opened. They need a
+	// transaction view, at least one check or write, and a read grant for each range.
+	Unchanged []*KeyRange `protobuf:"bytes,7,rep,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// Opens a view, gets `reads` in it, and returns it as `TxnResponse.view`. `reads` may be empty, and checks and writes
+	// must be. Unlike OpenView, this also works in an OperationFrame.
+	OpenView ViewKind `protobuf:"varint,8,opt,name=open_view,json=openView,proto3,enum=norikv.v1.ViewKind" json:"open_view,omitempty"`
+	// Closes `view`, like CloseView. Nothing else is allowed beside it.
+	CloseView bool `protobuf:"varint,9,opt,name=close_view,json=closeView,proto3" json:"close_view,omitempty"`
+	// With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
+	// competing transactions take turns.
+	ScanPrefix    []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnRequest) Reset() {
 	*x = TxnRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[9]
+	mi := &file_norikv_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1219,7 @@ func (x *TxnRequest) String() string {
 func (*TxnRequest) ProtoMessage() {}
 
 func (x *TxnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[9]
+	mi := &file_norikv_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1232,7 @@ func (x *TxnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest.ProtoReflect.Descriptor instead.
 func (*TxnRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TxnRequest) GetChecks() []*TxnCheck {
@@ -950,6 +1270,41 @@ func (x *TxnRequest) GetLock() *LockWait {
 	return nil
 }
 
+func (x *TxnRequest) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+func (x *TxnRequest) GetUnchanged() []*KeyRange {
+	if x != nil {
+		return x.Unchanged
+	}
+	return nil
+}
+
+func (x *TxnRequest) GetOpenView() ViewKind {
+	if x != nil {
+		return x.OpenView
+	}
+	return ViewKind_VIEW_KIND_UNSPECIFIED
+}
+
+func (x *TxnRequest) GetCloseView() bool {
+	if x != nil {
+		return x.CloseView
+	}
+	return false
+}
+
+func (x *TxnRequest) GetScanPrefix() []byte {
+	if x != nil {
+		return x.ScanPrefix
+	}
+	return nil
+}
+
 // One poll of a lock's queue. docs/locks.md has the protocol.
 type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -967,7 +1322,7 @@ type LockWait struct {
 
 func (x *LockWait) Reset() {
 	*x = LockWait{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1334,7 @@ func (x *LockWait) String() string {
 func (*LockWait) ProtoMessage() {}
 
 func (x *LockWait) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[10]
+	mi := &file_norikv_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1347,7 @@ func (x *LockWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
 func (*LockWait) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LockWait) GetWaiter() []byte {
@@ -1034,7 +1389,7 @@ type TxnCheck struct {
 
 func (x *TxnCheck) Reset() {
 	*x = TxnCheck{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[11]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1401,7 @@ func (x *TxnCheck) String() string {
 func (*TxnCheck) ProtoMessage() {}
 
 func (x *TxnCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[11]
+	mi := &file_norikv_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1414,7 @@ func (x *TxnCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnCheck.ProtoReflect.Descriptor instead.
 func (*TxnCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TxnCheck) GetKind() TxnCheck_Kind {
@@ -1103,7 +1458,7 @@ type TxnWrite struct {
 
 func (x *TxnWrite) Reset() {
 	*x = TxnWrite{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[12]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1470,7 @@ func (x *TxnWrite) String() string {
 func (*TxnWrite) ProtoMessage() {}
 
 func (x *TxnWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[12]
+	mi := &file_norikv_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1483,7 @@ func (x *TxnWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWrite.ProtoReflect.Descriptor instead.
 func (*TxnWrite) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TxnWrite) GetKind() TxnWrite_Kind {
@@ -1187,14 +1542,17 @@ type TxnResponse struct {
 	// One per read, in the order of the request.
 	Reads []*GetResponse `protobuf:"bytes,2,rep,name=reads,proto3" json:"reads,omitempty"`
 	// One per write, in the order of the request.
-	Writes        []*TxnWriteResult `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
+	Writes []*TxnWriteResult `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
+	// The view that `open_view` has opened. If it is empty, an older node has ignored that field, and the caller must
+	// fail with UNIMPLEMENTED.
+	View          []byte `protobuf:"bytes,4,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnResponse) Reset() {
 	*x = TxnResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[13]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1564,7 @@ func (x *TxnResponse) String() string {
 func (*TxnResponse) ProtoMessage() {}
 
 func (x *TxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[13]
+	mi := &file_norikv_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1577,7 @@ func (x *TxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse.ProtoReflect.Descriptor instead.
 func (*TxnResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TxnResponse) GetFailure() *TxnFailure {
@@ -1243,6 +1601,13 @@ func (x *TxnResponse) GetWrites() []*TxnWriteResult {
 	return nil
 }
 
+func (x *TxnResponse) GetView() []byte {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
 // The first condition that did not hold. Checks are evaluated before writes.
 type TxnFailure struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1251,14 +1616,16 @@ type TxnFailure struct {
 	// The key's version. Absent if the key does not exist.
 	Current *Version `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
 	// For a request with `lock`: the waiter's place in the queue, below 2^53. 0: it is not queued.
-	Ticket        uint64 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Ticket uint64 `protobuf:"varint,4,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// For REASON_BOUNDS: when the key expires, in Unix milliseconds of cluster time. 0 means never, or unknown.
+	ExpiresAtMs   uint64 `protobuf:"varint,5,opt,name=expires_at_ms,json=expiresAtMs,proto3" json:"expires_at_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnFailure) Reset() {
 	*x = TxnFailure{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[14]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1637,7 @@ func (x *TxnFailure) String() string {
 func (*TxnFailure) ProtoMessage() {}
 
 func (x *TxnFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[14]
+	mi := &file_norikv_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1650,7 @@ func (x *TxnFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnFailure.ProtoReflect.Descriptor instead.
 func (*TxnFailure) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TxnFailure) GetReason() TxnFailure_Reason {
@@ -1314,6 +1681,13 @@ func (x *TxnFailure) GetTicket() uint64 {
 	return 0
 }
 
+func (x *TxnFailure) GetExpiresAtMs() uint64 {
+	if x != nil {
+		return x.ExpiresAtMs
+	}
+	return 0
+}
+
 type TxnWriteResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key's new version, the version of a deletion, or the unchanged version of a touched key.
@@ -1330,7 +1704,7 @@ type TxnWriteResult struct {
 
 func (x *TxnWriteResult) Reset() {
 	*x = TxnWriteResult{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1716,7 @@ func (x *TxnWriteResult) String() string {
 func (*TxnWriteResult) ProtoMessage() {}
 
 func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[15]
+	mi := &file_norikv_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1729,7 @@ func (x *TxnWriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnWriteResult.ProtoReflect.Descriptor instead.
 func (*TxnWriteResult) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TxnWriteResult) GetVersion() *Version {
@@ -1406,7 +1780,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1792,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[16]
+	mi := &file_norikv_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1805,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchRequest) GetKeys() [][]byte {
@@ -1509,7 +1883,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1895,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[17]
+	mi := &file_norikv_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1908,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchResponse) GetKinds() []byte {
@@ -1626,7 +2000,8 @@ type OperationFrame struct {
 	// One byte per row: 1 get, 2 put, 3 delete, 4 scan, 5 transaction with writes, 6 read-only transaction. Kinds 2, 3
 	// and 5 are write rows. A node whose ClusterView has `protocol_revision` 0 rejects a frame with kinds 5 or 6.
 	Kinds []byte `protobuf:"bytes,2,opt,name=kinds,proto3" json:"kinds,omitempty"`
-	// One per row. Empty for a scan. For a transaction, any one of its keys; it does not affect the result.
+	// One per row. Empty for a scan. For a transaction, any one of its keys, or any byte if it has none; it does not
+	// affect the result.
 	Keys [][]byte `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
 	// One per put row.
 	Values [][]byte `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty"`
@@ -1673,7 +2048,7 @@ type OperationFrame struct {
 
 func (x *OperationFrame) Reset() {
 	*x = OperationFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +2060,7 @@ func (x *OperationFrame) String() string {
 func (*OperationFrame) ProtoMessage() {}
 
 func (x *OperationFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[18]
+	mi := &file_norikv_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +2073,7 @@ func (x *OperationFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationFrame.ProtoReflect.Descriptor instead.
 func (*OperationFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OperationFrame) GetFirstId() uint32 {
@@ -1893,7 +2268,7 @@ type ResultFrame struct {
 
 func (x *ResultFrame) Reset() {
 	*x = ResultFrame{}
-	mi := &file_norikv_v1_kv_proto_msgTypes[19]
+	mi := &file_norikv_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2280,7 @@ func (x *ResultFrame) String() string {
 func (*ResultFrame) ProtoMessage() {}
 
 func (x *ResultFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_kv_proto_msgTypes[19]
+	mi := &file_norikv_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2293,7 @@ func (x *ResultFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultFrame.ProtoReflect.Descriptor instead.
 func (*ResultFrame) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_norikv_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResultFrame) GetIds() []uint32 {
@@ -1988,7 +2363,17 @@ var File_norikv_v1_kv_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\"\xd1\x01\n" +
+	"\x12norikv/v1/kv.proto\x12\tnorikv.v1\x1a\x15norikv/v1/types.proto\":\n" +
+	"\x0fOpenViewRequest\x12'\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x13.norikv.v1.ViewKindR\x04kind\"&\n" +
+	"\x10OpenViewResponse\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\fR\x04view\"&\n" +
+	"\x10CloseViewRequest\x12\x12\n" +
+	"\x04view\x18\x01 \x01(\fR\x04view\"\x13\n" +
+	"\x11CloseViewResponse\"2\n" +
+	"\bKeyRange\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\fR\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\fR\x03end\"\xd1\x01\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -2017,7 +2402,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\bidentity\x18\x03 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\"X\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12,\n" +
-	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xdd\x03\n" +
+	"\aversion\x18\x02 \x01(\v2\x12.norikv.v1.VersionR\aversion\"\xf1\x03\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\x05start\x18\x02 \x01(\fH\x00R\x05start\x88\x01\x01\x12'\n" +
@@ -2036,7 +2421,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"count_only\x18\r \x01(\bR\tcountOnly\x12\x1d\n" +
 	"\n" +
-	"for_delete\x18\x0e \x01(\bR\tforDeleteB\b\n" +
+	"for_delete\x18\x0e \x01(\bR\tforDelete\x12\x12\n" +
+	"\x04view\x18\x0f \x01(\fR\x04viewB\b\n" +
 	"\x06_startB\x06\n" +
 	"\x04_end\"\x9c\x01\n" +
 	"\tScanEntry\x12\x10\n" +
@@ -2044,19 +2430,28 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12,\n" +
 	"\aversion\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12'\n" +
 	"\rexpires_at_ms\x18\x04 \x01(\x04H\x00R\vexpiresAtMs\x88\x01\x01B\x10\n" +
-	"\x0e_expires_at_ms\"s\n" +
+	"\x0e_expires_at_ms\"\xa2\x01\n" +
 	"\fScanResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.norikv.v1.ScanEntryR\aentries\x12\x1d\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x04R\x05count\"\xdb\x01\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
+	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\"\x94\x03\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
 	"\x05reads\x18\x02 \x03(\fR\x05reads\x12+\n" +
 	"\x06writes\x18\x03 \x03(\v2\x13.norikv.v1.TxnWriteR\x06writes\x124\n" +
 	"\bidentity\x18\x04 \x01(\v2\x18.norikv.v1.WriteIdentityR\bidentity\x12'\n" +
-	"\x04lock\x18\x05 \x01(\v2\x13.norikv.v1.LockWaitR\x04lock\"i\n" +
+	"\x04lock\x18\x05 \x01(\v2\x13.norikv.v1.LockWaitR\x04lock\x12\x12\n" +
+	"\x04view\x18\x06 \x01(\fR\x04view\x121\n" +
+	"\tunchanged\x18\a \x03(\v2\x13.norikv.v1.KeyRangeR\tunchanged\x120\n" +
+	"\topen_view\x18\b \x01(\x0e2\x13.norikv.v1.ViewKindR\bopenView\x12\x1d\n" +
+	"\n" +
+	"close_view\x18\t \x01(\bR\tcloseView\x12\x1f\n" +
+	"\vscan_prefix\x18\n" +
+	" \x01(\fR\n" +
+	"scanPrefix\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +
@@ -2088,22 +2483,25 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"KIND_TOUCH\x10\x04\x12\x15\n" +
 	"\x11KIND_PUT_KEEP_TTL\x10\x05B\x06\n" +
 	"\x04_minB\x06\n" +
-	"\x04_max\"\x9f\x01\n" +
+	"\x04_max\"\xb3\x01\n" +
 	"\vTxnResponse\x12/\n" +
 	"\afailure\x18\x01 \x01(\v2\x15.norikv.v1.TxnFailureR\afailure\x12,\n" +
 	"\x05reads\x18\x02 \x03(\v2\x16.norikv.v1.GetResponseR\x05reads\x121\n" +
-	"\x06writes\x18\x03 \x03(\v2\x19.norikv.v1.TxnWriteResultR\x06writes\"\xf8\x01\n" +
+	"\x06writes\x18\x03 \x03(\v2\x19.norikv.v1.TxnWriteResultR\x06writes\x12\x12\n" +
+	"\x04view\x18\x04 \x01(\fR\x04view\"\xb0\x02\n" +
 	"\n" +
 	"TxnFailure\x124\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1c.norikv.v1.TxnFailure.ReasonR\x06reason\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12,\n" +
 	"\acurrent\x18\x03 \x01(\v2\x12.norikv.v1.VersionR\acurrent\x12\x16\n" +
-	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\"X\n" +
+	"\x06ticket\x18\x04 \x01(\x04R\x06ticket\x12\"\n" +
+	"\rexpires_at_ms\x18\x05 \x01(\x04R\vexpiresAtMs\"l\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fREASON_CHECK\x10\x01\x12\x11\n" +
 	"\rREASON_BOUNDS\x10\x02\x12\x11\n" +
-	"\rREASON_ABSENT\x10\x03\"\x92\x01\n" +
+	"\rREASON_ABSENT\x10\x03\x12\x12\n" +
+	"\x0eREASON_CHANGED\x10\x04\"\x92\x01\n" +
 	"\x0eTxnWriteResult\x12,\n" +
 	"\aversion\x18\x01 \x01(\v2\x12.norikv.v1.VersionR\aversion\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x14\n" +
@@ -2169,7 +2567,11 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\vexpiry_rows\x18\b \x03(\rR\n" +
 	"expiryRows\x12\x1f\n" +
 	"\vexpiries_ms\x18\t \x03(\x01R\n" +
-	"expiriesMs2\xdb\x03\n" +
+	"expiriesMs*X\n" +
+	"\bViewKind\x12\x19\n" +
+	"\x15VIEW_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12VIEW_KIND_SNAPSHOT\x10\x01\x12\x19\n" +
+	"\x15VIEW_KIND_TRANSACTION\x10\x022\xe8\x04\n" +
 	"\x02Kv\x124\n" +
 	"\x03Put\x12\x15.norikv.v1.PutRequest\x1a\x16.norikv.v1.PutResponse\x124\n" +
 	"\x03Get\x12\x15.norikv.v1.GetRequest\x1a\x16.norikv.v1.GetResponse\x12=\n" +
@@ -2178,7 +2580,9 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\x03Txn\x12\x15.norikv.v1.TxnRequest\x1a\x16.norikv.v1.TxnResponse\x12<\n" +
 	"\x05Watch\x12\x17.norikv.v1.WatchRequest\x1a\x18.norikv.v1.WatchResponse0\x01\x12:\n" +
 	"\x05Batch\x12\x19.norikv.v1.OperationFrame\x1a\x16.norikv.v1.ResultFrame\x12A\n" +
-	"\bPipeline\x12\x19.norikv.v1.OperationFrame\x1a\x16.norikv.v1.ResultFrame(\x010\x01BZ\n" +
+	"\bPipeline\x12\x19.norikv.v1.OperationFrame\x1a\x16.norikv.v1.ResultFrame(\x010\x01\x12C\n" +
+	"\bOpenView\x12\x1a.norikv.v1.OpenViewRequest\x1a\x1b.norikv.v1.OpenViewResponse\x12F\n" +
+	"\tCloseView\x12\x1b.norikv.v1.CloseViewRequest\x1a\x1c.norikv.v1.CloseViewResponseBZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (
@@ -2193,84 +2597,98 @@ func file_norikv_v1_kv_proto_rawDescGZIP() []byte {
 	return file_norikv_v1_kv_proto_rawDescData
 }
 
-var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_norikv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_norikv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_norikv_v1_kv_proto_goTypes = []any{
-	(TxnCheck_Kind)(0),     // 0: norikv.v1.TxnCheck.Kind
-	(TxnWrite_Kind)(0),     // 1: norikv.v1.TxnWrite.Kind
-	(TxnFailure_Reason)(0), // 2: norikv.v1.TxnFailure.Reason
-	(*PutRequest)(nil),     // 3: norikv.v1.PutRequest
-	(*PutResponse)(nil),    // 4: norikv.v1.PutResponse
-	(*GetRequest)(nil),     // 5: norikv.v1.GetRequest
-	(*GetResponse)(nil),    // 6: norikv.v1.GetResponse
-	(*DeleteRequest)(nil),  // 7: norikv.v1.DeleteRequest
-	(*DeleteResponse)(nil), // 8: norikv.v1.DeleteResponse
-	(*ScanRequest)(nil),    // 9: norikv.v1.ScanRequest
-	(*ScanEntry)(nil),      // 10: norikv.v1.ScanEntry
-	(*ScanResponse)(nil),   // 11: norikv.v1.ScanResponse
-	(*TxnRequest)(nil),     // 12: norikv.v1.TxnRequest
-	(*LockWait)(nil),       // 13: norikv.v1.LockWait
-	(*TxnCheck)(nil),       // 14: norikv.v1.TxnCheck
-	(*TxnWrite)(nil),       // 15: norikv.v1.TxnWrite
-	(*TxnResponse)(nil),    // 16: norikv.v1.TxnResponse
-	(*TxnFailure)(nil),     // 17: norikv.v1.TxnFailure
-	(*TxnWriteResult)(nil), // 18: norikv.v1.TxnWriteResult
-	(*WatchRequest)(nil),   // 19: norikv.v1.WatchRequest
-	(*WatchResponse)(nil),  // 20: norikv.v1.WatchResponse
-	(*OperationFrame)(nil), // 21: norikv.v1.OperationFrame
-	(*ResultFrame)(nil),    // 22: norikv.v1.ResultFrame
-	(*Version)(nil),        // 23: norikv.v1.Version
-	(*WriteIdentity)(nil),  // 24: norikv.v1.WriteIdentity
-	(Consistency)(0),       // 25: norikv.v1.Consistency
-	(*ErrorDetail)(nil),    // 26: norikv.v1.ErrorDetail
+	(ViewKind)(0),             // 0: norikv.v1.ViewKind
+	(TxnCheck_Kind)(0),        // 1: norikv.v1.TxnCheck.Kind
+	(TxnWrite_Kind)(0),        // 2: norikv.v1.TxnWrite.Kind
+	(TxnFailure_Reason)(0),    // 3: norikv.v1.TxnFailure.Reason
+	(*OpenViewRequest)(nil),   // 4: norikv.v1.OpenViewRequest
+	(*OpenViewResponse)(nil),  // 5: norikv.v1.OpenViewResponse
+	(*CloseViewRequest)(nil),  // 6: norikv.v1.CloseViewRequest
+	(*CloseViewResponse)(nil), // 7: norikv.v1.CloseViewResponse
+	(*KeyRange)(nil),          // 8: norikv.v1.KeyRange
+	(*PutRequest)(nil),        // 9: norikv.v1.PutRequest
+	(*PutResponse)(nil),       // 10: norikv.v1.PutResponse
+	(*GetRequest)(nil),        // 11: norikv.v1.GetRequest
+	(*GetResponse)(nil),       // 12: norikv.v1.GetResponse
+	(*DeleteRequest)(nil),     // 13: norikv.v1.DeleteRequest
+	(*DeleteResponse)(nil),    // 14: norikv.v1.DeleteResponse
+	(*ScanRequest)(nil),       // 15: norikv.v1.ScanRequest
+	(*ScanEntry)(nil),         // 16: norikv.v1.ScanEntry
+	(*ScanResponse)(nil),      // 17: norikv.v1.ScanResponse
+	(*TxnRequest)(nil),        // 18: norikv.v1.TxnRequest
+	(*LockWait)(nil),          // 19: norikv.v1.LockWait
+	(*TxnCheck)(nil),          // 20: norikv.v1.TxnCheck
+	(*TxnWrite)(nil),          // 21: norikv.v1.TxnWrite
+	(*TxnResponse)(nil),       // 22: norikv.v1.TxnResponse
+	(*TxnFailure)(nil),        // 23: norikv.v1.TxnFailure
+	(*TxnWriteResult)(nil),    // 24: norikv.v1.TxnWriteResult
+	(*WatchRequest)(nil),      // 25: norikv.v1.WatchRequest
+	(*WatchResponse)(nil),     // 26: norikv.v1.WatchResponse
+	(*OperationFrame)(nil),    // 27: norikv.v1.OperationFrame
+	(*ResultFrame)(nil),       // 28: norikv.v1.ResultFrame
+	(*Version)(nil),           // 29: norikv.v1.Version
+	(*WriteIdentity)(nil),     // 30: norikv.v1.WriteIdentity
+	(Consistency)(0),          // 31: norikv.v1.Consistency
+	(*ErrorDetail)(nil),       // 32: norikv.v1.ErrorDetail
 }
 var file_norikv_v1_kv_proto_depIdxs = []int32{
-	23, // 0: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
-	24, // 1: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
-	23, // 2: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
-	25, // 3: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
-	23, // 4: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
-	23, // 5: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
-	24, // 6: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
-	23, // 7: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
-	25, // 8: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
-	23, // 9: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
-	10, // 10: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
-	14, // 11: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
-	15, // 12: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
-	24, // 13: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
-	13, // 14: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
-	0,  // 15: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
-	23, // 16: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
-	1,  // 17: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
-	17, // 18: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
-	6,  // 19: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
-	18, // 20: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
-	2,  // 21: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
-	23, // 22: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
-	23, // 23: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
-	26, // 24: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
-	3,  // 25: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
-	5,  // 26: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
-	7,  // 27: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
-	9,  // 28: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
-	12, // 29: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
-	19, // 30: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
-	21, // 31: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
-	21, // 32: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
-	4,  // 33: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
-	6,  // 34: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
-	8,  // 35: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
-	11, // 36: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
-	16, // 37: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
-	20, // 38: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
-	22, // 39: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
-	22, // 40: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
-	33, // [33:41] is the sub-list for method output_type
-	25, // [25:33] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	0,  // 0: norikv.v1.OpenViewRequest.kind:type_name -> norikv.v1.ViewKind
+	29, // 1: norikv.v1.PutRequest.if_version:type_name -> norikv.v1.Version
+	30, // 2: norikv.v1.PutRequest.identity:type_name -> norikv.v1.WriteIdentity
+	29, // 3: norikv.v1.PutResponse.version:type_name -> norikv.v1.Version
+	31, // 4: norikv.v1.GetRequest.consistency:type_name -> norikv.v1.Consistency
+	29, // 5: norikv.v1.GetResponse.version:type_name -> norikv.v1.Version
+	29, // 6: norikv.v1.DeleteRequest.if_version:type_name -> norikv.v1.Version
+	30, // 7: norikv.v1.DeleteRequest.identity:type_name -> norikv.v1.WriteIdentity
+	29, // 8: norikv.v1.DeleteResponse.version:type_name -> norikv.v1.Version
+	31, // 9: norikv.v1.ScanRequest.consistency:type_name -> norikv.v1.Consistency
+	29, // 10: norikv.v1.ScanEntry.version:type_name -> norikv.v1.Version
+	16, // 11: norikv.v1.ScanResponse.entries:type_name -> norikv.v1.ScanEntry
+	8,  // 12: norikv.v1.ScanResponse.covered:type_name -> norikv.v1.KeyRange
+	20, // 13: norikv.v1.TxnRequest.checks:type_name -> norikv.v1.TxnCheck
+	21, // 14: norikv.v1.TxnRequest.writes:type_name -> norikv.v1.TxnWrite
+	30, // 15: norikv.v1.TxnRequest.identity:type_name -> norikv.v1.WriteIdentity
+	19, // 16: norikv.v1.TxnRequest.lock:type_name -> norikv.v1.LockWait
+	8,  // 17: norikv.v1.TxnRequest.unchanged:type_name -> norikv.v1.KeyRange
+	0,  // 18: norikv.v1.TxnRequest.open_view:type_name -> norikv.v1.ViewKind
+	1,  // 19: norikv.v1.TxnCheck.kind:type_name -> norikv.v1.TxnCheck.Kind
+	29, // 20: norikv.v1.TxnCheck.version:type_name -> norikv.v1.Version
+	2,  // 21: norikv.v1.TxnWrite.kind:type_name -> norikv.v1.TxnWrite.Kind
+	23, // 22: norikv.v1.TxnResponse.failure:type_name -> norikv.v1.TxnFailure
+	12, // 23: norikv.v1.TxnResponse.reads:type_name -> norikv.v1.GetResponse
+	24, // 24: norikv.v1.TxnResponse.writes:type_name -> norikv.v1.TxnWriteResult
+	3,  // 25: norikv.v1.TxnFailure.reason:type_name -> norikv.v1.TxnFailure.Reason
+	29, // 26: norikv.v1.TxnFailure.current:type_name -> norikv.v1.Version
+	29, // 27: norikv.v1.TxnWriteResult.version:type_name -> norikv.v1.Version
+	32, // 28: norikv.v1.ResultFrame.errors:type_name -> norikv.v1.ErrorDetail
+	9,  // 29: norikv.v1.Kv.Put:input_type -> norikv.v1.PutRequest
+	11, // 30: norikv.v1.Kv.Get:input_type -> norikv.v1.GetRequest
+	13, // 31: norikv.v1.Kv.Delete:input_type -> norikv.v1.DeleteRequest
+	15, // 32: norikv.v1.Kv.Scan:input_type -> norikv.v1.ScanRequest
+	18, // 33: norikv.v1.Kv.Txn:input_type -> norikv.v1.TxnRequest
+	25, // 34: norikv.v1.Kv.Watch:input_type -> norikv.v1.WatchRequest
+	27, // 35: norikv.v1.Kv.Batch:input_type -> norikv.v1.OperationFrame
+	27, // 36: norikv.v1.Kv.Pipeline:input_type -> norikv.v1.OperationFrame
+	4,  // 37: norikv.v1.Kv.OpenView:input_type -> norikv.v1.OpenViewRequest
+	6,  // 38: norikv.v1.Kv.CloseView:input_type -> norikv.v1.CloseViewRequest
+	10, // 39: norikv.v1.Kv.Put:output_type -> norikv.v1.PutResponse
+	12, // 40: norikv.v1.Kv.Get:output_type -> norikv.v1.GetResponse
+	14, // 41: norikv.v1.Kv.Delete:output_type -> norikv.v1.DeleteResponse
+	17, // 42: norikv.v1.Kv.Scan:output_type -> norikv.v1.ScanResponse
+	22, // 43: norikv.v1.Kv.Txn:output_type -> norikv.v1.TxnResponse
+	26, // 44: norikv.v1.Kv.Watch:output_type -> norikv.v1.WatchResponse
+	28, // 45: norikv.v1.Kv.Batch:output_type -> norikv.v1.ResultFrame
+	28, // 46: norikv.v1.Kv.Pipeline:output_type -> norikv.v1.ResultFrame
+	5,  // 47: norikv.v1.Kv.OpenView:output_type -> norikv.v1.OpenViewResponse
+	7,  // 48: norikv.v1.Kv.CloseView:output_type -> norikv.v1.CloseViewResponse
+	39, // [39:49] is the sub-list for method output_type
+	29, // [29:39] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_kv_proto_init() }
@@ -2279,16 +2697,16 @@ func file_norikv_v1_kv_proto_init() {
 		return
 	}
 	file_norikv_v1_types_proto_init()
-	file_norikv_v1_kv_proto_msgTypes[6].OneofWrappers = []any{}
-	file_norikv_v1_kv_proto_msgTypes[7].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[11].OneofWrappers = []any{}
 	file_norikv_v1_kv_proto_msgTypes[12].OneofWrappers = []any{}
+	file_norikv_v1_kv_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_kv_proto_rawDesc), len(file_norikv_v1_kv_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   20,
+			NumEnums:      4,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

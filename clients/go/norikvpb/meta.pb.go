@@ -193,7 +193,7 @@ type ClusterView struct {
 	// position in `stores`, or 0 if unknown.
 	ShardReplicas []uint32 `protobuf:"varint,11,rep,packed,name=shard_replicas,json=shardReplicas,proto3" json:"shard_replicas,omitempty"`
 	// What the sending node understands. From 1 on: transactions and watch. From 2 on: expiry events, puts that keep
-	// the expiry, and lock queues.
+	// the expiry, and lock queues. From 3 on: views.
 	ProtocolRevision uint32 `protobuf:"varint,12,opt,name=protocol_revision,json=protocolRevision,proto3" json:"protocol_revision,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

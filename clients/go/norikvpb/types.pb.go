@@ -127,7 +127,11 @@ const (
 	// The result of an increment is out of range. Nothing was written.
 	ErrorCode_ERROR_CODE_OUT_OF_RANGE ErrorCode = 20
 	// The changes after a watch's cursor are no longer available. Watch again without the cursor.
+	// Or a snapshot has ended or is lost. Open a new one, and read from the start.
 	ErrorCode_ERROR_CODE_COMPACTED ErrorCode = 21
+	// What a read in a transaction view covers may have changed since the view was opened. Nothing was written. Run the
+	// transaction again in a new view.
+	ErrorCode_ERROR_CODE_CONFLICT ErrorCode = 22
 )
 
 // Enum value maps for ErrorCode.
@@ -155,6 +159,7 @@ var (
 		19: "ERROR_CODE_NOT_A_NUMBER",
 		20: "ERROR_CODE_OUT_OF_RANGE",
 		21: "ERROR_CODE_COMPACTED",
+		22: "ERROR_CODE_CONFLICT",
 	}
 	ErrorCode_value = map[string]int32{
 		"ERROR_CODE_UNSPECIFIED":        0,
@@ -179,6 +184,7 @@ var (
 		"ERROR_CODE_NOT_A_NUMBER":       19,
 		"ERROR_CODE_OUT_OF_RANGE":       20,
 		"ERROR_CODE_COMPACTED":          21,
+		"ERROR_CODE_CONFLICT":           22,
 	}
 )
 
@@ -464,7 +470,7 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CONSISTENCY_LEASE\x10\x01\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x02\x12\x18\n" +
-	"\x14CONSISTENCY_STALE_OK\x10\x03*\xa3\x05\n" +
+	"\x14CONSISTENCY_STALE_OK\x10\x03*\xbc\x05\n" +
 	"\tErrorCode\x12\x1a\n" +
 	"\x16ERROR_CODE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bERROR_CODE_INVALID_ARGUMENT\x10\x01\x12\x1f\n" +
@@ -488,7 +494,8 @@ const file_norikv_v1_types_proto_rawDesc = "" +
 	"\x1cERROR_CODE_PERMISSION_DENIED\x10\x12\x12\x1b\n" +
 	"\x17ERROR_CODE_NOT_A_NUMBER\x10\x13\x12\x1b\n" +
 	"\x17ERROR_CODE_OUT_OF_RANGE\x10\x14\x12\x18\n" +
-	"\x14ERROR_CODE_COMPACTED\x10\x15BZ\n" +
+	"\x14ERROR_CODE_COMPACTED\x10\x15\x12\x17\n" +
+	"\x13ERROR_CODE_CONFLICT\x10\x16BZ\n" +
 	"\x13io.github.norikv.v1P\x01Z5github.com/norikv/norikv/clients/go/norikvpb;norikvpb\xaa\x02\tNoriKV.V1b\x06proto3"
 
 var (

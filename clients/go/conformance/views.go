@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	norikv "github.com/norikv/norikv/clients/go"
+)
+
+// runSteps passes the steps that depend on the view to inView.
+func runSteps(r request, isFirstRun bool, inView func(request) (response, error)) ([]response, error) {
+	results := []response{}
+	for _, step := range r.Steps {
+		result, err := response{}, error(nil)
+		switch {
+		case step.Op == "fail":
+			err = errCallback
+		case step.Op != "outside":
+			result, err = inView(step)
+		case isFirstRun || step.Always:
+			step.Request.Client = r.Client
+			_, err = perform(context.Background(), *step.Request)
+		}
+		if known, ok := errors.AsType[*norikv.Error](err); ok && step.Catch {
+			result = response{"caught": known.Code}
+		} else if err != nil {
+			return nil, err
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
+	s, err := db.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	results, err := runSteps(r, true, func(step request) (response, error) {
+		switch step.Op {
+		case "get":
+			return got(s.Get(ctx, string(step.Key)))
+		case "getMany":
+			return step.gotMany(s.GetMany(ctx, stringsOf(step.Keys)))
+		case "scan":
+			return scanned(s.Scan(ctx, step.keyRange(), step.forScan()...))
+		case "count":
+			return counted(s.Count(ctx, step.keyRange()))
+		case "close":
+			return response{}, s.Close()
+		}
+		return nil, unsupported(step.Op)
+	})
+	return response{"results": results}, err
+}
+
+func transact(ctx context.Context, db *norikv.Client, r request) (response, error) {
+	var results []response
+	runs := 0
+	err := db.Transact(ctx, func(tx *norikv.Tx) (err error) {
+		runs++
+		results, err = runSteps(r, runs == 1, func(step request) (response, error) {
+			switch step.Op {
+			case "get":
+				return got(tx.Get(string(step.Key)))
+			case "getMany":
+				return step.gotMany(tx.GetMany(stringsOf(step.Keys)))
+			case "scan":
+				return scanned(tx.Scan(step.keyRange(), step.forScan()...))
+			case "count":
+				return counted(tx.Count(step.keyRange()))
+			}
+			return response{}, step.buffer(tx)
+		})
+		return err
+	})
+	return response{"results": results, "runs": runs}, err
+}
+
+func (r request) buffer(tx *norikv.Tx) error {
+	switch key := string(r.Key); r.Op {
+	case "put":
+		options, err := r.forPut()
+		return errors.Join(err, tx.Put(key, r.Value, options...))
+	case "delete":
+		return tx.Delete(key)
+	case "increment":
+		by, options, err := r.forIncrement()
+		return errors.Join(err, tx.Increment(key, by, options...))
+	case "touch":
+		ttl, err := r.ttl()
+		return errors.Join(err, tx.Touch(key, ttl))
+	case "check":
+		built, err := check{r.Key, r.Version, r.Absent, r.Present}.build()
+		return errors.Join(err, tx.Check(built))
+	case "add":
+		var number int64
+		if err := tx.GetJSON(key, &number); err != nil && !errors.Is(err, norikv.ErrNotFound) {
+			return err
+		}
+		by, err := r.By.Int64()
+		return errors.Join(err, tx.Put(key, strconv.AppendInt(nil, number+by, 10)))
+	}
+	return unsupported(r.Op)
+}

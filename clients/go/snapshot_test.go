@@ -1,0 +1,111 @@
+package norikv
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+const (
+	openSnapshot  = `open_view: VIEW_KIND_SNAPSHOT`
+	snapshotV     = `view: "v"`
+	closeSnapshot = `view: "v" close_view: true`
+)
+
+// startSnapshotScan serves a first page of two entries. The loop waits for a token after each, and ends with tokens.
+func (w *network) startSnapshotScan(ctx context.Context, tokens <-chan bool) <-chan error {
+	db := w.connect()
+	result := start(func() error {
+		for _, err := range db.Scan(ctx, Range{}, InSnapshot()) {
+			if err != nil || !<-tokens {
+				return err
+			}
+		}
+		return nil
+	})
+	w.serveTxn(openSnapshot, snapshotV)
+	n, frame := w.arrival()
+	if request := new(norikvpb.ScanRequest); proto.Unmarshal(frame.Scans[0], request) != nil || request.View == nil {
+		w.Errorf("the scan is %v", request)
+	}
+	page := parsed(new(norikvpb.ScanResponse), `entries {key: "a"} entries {key: "b"} next_token: "t"`)
+	n.value(frame, must(proto.Marshal(page)))
+	return result
+}
+
+func TestASlowScanRenewsItsSnapshotUntilItIsAbandoned(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		tokens := make(chan bool)
+		result := w.startSnapshotScan(w.Context(), tokens)
+		w.serveTxn(snapshotV, "")
+		tokens <- true
+		for range idleRenewalsMax {
+			time.Sleep(snapshotRenewal)
+			w.serveTxn(snapshotV, "")
+		}
+		w.wantNoFrames(time.Minute)
+		close(tokens)
+		w.serveTxn(closeSnapshot, "")
+		w.wantSuccess(<-result)
+	})
+}
+
+func TestCancellationClosesTheSnapshotOfABlockedLoop(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		ctx, cancel := context.WithCancel(w.Context())
+		tokens := make(chan bool)
+		result := w.startSnapshotScan(ctx, tokens)
+		tokens <- true
+		cancel()
+		w.serveTxn(closeSnapshot, "")
+		tokens <- true
+		wantCode(w.T, <-result, ErrCancelled)
+	})
+}
+
+func TestASnapshotThatOpensAfterCancellationIsClosed(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		ctx, cancel := context.WithCancel(w.Context())
+		result := start(func() error { _, err := db.Snapshot(ctx); return err })
+		n, open := w.arrival()
+		cancel()
+		wantCode(w.T, <-result, ErrCancelled)
+		n.answer(open, parsed(new(norikvpb.TxnResponse), snapshotV))
+		w.serveTxn(closeSnapshot, "")
+	})
+}
+
+func TestASnapshotSplitsLargeReadsAndEndsWithItsClient(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		var s *Snapshot
+		result := returning(w, map[string]Entry{"b": {Key: "b"}}, func() (map[string]Entry, error) {
+			defer db.Close()
+			s = must(db.Snapshot(w.Context()))
+			return s.GetMany(w.Context(), []string{"a", "b"})
+		})
+		w.serveTxn(openSnapshot, snapshotV)
+		w.failNext(norikvpb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT)
+		w.serveTxn(snapshotV+` reads: "a"`, `reads {}`)
+		w.serveTxn(snapshotV+` reads: "b"`, `reads {found: true}`)
+		w.serveTxn(closeSnapshot, "")
+		w.wantSuccess(<-result)
+		_, err := s.Get(w.Context(), "a")
+		wantCode(w.T, err, ErrClientClosed)
+	})
+}
+
+func TestInSnapshotIsRefusedWhereItWouldHaveNoEffect(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		_, err := db.GetMany(w.Context(), []string{"a", "b"}, InSnapshot())
+		wantCode(w.T, err, ErrInvalidArgument)
+		_, err = db.Count(w.Context(), Range{}, InSnapshot(), Stale(0))
+		wantCode(w.T, err, ErrInvalidArgument)
+	})
+}

@@ -1,0 +1,182 @@
+package norikv
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+const (
+	openAndGetA = `open_view: VIEW_KIND_TRANSACTION reads: "a"`
+	foundA      = `view: "v" reads {found: true value: "1" version {term: 1 index: 2}}`
+	checkA      = `view: "v" checks {kind: KIND_VERSION key: "a" version {term: 1 index: 2}} `
+	conflict    = norikvpb.ErrorCode_ERROR_CODE_CONFLICT
+)
+
+var errPanicked = errors.New("panicked")
+
+func (w *network) transact(work func(*Tx) error) <-chan error {
+	db := w.connect()
+	return start(func() (err error) {
+		defer func() {
+			if value := recover(); value != nil {
+				err = fmt.Errorf("%w: %v", errPanicked, value)
+			}
+		}()
+		return db.Transact(w.Context(), work)
+	})
+}
+
+func (w *network) failNext(code norikvpb.ErrorCode) {
+	n, frame := w.arrival()
+	n.fail(frame, &norikvpb.ErrorDetail{Code: code})
+}
+
+func TestTransactRerunsAPanicOnlyAfterAConflict(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		result := w.transact(func(tx *Tx) error {
+			tx.Delete("b")
+			entry, _ := tx.Get("a")
+			panic(string(entry.Value[0]))
+		})
+		w.failNext(conflict)
+		w.serveTxn(openAndGetA, foundA)
+		if err := <-result; fmt.Sprint(err) != "panicked: 1" {
+			w.Errorf("got %v", err)
+		}
+		w.wantNoFrames(time.Second)
+	})
+}
+
+func TestGoroutinesOfATransactionShareOneView(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		result := w.transact(func(tx *Tx) error {
+			other := start(func() error { time.Sleep(time.Millisecond); tx.Get("b"); return tx.Delete("b") })
+			must(tx.Get("a"))
+			return <-other
+		})
+		n, open := w.arrival()
+		w.wantNoFrames(100 * time.Millisecond)
+		n.answer(open, parsed(new(norikvpb.TxnResponse), foundA))
+		w.serveTxn(`view: "v" reads: "b"`, `reads {}`)
+		w.serveTxn(checkA+`checks {kind: KIND_ABSENT key: "b"} writes {kind: KIND_DELETE key: "b"}`, `writes {}`)
+		w.wantSuccess(<-result)
+	})
+}
+
+func TestTransactDoesNotCommitWhileAGoroutineReads(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		var late <-chan error
+		wantCode(w.T, <-w.transact(func(tx *Tx) error {
+			late = start(func() error { tx.Get("a"); return tx.Delete("a") })
+			synctest.Wait()
+			return tx.Delete("b")
+		}), ErrInvalidArgument)
+		wantCode(w.T, <-late, ErrInvalidArgument)
+		w.serveTxn(openAndGetA, foundA)
+		w.wantNoFrames(time.Second)
+	})
+}
+
+func TestTxCopiesValuesAndEndsWithItsFunction(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		var leaked *Tx
+		result := w.transact(func(tx *Tx) error {
+			leaked = tx
+			clear(must(tx.Get("a")).Value)
+			value := must(tx.Get("a")).Value
+			tx.Put("b", value)
+			clear(value)
+			clear(must(tx.Get("b")).Value)
+			return nil
+		})
+		w.serveTxn(openAndGetA, foundA)
+		w.serveTxn(checkA+`writes {kind: KIND_PUT key: "b" value: "1"}`, `writes {}`)
+		w.wantSuccess(<-result)
+		_, err := leaked.Get("a")
+		wantCode(w.T, err, ErrInvalidArgument)
+		wantCode(w.T, leaked.Delete("a"), ErrInvalidArgument)
+	})
+}
+
+func TestAnIgnoredInvalidWriteFailsTheTransaction(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		for _, write := range []func(*Tx){
+			func(tx *Tx) { tx.Put("", nil) },
+			func(tx *Tx) { tx.Put("a", nil, IfAbsent()) },
+			func(tx *Tx) { tx.PutJSON("a", math.NaN()) },
+			func(tx *Tx) { tx.Check(Check{}) },
+			func(tx *Tx) { tx.Delete("a"); tx.Increment("a", 1) },
+		} {
+			result := w.transact(func(tx *Tx) error { write(tx); tx.Delete("b"); return nil })
+			wantCode(w.T, <-result, ErrInvalidArgument)
+		}
+		w.wantNoFrames(time.Second)
+	})
+}
+
+func TestTransactDoesNotRerunAfterAConflictOfARetriedCommit(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		result := w.transact(func(tx *Tx) error { return tx.Increment("a", 1) })
+		w.failNext(norikvpb.ErrorCode_ERROR_CODE_COMMIT_TIMEOUT)
+		w.failNext(conflict)
+		w.wantNoFrames(time.Second)
+		wantCode(w.T, <-result, ErrOutcomeUnknown)
+	})
+}
+
+func TestTransactSendsNoCommitThatItsDeadlineWouldInterrupt(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		result := w.transact(func(tx *Tx) error {
+			tx.Get("a")
+			time.Sleep(4 * time.Second)
+			return tx.Delete("a")
+		})
+		w.serveTxn(openAndGetA, foundA)
+		n, commit := w.arrival()
+		time.Sleep(time.Second)
+		n.answer(commit, parsed(new(norikvpb.TxnResponse), `failure {reason: REASON_CHECK}`))
+		w.serveTxn(openAndGetA, foundA)
+		if err := <-result; !errors.Is(err, ErrDeadlineExceeded) || !strings.Contains(err.Error(), `key "a"`) {
+			w.Errorf("got %v", err)
+		}
+		w.wantNoFrames(time.Second)
+	})
+}
+
+func TestTwoWritesOfAKeyMergeOrAreRefused(t *testing.T) {
+	value, hour, refused := []byte("new"), TTL(time.Hour), Operation{}
+	keep, touch, add := Put("k", value, KeepTTL()), Touch("k", time.Hour), Increment("k", 1)
+	for i, each := range [][3]Operation{
+		{Put("k", nil, hour), keep, Put("k", value, hour)},
+		{keep, keep, keep},
+		{keep, touch, Put("k", value, hour)},
+		{touch, keep, Put("k", value, hour)},
+		{Delete("k"), keep, Put("k", value)},
+		{Touch("k", NoExpiry), touch, touch},
+		{Increment("k", -3, hour), add, Increment("k", -2, hour)},
+		{add, Delete("k"), Delete("k")},
+		{Delete("k"), touch, refused},
+		{add, keep, refused},
+		{add, touch, refused},
+		{keep, add, refused},
+		{Increment("k", 1, Max(5)), Delete("k"), refused},
+		{add, Increment("k", 1, Min(0)), refused},
+		{add, Increment("k", math.MaxInt64), refused},
+	} {
+		merged, ok := mergeWrites(each[0], each[1])
+		if !ok {
+			merged = refused
+		}
+		if !reflect.DeepEqual(merged, each[2]) {
+			t.Errorf("pair %d gives %+v", i, merged)
+		}
+	}
+}

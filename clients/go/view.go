@@ -1,0 +1,96 @@
+package norikv
+
+import (
+	"context"
+	"errors"
+
+	"github.com/norikv/norikv/clients/go/norikvpb"
+)
+
+// Snapshots and callback transactions both read through a view. clients/views.md has the protocol.
+
+// noKey is the key of a row whose request has none.
+const noKey = "\x00"
+
+// sendToView opens, reads, renews or closes a view.
+func (c *Client) sendToView(ctx context.Context, request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) {
+	key, d, opens := noKey, demands{revision: txnRevision}, request.OpenView != 0
+	if len(request.Reads) > 0 {
+		key = stringOf(request.Reads[0])
+	} else if len(request.ScanPrefix) > 0 {
+		key = stringOf(request.ScanPrefix)
+	} else {
+		d.scan = new(norikvpb.ScanRequest)
+	}
+	if opens {
+		// Rivals wait for their turn, and snapshots for the next cut.
+		d.wait = attemptMax
+	}
+	response := new(norikvpb.TxnResponse)
+	switch err := c.exchange(ctx, kindReadOnlyTxn, key, d, request, response); {
+	case err != nil:
+		return nil, err
+	case opens && len(response.View) == 0:
+		return nil, &Error{Code: ErrUnimplemented, Message: "A node is too old for snapshots and Transact; upgrade it"}
+	case response.Failure != nil || len(response.Reads) != len(request.Reads):
+		return nil, errTxnResponse
+	}
+	return response, nil
+}
+
+// readInParts gets any number of keys. It halves its requests while a node refuses them, because their values may be
+// too large for one response.
+func readInParts(keys []string, send func(*norikvpb.TxnRequest) (*norikvpb.TxnResponse, error)) ([]ReadResult, error) {
+	results := make([]ReadResult, 0, len(keys))
+	for size := txnOperationsMax; len(keys) > 0; {
+		part := make([][]byte, min(size, len(keys)))
+		for i := range part {
+			part[i] = bytesOf(keys[i])
+		}
+		response, err := send(&norikvpb.TxnRequest{Reads: part})
+		if errors.Is(err, ErrInvalidArgument) && len(part) > 1 {
+			size = len(part) / 2
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i, read := range response.Reads {
+			results = append(results, readResultOf(keys[i], read))
+		}
+		keys = keys[len(part):]
+	}
+	return results, nil
+}
+
+func checkKeys(keys []string) error {
+	for _, key := range keys {
+		if err := checkKey(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func onlyEntry(results []ReadResult, err error) (Entry, error) {
+	if err != nil {
+		return Entry{}, err
+	}
+	if !results[0].Found {
+		return Entry{}, errNotFound
+	}
+	return results[0].Entry, nil
+}
+
+func foundEntries(results []ReadResult, err error) (map[string]Entry, error) {
+	if err != nil {
+		return nil, err
+	}
+	found := make(map[string]Entry, len(results))
+	for _, result := range results {
+		if result.Found {
+			found[result.Key] = result.Entry
+		}
+	}
+	return found, nil
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log"
+	"maps"
 	"strconv"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // connectEtcd spreads the callers over several clients, each with one connection.
-func connectEtcd(endpoints []string, value string, count, keys int) store {
+func connectEtcd(endpoints []string, value string, count, callers, keys int) store {
 	connect := func(i int) *clientv3.Client {
 		endpoint := endpoints[i%len(endpoints)]
 		return must(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 5 * time.Second}))
@@ -69,7 +70,9 @@ func connectEtcd(endpoints []string, value string, count, keys int) store {
 			}
 		}()
 	}
-	return store{operations, watch, etcdLockWorkloads(clients)}
+	workloads := etcdLockWorkloads(clients)
+	maps.Copy(workloads, etcdTransactWorkloads(clients, callers, keys))
+	return store{operations, watch, workloads}
 }
 
 // compareAndSwap increments a key. A failed attempt returns the current value, so a retry needs only one request.

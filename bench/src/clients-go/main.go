@@ -126,7 +126,7 @@ func main() {
 	}
 	var db store
 	if len(os.Args) > 5 {
-		db = connectEtcd(endpoints, string(value), number(5), keys)
+		db = connectEtcd(endpoints, string(value), number(5), callers, keys)
 	} else {
 		db = connectNori(endpoints, value, callers, keys)
 	}

@@ -9,7 +9,14 @@ import { startEtcdClient, startGo } from './generators.mjs';
 /**
  * @typedef {import('../runner/rows.mjs').Plan} Plan
  * @typedef {{ run(operation: string, ms?: number): Promise<any>, end(): Promise<void>, setup?: object }} Generator
+ * @typedef {string | Record<string, string>} Operation One of ../clients-go, or one for each variant.
  */
+
+/** @type {(result: any) => number | undefined} Some operations return several figures. */
+const rateOf = (result) => (typeof result === 'number' ? result : result.perSecond);
+
+/** @type {(operation: Operation, variant: string) => string} */
+const nameOf = (operation, variant) => (typeof operation === 'string' ? operation : operation[variant]);
 
 /** @type {(etcd: any, plan: Plan, operation: string) => Promise<Generator>} Tries each way to connect to etcd. */
 const fastestEtcdClient = async (etcd, plan, operation) => {
@@ -22,7 +29,7 @@ const fastestEtcdClient = async (etcd, plan, operation) => {
     );
     // Opens the connections.
     await generator.run(operation, plan.windowMs / 20);
-    trials.push({ ...generator, setup, perSecond: await generator.run(operation, plan.windowMs / 3) });
+    trials.push({ ...generator, setup, perSecond: rateOf(await generator.run(operation, plan.windowMs / 3)) });
   }
   const [fastest, ...others] = trials.toSorted((a, b) => b.perSecond - a.perSecond);
   await Promise.all(others.map((generator) => generator.end()));
@@ -52,7 +59,8 @@ const fill = async (cluster, plan) => {
 const measureWindow = async (cluster, generator, operation, ms) => {
   const { pids } = cluster;
   const [loops, all, from] = [pids.map(loopSecondsOf), sum(pids.map(cpuSecondsOf)), monotonicMicros()];
-  const figure = await generator.run(operation, ms);
+  const result = await generator.run(operation, ms);
+  const figure = rateOf(result);
   const to = monotonicMicros();
   const microsEach = 1e12 / (figure * (to - from));
   const figures = operation.endsWith('-latency')
@@ -63,18 +71,22 @@ const measureWindow = async (cluster, generator, operation, ms) => {
         cpuMicros: microsEach * (sum(pids.map(cpuSecondsOf)) - all),
         peakMibPerNode: sum(pids.map(peakResidentMibOf)) / cluster.servers.length,
       };
-  return { ...figures, ...generator.setup, leaders: await cluster.leaderShares?.(), windows: [[from, to]] };
+  const details = typeof result === 'object' && result;
+  const leaders = await cluster.leaderShares?.();
+  return { ...(figure !== undefined && figures), ...details, ...generator.setup, leaders, windows: [[from, to]] };
 };
 
 /**
  * @param {object} load
- * @param {string} load.operation one of ../clients-go
+ * @param {Operation} load.operation
  * @param {number} load.callers
- * @param {string} [load.warmWith] a faster operation on the same code, because V8 optimizes only after many calls
+ * @param {Operation} [load.warmWith] a faster operation on the same code, because V8 optimizes only after many calls
  * @param {(plan: Plan, variant: string) => Plan} [load.sizesOf] overrides parts of the plan
+ * @param {number} [load.measuredMs] the length of a round. Default: the plan's window
+ * @param {string} [load.servers] the variant whose servers all variants use. Default: each has its own
  * @returns {Partial<import('../runner/rows.mjs').Workload>}
  */
-export const goLoad = ({ operation, callers, warmWith, sizesOf }) => ({
+export const goLoad = ({ operation, callers, warmWith, sizesOf, measuredMs, servers }) => ({
   variants: ['nori', 'etcd', 'other'],
   sharesServers: true,
   run: async (common) => {
@@ -83,7 +95,11 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf }) => ({
       for (const variant of common.variants) {
         const plan = { ...common, callers, ...sizesOf?.(common, variant) };
         const warmUp = (empty) => runOnce(empty, { ...plan, callers: 16 }, 'put', plan.windowMs);
-        const cluster = await sharedCluster(variant, plan, warmUp);
+        const cluster = await sharedCluster(
+          servers ?? variant,
+          servers ? { ...plan, variants: [servers] } : plan,
+          warmUp,
+        );
         await fill(cluster, plan);
         const isTuned = variant === 'etcd' && !operation.endsWith('-latency');
         const generator = await (isTuned ? fastestEtcdClient(cluster, plan, operation) : connect(cluster, plan));
@@ -92,14 +108,27 @@ export const goLoad = ({ operation, callers, warmWith, sizesOf }) => ({
       // V8 discards optimized code after some idle seconds, so the variants also warm up in turns.
       const rounds = Math.ceil(common.warmupMs / common.windowMs);
       for (const each of warmWith === undefined ? [operation] : [warmWith, operation]) {
-        await inRounds({ ...common, rounds }, (variant) => sides[variant][1].run(each, common.warmupMs / rounds));
+        await inRounds({ ...common, rounds }, (variant) =>
+          sides[variant][1].run(nameOf(each, variant), common.warmupMs / rounds),
+        );
       }
       return await inRounds(common, async (variant) => {
         await untilIdle();
-        return measureWindow(...sides[variant], operation, common.windowMs);
+        return measureWindow(...sides[variant], nameOf(operation, variant), measuredMs ?? common.windowMs);
       });
     } finally {
       await Promise.all(Object.values(sides).map(([, generator]) => generator.end()));
     }
   },
+});
+
+/**
+ * Compares operations on the same NoriKV nodes. The keys of `operations` are the variants.
+ * @type {(operations: Record<string, string>, load: Omit<Parameters<typeof goLoad>[0], 'operation'>) =>
+ *   ReturnType<typeof goLoad>}
+ */
+export const goAlternatives = (operations, load) => ({
+  ...goLoad({ ...load, operation: operations, servers: 'nori' }),
+  variants: Object.keys(operations),
+  takesSettings: true,
 });

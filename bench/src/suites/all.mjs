@@ -15,7 +15,9 @@ import { raftMulti } from './raft-multi.mjs';
 import { repair } from './repair.mjs';
 import { sdks } from './sdks.mjs';
 import { security } from './security.mjs';
+import { snapshots } from './snapshots.mjs';
 import { storage } from './storage.mjs';
+import { transact } from './transact.mjs';
 import { transactions } from './transactions.mjs';
 import { workers } from './workers.mjs';
 import { writes } from './writes.mjs';
@@ -31,6 +33,8 @@ export const SUITES = {
   grpc,
   sdks,
   transactions,
+  transact,
+  snapshots,
   coordination,
   workers,
   security,

@@ -30,8 +30,8 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     'A write is dated by its version, and not by when it was applied.',
     patch(
       BASELINES,
-      'const serial = ++this.#serial;',
-      'const serial = ++this.#serial; (this.indexes ??= [])[serial] = groups.map((each) => store.position(each)?.index);',
+      '++this.#serial;',
+      '++this.#serial; (this.indexes ??= [])[serial] = groups.map((each) => store.position(each)?.index);',
     ),
     patch(
       DETECTOR,

@@ -45,7 +45,7 @@ interface Queue {
  * Paces transactions that conflict with each other. Of many rivals that run at once only one commits, and the others
  * slow it down.
  *
- * Transactions that begin with the same key or prefix share a *queue*, which exists only after a conflict. A queue admits
+ * Transactions that begin with the same key or prefix share a *queue*, which exists only after a conflict. It admits
  * a *window* of them at a time, in order of arrival, before their views are opened. Conflicts narrow the window and
  * commits widen it, so transactions that only share a key which they read are not held back.
  *

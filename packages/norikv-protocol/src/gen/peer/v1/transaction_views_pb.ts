@@ -138,7 +138,7 @@ export type ValidateRequest = Message<"peer.v1.ValidateRequest"> & {
   ranges: ValidateRequest_Range[];
 
   /**
-   * The attempt that is committing. With it, the prepared writes of other attempts count, and so does the limit on keys.
+   * The attempt that is committing. With it, the prepared writes of others count, and so does the limit on keys.
    *
    * @generated from field: peer.v1.Attempt attempt = 3;
    */

@@ -51,9 +51,11 @@ test.concurrent('leader-election: fails over after a kill or a pause, with incre
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => compareVersions(parseVersion(a), parseVersion(b))));
 });
 
-test.concurrent('service-discovery: prints what its README shows', TIMEOUT, async () => {
-  const readme = readFileSync(join(root, 'examples/service-discovery/README.md'), 'utf8');
-  expect(readme).toContain(`\`\`\`text\n${(await runDemo('service-discovery')).join('\n')}\n\`\`\``);
+const DEMOS = ['service-discovery', 'bank', 'user-directory', 'job-queue', 'rate-limit'];
+
+test.each(DEMOS)('%s: prints what its README shows', TIMEOUT, async (name) => {
+  const readme = readFileSync(join(root, 'examples', name, 'README.md'), 'utf8');
+  expect(readme).toContain(`\`\`\`text\n${(await runDemo(name)).join('\n')}\n\`\`\``);
 });
 
 test('web-service: creates each link once, counts visits, and lists, deletes and expires links', TIMEOUT, async () => {

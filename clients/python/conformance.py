@@ -52,13 +52,13 @@ def arguments(request: Request) -> Request:
             given[name] = [operation(each) for each in value]
         elif name == "checks":
             given[name] = [norikv.Check(**arguments(each)) for each in value]
-        elif name not in ("fail", "name", "op", "try", "type"):
+        elif name not in ("action", "catch", "fail", "json", "name", "op", "try", "type"):
             given[snake_case(name)] = value
     return given
 
 
 class CallbackError(Exception):
-    """Raised by the function of an ``update`` with ``fail``."""
+    """Raised by the function of an ``update`` or ``transact`` with ``fail``."""
 
 
 WATCHES: dict[str, Any] = {}
@@ -66,14 +66,24 @@ WATCHES: dict[str, Any] = {}
 LOCKS: dict[str, Any] = {}
 
 
-def invoke(db: Union[Client, norikv.AsyncClient], op: str, request: Request) -> Any:
+def invoke(db: Any, op: str, request: Request) -> Any:
     """Returns the SDK's result, which for the asyncio client may be awaitable."""
 
-    def increment(entry: Optional[Entry]) -> str:
+    def increment(entry: Optional[Entry]) -> Any:
+        if "action" in request:
+            return norikv.UpdateAction(request["action"])
         if request.get("fail"):
             raise CallbackError("the function failed")
         return str(1 if entry is None else int(entry.value) + 1)
 
+    if op in ("snapshot", "transact"):
+        return Steps(db, request).start(op)
+    if op == "putJson":
+        return db.put_json(value=request["json"], **arguments(request))
+    if op == "check":
+        return db.check(norikv.Check(**arguments(request)))
+    if op == "fail":
+        raise CallbackError("the function failed")
     if op == "watchOpen":
         try:
             WATCHES[request["name"]] = db.watch(**arguments(request))
@@ -84,6 +94,73 @@ def invoke(db: Union[Client, norikv.AsyncClient], op: str, request: Request) -> 
         return db.txn(checks=[LOCKS[request["name"]].check], writes=[norikv.Put(**arguments(request))])
     defaults: Request = {"function": increment} if op == "update" else {"ttl": None} if op == "touch" else {}
     return getattr(db, "try_lock" if request.get("try") else snake_case(op))(**defaults | arguments(request))
+
+
+async def resolved(result: Any) -> Any:
+    if inspect.isasyncgen(result):
+        return [entry async for entry in result]
+    return await result if inspect.isawaitable(result) else result
+
+
+def run_blocking(coroutine: Any) -> Any:
+    """Runs a coroutine that uses the blocking client, and so never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return end.value
+
+
+class Steps:
+    """A ``snapshot`` or ``transact`` request (see clients/views.md)."""
+
+    def __init__(self, db: Any, request: Request) -> None:
+        self.db = db
+        self.options = arguments(request)
+        self.steps = self.options.pop("steps")
+        self.runs = 0
+        self.adapt = run_blocking if isinstance(db, Client) else lambda coroutine: coroutine
+
+    def start(self, op: str) -> Any:
+        return self.adapt(self.snapshot() if op == "snapshot" else self.transact())
+
+    async def snapshot(self) -> Request:
+        snapshot = await resolved(self.db.snapshot(**self.options))
+        try:
+            return {"results": await self.run(snapshot)}
+        finally:
+            await resolved(snapshot.close())
+
+    async def transact(self) -> Request:
+        try:
+            results = await resolved(self.db.transact(lambda tx: self.adapt(self.run(tx)), **self.options))
+            return {"results": results, "runs": self.runs}
+        except Exception as error:
+            return {"error": failed(error)["error"] | {"runs": self.runs}}
+
+    async def run(self, view: Any) -> list[Request]:
+        self.runs += 1
+        results = []
+        for step in self.steps:
+            try:
+                results.append(await self.step(view, step["op"], step))
+            except Exception as error:
+                if not step.get("catch"):
+                    raise
+                results.append({"caught": failed(error)["error"]["code"]})
+        return results
+
+    async def step(self, view: Any, op: str, step: Request) -> Request:
+        if op == "outside":
+            if self.runs == 1 or step.get("always"):
+                await resolved(invoke(self.db, step["request"]["op"], step["request"]))
+        elif op == "add":
+            key = b64decode(step["key"])
+            view.put_json(key, await resolved(view.get_json(key, 0)) + int(step["by"]))
+        else:
+            result = await resolved(invoke(view, op, step))
+            if op in ("get", "getMany", "scan", "count"):
+                return ENCODERS[op](result)
+        return {}
 
 
 def next_batch(name: str) -> Any:
@@ -126,7 +203,7 @@ def expiry_ms(result: Any) -> Optional[int]:
 
 
 def versioned(result: Any) -> Request:
-    return present(version=str(result.version), expiresAtMs=expiry_ms(result))
+    return present(version=result.version and str(result.version), expiresAtMs=expiry_ms(result))
 
 
 def committed(result: norikv.TxnResult) -> Request:
@@ -179,7 +256,14 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
     "count": lambda count: {"count": count},
     "deletePrefix": lambda deleted: {"deleted": deleted},
     "txn": committed,
-    "increment": lambda value: {"value": str(value)},
+    "increment": lambda result: (
+        {"value": str(result)} if isinstance(result, int) else {"value": str(result.value), **versioned(result)}
+    ),
+    "page": lambda page: present(entries=[scanned(entry) for entry in page.entries], cursor=page.cursor),
+    "putJson": written,
+    "getJson": lambda value: {"json": value},
+    "snapshot": dict,
+    "transact": dict,
     "touch": lambda is_found: {"found": is_found},
     "watchNext": watched,
     "lock": lambda lock: present(acquired=lock is not None, token=lock and str(lock.token)),
@@ -200,8 +284,8 @@ CODES |= {StopIteration: "CANCELLED", StopAsyncIteration: "CANCELLED"}
 def failed(error: BaseException) -> Request:
     if not isinstance(error, NoriError):
         return {"error": {"code": CODES.get(type(error), type(error).__name__), "message": str(error)}}
-    current = {} if error.current is None else {"current": str(error.current)}
-    return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **current}}
+    details = present(current=error.current and str(error.current), expiresAtMs=expiry_ms(error))
+    return {"error": {"code": error.code, "message": error.message, "deleted": error.deleted, **details}}
 
 
 def respond(id_: int, result: Request) -> None:
@@ -286,10 +370,7 @@ async def with_asyncio(endpoints: list[str]) -> None:
                     result = (
                         HANDLE_OPS[op](request["name"]) if op in HANDLE_OPS else invoke(clients[client], op, request)
                     )
-                    if op == "scan":
-                        result = [entry async for entry in result]
-                    elif inspect.isawaitable(result):
-                        result = await result
+                    result = await resolved(result)
             respond(id_, succeeded(op, request, result))
         except (Exception, asyncio.CancelledError) as error:
             respond(id_, failed(error))

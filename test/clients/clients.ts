@@ -96,14 +96,14 @@ const ALL: readonly TestedClient[] = [
     name: 'Python, asyncio',
     toolchain: PYTHON,
     driver: python(VENV, 'asyncio'),
-    without: ['limited counts', 'views'],
+    without: ['limited counts'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
     driver: python(OLDEST, 'threads'),
-    without: ['limited counts', 'cancellation', 'views'],
+    without: ['limited counts', 'cancellation'],
   },
   {
     id: 'java',

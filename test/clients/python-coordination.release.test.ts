@@ -1,4 +1,4 @@
-// Starts the nodes for the Python SDK's tests of expiry events and locks, and for its service discovery example.
+// Starts the nodes for the Python SDK's tests of expiry events, locks and views, and its service discovery example.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 const python = CLIENTS.find(({ id }) => id === 'python')?.toolchain;
 
 test.skipIf(python === undefined || lacking(python.isUsable(), python.remedy))(
-  'Python: expiry events, keep_ttl, locks and service discovery work on real nodes',
+  'Python: expiry events, keep_ttl, locks, views and service discovery work on real nodes',
   { timeout: TASK_TIMEOUT_MS },
   async () => {
     await python!.build();
@@ -27,8 +27,10 @@ test.skipIf(python === undefined || lacking(python.isUsable(), python.remedy))(
     const cwd = join(root, python!.folder);
     const env = environment({ PYTHONPATH: 'src', NORIKV_ENDPOINTS: cluster.endpoints.join(), HELD_ENDPOINT: held.rpc });
     const options = { cwd, env, timeout: TASK_TIMEOUT_MS / 2 };
-    const { stderr } = await promisify(execFile)('.venv/bin/python', ['tests/real_nodes.py', '-v'], options);
-    expect(stderr).toMatch(/^OK$/m);
-    expect(stderr).not.toContain('Traceback');
+    for (const file of ['tests/real_nodes.py', 'tests/real_views.py']) {
+      const { stderr } = await promisify(execFile)('.venv/bin/python', [file, '-v'], options);
+      expect(stderr).toMatch(/^OK$/m);
+      expect(stderr).not.toContain('Traceback');
+    }
   },
 );

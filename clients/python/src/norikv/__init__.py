@@ -1,11 +1,13 @@
 """Client for NoriKV, a distributed key-value store. Use :class:`Client`, or :func:`connect` with asyncio."""
 
 from ._aio import AsyncClient, connect
+from ._aio_views import AsyncSnapshot, AsyncTransaction
 from ._changes import Change, WatchBatch
 from ._errors import (
     ClusterMismatchError,
     CompactedError,
     ConditionError,
+    ConflictError,
     DeadlineExceededError,
     InvalidArgumentError,
     NoriError,
@@ -21,16 +23,21 @@ from ._errors import (
 from ._lock import AsyncLock, Lock
 from ._rows import Delete, Put
 from ._sync import Client
+from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
 from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteResult
-from ._types import Consistency, Deletion, Entry, KeyEntry, Version
+from ._types import DELETE, KEEP, Consistency, CounterEntry, Deletion, Entry, KeyEntry, Page, UpdateAction, Version
 from ._watch import AsyncWatch, Watch
 
 __version__ = "0.2.0"
 
 __all__ = [
+    "DELETE",
+    "KEEP",
     "AsyncClient",
     "AsyncLock",
+    "AsyncSnapshot",
+    "AsyncTransaction",
     "AsyncWatch",
     "Change",
     "Check",
@@ -38,7 +45,9 @@ __all__ = [
     "ClusterMismatchError",
     "CompactedError",
     "ConditionError",
+    "ConflictError",
     "Consistency",
+    "CounterEntry",
     "DeadlineExceededError",
     "Delete",
     "Deletion",
@@ -52,15 +61,19 @@ __all__ = [
     "OutOfRangeError",
     "OutageError",
     "OutcomeUnknownError",
+    "Page",
     "PermissionDeniedError",
     "Put",
     "Rejection",
+    "Snapshot",
     "Tls",
     "Touch",
+    "Transaction",
     "TxnResult",
     "UnauthenticatedError",
     "UnavailableError",
     "UnimplementedError",
+    "UpdateAction",
     "Version",
     "Watch",
     "WatchBatch",

@@ -1,12 +1,13 @@
 """Checks and converts the arguments of both clients."""
 
+import json
 import math
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Optional, TypeVar
 
 from ._errors import InvalidArgumentError
-from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version
+from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version, quoted
 
 KEY_BYTES_MAX = 1024
 VALUE_BYTES_MAX = 1024 * 1024
@@ -16,7 +17,7 @@ UINT32_MAX = 2**32 - 1
 Item = TypeVar("Item")
 
 _CONSISTENCIES = {"lease": 0, "linearizable": 2, "stale": 3}
-_STALE = _CONSISTENCIES["stale"]
+STALE = _CONSISTENCIES["stale"]
 
 
 def to_bytes(name: str, given: Bytes) -> bytes:
@@ -30,6 +31,8 @@ def to_bytes(name: str, given: Bytes) -> bytes:
     if isinstance(given, (bytes, bytearray, memoryview)):
         return bytes(given)
     hint = f"; use str({name})" if isinstance(given, (int, float)) else ""
+    if name == "value" and isinstance(given, (dict, list)):
+        hint = "; use put_json or update_json"
     raise TypeError(f"{name} must be str or bytes, not {type(given).__name__}{hint}")
 
 
@@ -38,6 +41,16 @@ def to_key(given: Bytes) -> bytes:
     if 0 < len(key) <= KEY_BYTES_MAX:
         return key
     raise InvalidArgumentError("INVALID_ARGUMENT", f"The key has {len(key)} bytes; it must have 1 to {KEY_BYTES_MAX}")
+
+
+def to_json(key: Bytes, value: object) -> bytes:
+    try:
+        text = json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    except (TypeError, ValueError, RecursionError) as cause:
+        message = f"The value for key {quoted(to_key(key))} has no JSON form ({cause}); it was not written"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message) from cause
+    # A lone surrogate becomes its JSON escape.
+    return text.encode(errors="backslashreplace")
 
 
 def to_bound(name: str, given: Bytes) -> bytes:
@@ -115,6 +128,6 @@ def to_consistency(consistency: Consistency, max_staleness: Optional[Seconds]) -
     if number is None:
         names = ", ".join(_CONSISTENCIES)
         raise InvalidArgumentError("INVALID_ARGUMENT", f"consistency is {consistency!r}; expected one of {names}")
-    if max_staleness is not None and number != _STALE:
+    if max_staleness is not None and number != STALE:
         raise InvalidArgumentError("INVALID_ARGUMENT", "max_staleness requires consistency='stale'")
     return number, to_ms("max_staleness", max_staleness, UINT32_MAX)

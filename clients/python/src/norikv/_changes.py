@@ -8,7 +8,7 @@ from ._arguments import to_bound, to_flag, to_key, to_list, to_seconds
 from ._errors import error
 from ._messages import WatchRequest, WatchResponse
 from ._rows import read_expiry
-from ._types import Bytes, Seconds, Version
+from ._types import Bytes, Seconds, Version, decode_json, decode_text
 
 _RANGES_MAX = 1024
 _PROGRESS_MIN = 0.2
@@ -33,7 +33,16 @@ class Change(NamedTuple):
     @property
     def text(self) -> Optional[str]:
         """The value, decoded as UTF-8."""
-        return None if self.value is None else self.value.decode()
+        return None if self.value is None else decode_text(self.key, self.value)
+
+    @property
+    def key_text(self) -> str:
+        """The key, decoded as UTF-8."""
+        return decode_text(self.key, self.key)
+
+    def json(self) -> Any:
+        """Parses the value, or returns ``None`` without one. Raises ``InvalidArgumentError`` for invalid JSON."""
+        return None if self.value is None else decode_json(self.key, self.value)
 
 
 class WatchBatch(NamedTuple):

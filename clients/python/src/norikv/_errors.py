@@ -52,7 +52,14 @@ class OutOfRangeError(NoriError):
 
 
 class CompactedError(NoriError):
-    """``COMPACTED``: the changes after a watch's cursor are gone. Watch again with ``initial`` and no cursor."""
+    """``COMPACTED``: the changes after a watch's cursor are gone. Watch again with ``initial`` and no cursor.
+
+    Or a snapshot has ended or is lost. Open another, and read from the start.
+    """
+
+
+class ConflictError(NoriError):
+    """``CONFLICT``: a read of ``tx`` met a concurrent write. Let it propagate; ``transact`` runs the function again."""
 
 
 class UnimplementedError(NoriError):
@@ -75,6 +82,7 @@ _CLASSES = {
     "NOT_A_NUMBER": NotANumberError,
     "OUT_OF_RANGE": OutOfRangeError,
     "COMPACTED": CompactedError,
+    "CONFLICT": ConflictError,
     "UNIMPLEMENTED": UnimplementedError,
 }
 

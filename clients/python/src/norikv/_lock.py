@@ -6,7 +6,7 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Literal, Optional
 
 from ._errors import ConditionError, NoriError
@@ -137,29 +137,3 @@ class AsyncLock(_Holder):
 
     async def __aexit__(self, *_: object) -> None:
         await self._release(is_quiet=True)
-
-
-class Locking(Coroutine[Any, Any, AsyncLock]):
-    """The result of the asyncio client's ``lock``: a coroutine that also works with ``async with``."""
-
-    def __init__(self, acquire: Coroutine[Any, Any, AsyncLock]) -> None:
-        self._acquire = acquire
-
-    def __await__(self) -> Generator[Any, None, AsyncLock]:
-        return self._acquire.__await__()
-
-    def send(self, value: Any) -> Any:
-        return self._acquire.send(value)
-
-    def throw(self, *exception: Any) -> Any:
-        return self._acquire.throw(*exception)
-
-    def close(self) -> None:
-        self._acquire.close()
-
-    async def __aenter__(self) -> AsyncLock:
-        self._lock = await self._acquire
-        return self._lock
-
-    async def __aexit__(self, *_: object) -> None:
-        await self._lock.__aexit__()

@@ -16,7 +16,8 @@ _FORMS = {
     "keep_ttl": ("keep_ttl=True", "keepexpiry preservettl preserveexpiry retainttl ignorelease"),
     "if_absent": ("if_absent=True", "nx ifnotexists ifnonematch create"),
     "if_version": ("if_version=entry.version", "xx version cas ifmatch revision modrevision expectedversion"),
-    "start": ("start=key, which is inclusive", "gte gt from min after begin startkey rangestart"),
+    "start": ("start=key, which is inclusive", "gte from min begin startkey rangestart"),
+    "start_after": ("start_after=key", "gt after startexclusive exclusivestart exclusivestartkey"),
     "end": ("end=key, which is exclusive", "lt lte to max before stop endkey rangeend"),
     "prefix": ("prefix=text, without wildcards", "match pattern startswith"),
     "limit": ("limit=count", "count"),
@@ -60,7 +61,7 @@ def _add_hint(failure: TypeError, function: Callable[..., Any], args: tuple[Any,
         hint = "Pass options by keyword"
     else:
         return
-    every = f"The options are {', '.join(options)}"
+    every = f"The options are {', '.join(options)}" if options else None
     failure.args = (". ".join(filter(None, (str(failure), hint, every))),)
 
 
@@ -70,6 +71,7 @@ def _meaning(given: str, parameters: list[str]) -> Optional[str]:
     names.update((alias, name) for name, (_, aliases) in _FORMS.items() for alias in aliases.split())
     if "expiries" in parameters:
         names.update(dict.fromkeys(("expire", "expires", "expiry", "expirations", "withexpiry"), "expiries"))
+    names["snapshot"] = "snapshot"
     closest = difflib.get_close_matches(given.lower().replace("_", ""), names, n=1, cutoff=0.75)
     return names[closest[0]] if closest else None
 
@@ -80,8 +82,12 @@ def _hint(method: str, option: Optional[str], parameters: list[str]) -> Optional
     form = _FORMS[option][0] if option in _FORMS else option
     if option in parameters:
         return f"Use {form}"
+    if option == "snapshot":
+        return "Open one with db.snapshot(), and call its methods"
+    if option in _OF_WRITES and method in ("put", "put_json", "delete", "touch") and "timeout" not in parameters:
+        return "In a transaction, get the key first, or use tx.check" if option.startswith("if_") else None
     if option in _OF_WRITES and method == "batch":
         return f"Set it on each operation: norikv.Put(key, value, {form.partition(',')[0]})"
-    if option in _OF_WRITES and method == "update":
+    if option in _OF_WRITES and method in ("update", "update_json"):
         return "update sets its own condition; check the entry in the function, and raise to write nothing"
     return f"{option} is an option of put" if option in _OF_WRITES else None

@@ -1,6 +1,5 @@
 """The steps of ``delete_prefix``, for both clients."""
 
-from collections.abc import Iterator
 from types import TracebackType
 from typing import Optional
 
@@ -8,15 +7,16 @@ from ._arguments import to_bound, to_flag
 from ._errors import NoriError, copy_error, error
 from ._messages import ScanRequest
 from ._operations import Call, Scope
+from ._plans import Plan
 from ._requests import Pages
-from ._rows import Delete, Page
+from ._rows import Delete
 from ._types import Bytes, Deletion
 
 
 class PrefixDelete:
     """Scans the keys of a prefix, and deletes each page as one batch.
 
-    The client runs each of :meth:`calls` to its end inside ``with``, which adds the count to an exception.
+    The client runs :meth:`run` inside ``with``, which adds the count to an exception.
     """
 
     def __init__(self, prefix: Bytes, allows_all: bool, scope: Scope) -> None:
@@ -34,11 +34,9 @@ class PrefixDelete:
         results = () if self._batch is None else self._batch.results
         return self._deleted_before_batch + sum(isinstance(each, Deletion) and each.deleted for each in results)
 
-    def calls(self) -> Iterator[Call]:
-        page: Optional[Page] = None
-        while (call := self._pages.after(page)) is not None:
-            yield call
-            if page := call.result():
+    def run(self) -> Plan[None]:
+        while (page := (yield from self._pages.next())) is not None:
+            if page:
                 rows = [Delete(entry.key) for entry in page]
                 self._deleted_before_batch, self._batch = self.deleted, Call(rows, self._scope.renewed())
                 yield self._batch

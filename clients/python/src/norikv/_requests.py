@@ -1,15 +1,18 @@
 """The logic of the methods that take several operations or calls, for both clients."""
 
+import contextlib
 import time
 from collections.abc import Callable, Iterable
 from typing import Any, Optional, Union
 
-from ._arguments import BATCH_BYTES_MAX, to_flag, to_keep_ttl, to_key, to_ms
+from ._arguments import BATCH_BYTES_MAX, to_flag, to_json, to_keep_ttl, to_key, to_limit, to_ms
+from ._cursors import apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
-from ._operations import Call, Scope, jittered
-from ._rows import Delete, Get, Page, Put, Row, Scan
+from ._operations import Scope, jittered
+from ._plans import Plan, send
+from ._rows import Delete, Get, Put, Row, Scan, ScanPage
 from ._transactions import to_row
-from ._types import INTEGER_MAX, Bytes, Entry, Seconds
+from ._types import DELETE, INTEGER_MAX, KEEP, Bytes, Entry, KeyEntry, Page, Seconds
 
 SCAN_PAGE = 1000
 KEYS_PAGE = 10_000
@@ -32,32 +35,67 @@ class Pages:
         self._request = request
         self._limit = limit
         self._scope = scope
-        self.key_count = 0
-        """Of the pages that were passed to :meth:`after`."""
+        self._key_count = 0
+        self._has_more = True
 
-    def after(self, page: Optional[Page]) -> Optional[Call]:
-        """Returns the call that reads the page after ``page``, or ``None`` at the end of the scan."""
-        if page is not None:
-            self.key_count += page.key_count
-            if not page.next_token:
-                return None
-            self._request.token = page.next_token
+    def next(self) -> Plan[Optional[ScanPage]]:
+        """Reads the next page. Returns ``None`` at the end of the scan."""
+        if not self._has_more:
+            return None
         size = DELETE_PAGE if self._request.for_delete else KEYS_PAGE if self._request.keys_only else SCAN_PAGE
         if self._limit is None:
             # The node chooses the page size of a count.
             self._request.limit = 0 if self._request.count_only else size
-        elif self.key_count < self._limit:
-            self._request.limit = min(self._limit - self.key_count, size)
+        elif self._key_count < self._limit:
+            self._request.limit = min(self._limit - self._key_count, size)
         else:
             return None
-        return Call((Scan(self._request),), self._scope.renewed())
+        page = yield from self._fetch()
+        self._key_count += page.key_count
+        self._request.token, self._has_more = page.next_token, bool(page.next_token)
+        return page
+
+    def entries(self, page: ScanPage) -> Iterable[Union[Entry, KeyEntry]]:
+        """Passes a page to the application."""
+        return page
+
+    def close(self) -> None:
+        """Frees what the scan holds on the nodes, without waiting."""
+
+    def count(self) -> Plan[int]:
+        self._request.count_only = True
+        with contextlib.closing(self):
+            while self._has_more:
+                yield from self.next()
+        return self._key_count
+
+    def page(self, limit: int, cursor: Optional[str]) -> Plan[Page[Union[Entry, KeyEntry]]]:
+        if to_limit("limit", limit) > KEYS_PAGE:
+            raise error("INVALID_ARGUMENT", f"limit is {limit}; a page has at most {KEYS_PAGE} entries")
+        apply_cursor(self._request, cursor)
+        # One more entry shows whether this page is the last.
+        self._limit = limit + 1
+        found: list[Union[Entry, KeyEntry]] = []
+        with contextlib.closing(self):
+            while (part := (yield from self.next())) is not None:
+                found += part
+        return Page(found[:limit], encode_cursor(self._request, found[limit - 1].key) if len(found) > limit else None)
+
+    def _fetch(self) -> Plan[ScanPage]:
+        return send(Scan(self._request), self._scope.renewed())
 
 
 class Update:
-    """The steps of a read-modify-write loop. The client runs the calls and the function, and sleeps."""
+    """The steps of a read-modify-write loop. The client calls the function between ``read`` and ``write``."""
 
     def __init__(
-        self, key: Bytes, function: Callable[..., object], ttl: Optional[Seconds], keep_ttl: bool, scope: Scope
+        self,
+        key: Bytes,
+        function: Callable[..., object],
+        ttl: Optional[Seconds],
+        keep_ttl: bool,
+        scope: Scope,
+        is_json: bool = False,
     ) -> None:
         if not callable(function):
             raise TypeError(f"update takes a function from the entry to the new value, not {type(function).__name__}")
@@ -66,31 +104,46 @@ class Update:
         self._ttl = ttl
         self._keep_ttl = to_keep_ttl(keep_ttl, ttl)
         self._scope = scope
-        self._value = b""
+        self._is_json = is_json
+        self.entry: Optional[Entry] = None
+        """The entry that was last read or written."""
         self._conflicts = 0
 
-    def read(self) -> Call:
-        return Call((Get(self._key, "lease", None),), self._scope)
+    def read(self) -> Plan[Any]:
+        """Returns the argument of the function."""
+        self.entry = yield from send(Get(self._key, "lease", None), self._scope)
+        return self.entry.json() if self.entry and self._is_json else self.entry
 
-    def write(self, entry: Optional[Entry], value: Optional[Bytes]) -> Call:
-        """Returns the call that stores ``value`` if the key is still as in ``entry``."""
+    def write(self, value: Any) -> Plan[bool]:
+        """Stores the result of the function. Returns ``False`` if the key has changed since ``read``."""
         if value is None:
-            message = "The function passed to update returned None; return the new value. Nothing was written"
-            raise error("INVALID_ARGUMENT", message)
-        version = None if entry is None else entry.version
-        put = Put(self._key, value, ttl=self._ttl, keep_ttl=self._keep_ttl, if_absent=entry is None, if_version=version)
-        self._value = put.value
-        return Call((to_row(put),), self._scope)
-
-    def stored(self, write: Call) -> Optional[Entry]:
-        """Returns the entry that ``write`` has stored, or ``None`` after a conflict. Raises any other error."""
+            advice = "return the new value, norikv.KEEP or norikv.DELETE. Nothing was written"
+            raise error("INVALID_ARGUMENT", f"The function passed to update returned None; {advice}")
+        version = None if self.entry is None else self.entry.version
+        if value is KEEP or (value is DELETE and version is None):
+            return True
         try:
-            return Entry(self._key, self._value, write.result())
+            if value is DELETE:
+                yield from send(Delete(self._key, if_version=version), self._scope)
+                self.entry = None
+            else:
+                value = to_json(self._key, value) if self._is_json else value
+                put = Put(
+                    self._key,
+                    value,
+                    ttl=self._ttl,
+                    keep_ttl=self._keep_ttl,
+                    if_absent=version is None,
+                    if_version=version,
+                )
+                self.entry = Entry(self._key, put.value, (yield from send(to_row(put), self._scope)))
+            return True
         except ConditionError:
             self._conflicts += 1
-            return None
+        yield self._backoff()
+        return False
 
-    def backoff(self) -> float:
+    def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""
         delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self._conflicts)
         if time.monotonic() + delay < self._scope.deadline:

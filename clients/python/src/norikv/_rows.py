@@ -172,12 +172,14 @@ class Delete:
         return Deletion(found, version)
 
 
-class Page(list[Union[Entry, KeyEntry]]):
+class ScanPage(list[Union[Entry, KeyEntry]]):
     """The entries of one scan page, and the continuation token."""
 
     next_token: bytes
     key_count: int
     """Includes the entries that an older node sends instead of a count."""
+    covered: Optional[dict[str, bytes]] = None
+    """In a view: the fields of the ``KeyRange`` that the page has examined."""
 
 
 class Scan:
@@ -199,31 +201,40 @@ class Scan:
         columns.keys.append(b"")
         columns.scans.append(self.request)
 
-    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[Page, NoriError]:
+    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Union[ScanPage, NoriError]:
         response = ScanResponse.FromString(value)
         if self.with_expiry and not all(entry.HasField("expires_at_ms") for entry in response.entries):
             return error("UNIMPLEMENTED", "The node is too old for a scan with with_expiry; upgrade all nodes")
         if self.keys_only:
-            page = Page(KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
+            page = ScanPage(KeyEntry(entry.key, read_expiry(entry.expires_at_ms)) for entry in response.entries)
         else:
-            page = Page(read_entry(entry.key, entry) for entry in response.entries)
+            page = ScanPage(read_entry(entry.key, entry) for entry in response.entries)
         page.key_count = response.count + len(page)
         page.next_token = response.next_token
+        if response.HasField("covered"):
+            page.covered = {"start": response.covered.start, "end": response.covered.end}
         return page
 
 
 def scan_request(
     prefix: Bytes,
     start: Optional[Bytes],
+    start_after: Optional[Bytes],
     end: Optional[Bytes],
-    reverse: bool,
-    with_expiry: bool,
-    consistency: Consistency,
-    max_staleness: Optional[Seconds],
+    reverse: bool = False,
+    keys_only: bool = False,
+    with_expiry: bool = False,
+    consistency: Consistency = "lease",
+    max_staleness: Optional[Seconds] = None,
 ) -> Any:
     """Builds the request fields that all pages of a scan share."""
     request = ScanRequest(prefix=to_bound("prefix", prefix), reverse=to_flag("reverse", reverse))
     request.with_expiry = to_flag("with_expiry", with_expiry)
+    request.keys_only = to_flag("keys_only", keys_only)
+    if start_after is not None:
+        if start is not None:
+            raise error("INVALID_ARGUMENT", "start and start_after are mutually exclusive")
+        request.start, request.start_exclusive = to_bound("start_after", start_after), True
     if start is not None:
         request.start = to_bound("start", start)
     if end is not None:

@@ -1,4 +1,4 @@
-"""Runs the watches and locks of one client in one thread."""
+"""Runs the watches, locks and snapshots of one client in one thread."""
 
 import math
 import time
@@ -14,16 +14,27 @@ Steps = Generator[float, None, None]
 _SWEEP_INTERVAL_MIN = 0.02
 
 
-class Task:
+class Notifier:
+    """Something that threads and asyncio tasks can wait for."""
+
+    def __init__(self) -> None:
+        self.listeners: set[Callable[[], None]] = set()
+        """Called from any thread when there is news."""
+
+    def notify(self) -> None:
+        for listener in self.listeners.copy():
+            listener()
+
+
+class Task(Notifier):
     """Work that continues while no caller waits. Its steps run in the scheduler's thread, and never block."""
 
     is_urgent = False
     """Runs before other tasks that are waiting for their turn."""
 
     def __init__(self, scheduler: "Scheduler") -> None:
+        super().__init__()
         self.scheduler = scheduler
-        self.listeners: set[Callable[[], None]] = set()
-        """Called from any thread when the task has news for its callers."""
         self.is_ended = False
         self.failure: Optional[NoriError] = None
 
@@ -32,10 +43,6 @@ class Task:
 
     def wake(self) -> None:
         self.scheduler.wake(self)
-
-    def notify(self) -> None:
-        for listener in self.listeners.copy():
-            listener()
 
     def end(self, failure: Optional[NoriError] = None) -> None:
         """Stops the task. Only the first call counts."""

@@ -1,13 +1,14 @@
 """The blocking client."""
 
+import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
-from typing import Any, Literal, Optional, Union, overload
+from typing import Any, Literal, Optional, Union, cast, overload
 
 from ._admission import BYTES_MAX, OPERATIONS_MAX
-from ._arguments import to_flag
+from ._arguments import to_flag, to_json
 from ._changes import watch_request
 from ._core import Core
 from ._endpoints import Endpoints
@@ -15,13 +16,30 @@ from ._engine import join
 from ._lock import Lock
 from ._operations import Call
 from ._options import explained
+from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
-from ._rows import Delete, Get, Page, Put, Row, scan_request
+from ._rows import Delete, Get, Put, Row, scan_request
+from ._snapshots import client_pages, open_snapshot
+from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
 from ._tokens import Token
+from ._transact import Transact, finished
 from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
-from ._types import Bytes, Consistency, Deletion, Entry, KeyEntry, Seconds, Version, VersionLike, Written
+from ._types import (
+    Bytes,
+    Consistency,
+    CounterEntry,
+    Deletion,
+    Entry,
+    KeyEntry,
+    Page,
+    Seconds,
+    UpdateAction,
+    Version,
+    VersionLike,
+    Written,
+)
 from ._waiting import deadline_after, wait
 from ._watch import Watch
 
@@ -83,6 +101,20 @@ class Client(Core):
         return found
 
     @explained
+    def get_json(
+        self,
+        key: Bytes,
+        default: Any = None,
+        *,
+        consistency: Consistency = "lease",
+        max_staleness: Optional[Seconds] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> Any:
+        """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
+        entry = self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
+        return default if entry is None else entry.json()
+
+    @explained
     def get_many(
         self,
         keys: Iterable[Bytes],
@@ -119,29 +151,91 @@ class Client(Core):
         return version
 
     @explained
+    def put_json(
+        self,
+        key: Bytes,
+        value: object,
+        *,
+        ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
+        if_absent: bool = False,
+        if_version: Optional[VersionLike] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> Version:
+        """Like :meth:`put`, but stores the value as JSON.
+
+        :raises InvalidArgumentError: the value has no JSON form, such as NaN or a set
+        """
+        return self.put(
+            key,
+            to_json(key, value),
+            ttl=ttl,
+            keep_ttl=keep_ttl,
+            if_absent=if_absent,
+            if_version=if_version,
+            timeout=timeout,
+        )
+
+    @overload
     def update(
         self,
         key: Bytes,
         function: Callable[[Optional[Entry]], Bytes],
         *,
+        ttl: Optional[Seconds] = ...,
+        keep_ttl: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Entry: ...
+
+    @overload
+    def update(
+        self,
+        key: Bytes,
+        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction]],
+        *,
+        ttl: Optional[Seconds] = ...,
+        keep_ttl: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Optional[Entry]: ...
+
+    @explained
+    def update(
+        self,
+        key: Bytes,
+        function: Callable[[Optional[Entry]], Union[Bytes, UpdateAction]],
+        *,
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
         timeout: Optional[Seconds] = None,
-    ) -> Entry:
+    ) -> Optional[Entry]:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
 
         ``function`` gets ``None`` if the key does not exist.
         It runs again if another writer has changed the key. An exception from it propagates, and nothing is written.
         Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
+
+        ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
         """
-        update = Update(key, function, ttl, keep_ttl, self._scope(timeout))
+        return self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout)), function)
+
+    @explained
+    def update_json(
+        self,
+        key: Bytes,
+        function: Callable[[Any], object],
+        *,
+        ttl: Optional[Seconds] = None,
+        keep_ttl: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> Optional[Entry]:
+        """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
+        return self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout), is_json=True), function)
+
+    def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
         while True:
-            entry = self._run(update.read()).result()
-            write = update.write(entry, function(entry))
-            self._run(write)
-            if (stored := update.stored(write)) is not None:
-                return stored
-            time.sleep(update.backoff())
+            value = function(self._drive(update.read()))
+            if self._drive(update.write(value)):
+                return update.entry
 
     @explained
     def delete(
@@ -160,8 +254,7 @@ class Client(Core):
         another call deletes the remaining keys.
         """
         with PrefixDelete(prefix, all, self._scope(timeout)) as deletion:
-            for call in deletion.calls():
-                self._run(call)
+            self._drive(deletion.run())
         return deletion.deleted
 
     @explained
@@ -188,11 +281,13 @@ class Client(Core):
         *,
         prefix: Bytes = ...,
         start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
         end: Optional[Bytes] = ...,
         limit: Optional[int] = ...,
         reverse: bool = ...,
         keys_only: Literal[False] = ...,
         with_expiry: bool = ...,
+        snapshot: bool = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -204,11 +299,13 @@ class Client(Core):
         *,
         prefix: Bytes = ...,
         start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
         end: Optional[Bytes] = ...,
         limit: Optional[int] = ...,
         reverse: bool = ...,
         keys_only: Literal[True],
         with_expiry: bool = ...,
+        snapshot: bool = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -220,11 +317,13 @@ class Client(Core):
         *,
         prefix: Bytes = ...,
         start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
         end: Optional[Bytes] = ...,
         limit: Optional[int] = ...,
         reverse: bool = ...,
         keys_only: bool,
         with_expiry: bool = ...,
+        snapshot: bool = ...,
         consistency: Consistency = ...,
         max_staleness: Optional[Seconds] = ...,
         timeout: Optional[Seconds] = ...,
@@ -236,30 +335,114 @@ class Client(Core):
         *,
         prefix: Bytes = b"",
         start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
         limit: Optional[int] = None,
         reverse: bool = False,
         keys_only: bool = False,
         with_expiry: bool = False,
+        snapshot: bool = False,
         consistency: Consistency = "lease",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> Iterator[Union[Entry, KeyEntry]]:
-        """Iterates in byte order over the keys from ``start`` (inclusive) to ``end`` (exclusive).
+        """Iterates in byte order over the keys from ``start``, or after ``start_after``, to ``end`` (exclusive).
 
-        ``timeout`` applies to each page of up to 1,000 entries. A scan is not a snapshot. With
-        ``with_expiry``, the entries have ``expires_at``. With ``keys_only``, no values are read: each entry is a
-        :class:`KeyEntry`, and a page has up to 10,000.
+        ``timeout`` applies to each page of up to 1,000 entries. With ``with_expiry``, the entries have ``expires_at``.
+        With ``keys_only``, no values are read: each entry is a :class:`KeyEntry`, and a page has up to 10,000.
+
+        With ``snapshot``, all keys are read at one instant. That snapshot ends when the iterator ends or is dropped.
         """
-        request = scan_request(prefix, start, end, reverse, with_expiry, consistency, max_staleness)
-        request.keys_only = to_flag("keys_only", keys_only)
-        return self._scan(Pages(request, limit, self._scope(timeout)))
+        request = scan_request(
+            prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
+        )
+        return self._scan(client_pages(self, request, limit, timeout, snapshot))
 
-    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
-        page: Optional[Page] = None
-        while (call := pages.after(page)) is not None:
-            page = self._run(call).result()
-            yield from page or ()
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        snapshot: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Entry]: ...
+
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        snapshot: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[KeyEntry]: ...
+
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        snapshot: bool = ...,
+        consistency: Consistency = ...,
+        max_staleness: Optional[Seconds] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Union[Entry, KeyEntry]]: ...
+
+    @explained
+    def page(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        limit: int = 100,
+        cursor: Optional[str] = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        with_expiry: bool = False,
+        snapshot: bool = False,
+        consistency: Consistency = "lease",
+        max_staleness: Optional[Seconds] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> Page[Any]:
+        """Reads up to ``limit`` entries of a :meth:`scan`, at most 10,000, and returns them with the next cursor.
+
+        A cursor does not expire, and cannot leave the prefix and bounds, so it may come from an untrusted caller.
+
+        :raises InvalidArgumentError: the cursor is damaged, or from another prefix or direction
+        """
+        request = scan_request(
+            prefix, start, start_after, end, reverse, keys_only, with_expiry, consistency, max_staleness
+        )
+        return self._drive(client_pages(self, request, None, timeout, snapshot).page(limit, cursor))
 
     @explained
     def count(
@@ -267,22 +450,52 @@ class Client(Core):
         *,
         prefix: Bytes = b"",
         start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
         end: Optional[Bytes] = None,
+        snapshot: bool = False,
         consistency: Consistency = "lease",
         max_staleness: Optional[Seconds] = None,
         timeout: Optional[Seconds] = None,
     ) -> int:
         """Counts the keys that :meth:`scan` would return, without reading values.
 
-        ``timeout`` applies to each page. A count is not a snapshot.
+        ``timeout`` applies to each page. With ``snapshot``, all keys are counted at one instant.
         """
-        request = scan_request(prefix, start, end, False, False, consistency, max_staleness)
-        request.count_only = True
-        pages = Pages(request, None, self._scope(timeout))
-        page: Optional[Page] = None
-        while (call := pages.after(page)) is not None:
-            page = self._run(call).result()
-        return pages.key_count
+        request = scan_request(prefix, start, start_after, end, consistency=consistency, max_staleness=max_staleness)
+        return self._drive(client_pages(self, request, None, timeout, snapshot).count())
+
+    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]:
+        with contextlib.closing(pages):
+            while (page := self._drive(pages.next())) is not None:
+                yield from pages.entries(page)
+
+    @explained
+    def snapshot(self, *, timeout: Optional[Seconds] = None) -> Snapshot:
+        """Opens a snapshot, which has every write acknowledged so far: ``with db.snapshot() as snapshot``.
+
+        Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
+        """
+        return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout))))
+
+    @explained
+    def transact(self, function: Callable[[Transaction], Result], *, timeout: Optional[Seconds] = None) -> Result:
+        """Runs ``function(tx)`` as one strictly serializable transaction, and returns its result.
+
+        ``function`` runs again if something that it has read changes before the commit, so it should have no other
+        effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
+        but does not interrupt the function.
+
+        :raises ConditionError: a ``tx.check`` does not hold
+        :raises DeadlineExceededError: the transaction did not commit in time, and wrote nothing
+        :raises OutcomeUnknownError: the transaction may or may not have been applied
+        """
+        transact = Transact(function, self._scope(timeout))
+        while True:
+            self._ready_engine()
+            with transact.running() as run:
+                result = finished(function(Transaction(self, run)))
+            if self._drive(transact.finish(run)):
+                return result
 
     @explained
     def txn(
@@ -299,6 +512,45 @@ class Client(Core):
         """
         return self._txn(Txn(checks, reads, writes), timeout)
 
+    @overload
+    def increment(
+        self,
+        key: Bytes,
+        by: int = ...,
+        *,
+        min: Optional[int] = ...,
+        max: Optional[int] = ...,
+        ttl: Optional[Seconds] = ...,
+        with_expiry: Literal[False] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> int: ...
+
+    @overload
+    def increment(
+        self,
+        key: Bytes,
+        by: int = ...,
+        *,
+        min: Optional[int] = ...,
+        max: Optional[int] = ...,
+        ttl: Optional[Seconds] = ...,
+        with_expiry: Literal[True],
+        timeout: Optional[Seconds] = ...,
+    ) -> CounterEntry: ...
+
+    @overload
+    def increment(
+        self,
+        key: Bytes,
+        by: int = ...,
+        *,
+        min: Optional[int] = ...,
+        max: Optional[int] = ...,
+        ttl: Optional[Seconds] = ...,
+        with_expiry: bool,
+        timeout: Optional[Seconds] = ...,
+    ) -> Union[int, CounterEntry]: ...
+
     @explained
     def increment(
         self,
@@ -308,15 +560,18 @@ class Client(Core):
         min: Optional[int] = None,
         max: Optional[int] = None,
         ttl: Optional[Seconds] = None,
+        with_expiry: bool = False,
         timeout: Optional[Seconds] = None,
-    ) -> int:
+    ) -> Union[int, CounterEntry]:
         """Adds to a 64-bit counter, and returns its new value. An absent key counts as 0, and only it gets ``ttl``.
+
+        With ``with_expiry``, the result is a :class:`CounterEntry`. An ``OutOfRangeError`` always has the expiry.
 
         :raises OutOfRangeError: the result would overflow, or be below ``min`` or above ``max``
         :raises NotANumberError: the value is not a decimal integer
         """
-        write = Increment(key, by, min=min, max=max, ttl=ttl)
-        return incremented(self._txn(Txn(writes=[write]), timeout), write)
+        write, with_expiry = Increment(key, by, min=min, max=max, ttl=ttl), to_flag("with_expiry", with_expiry)
+        return incremented(self._txn(Txn(writes=[write]), timeout), write, with_expiry)
 
     @explained
     def touch(
@@ -410,6 +665,22 @@ class Client(Core):
             return []
         self._run(call)
         return check_results(call.results)
+
+    def _drive(self, plan: Plan[Result]) -> Result:
+        """Performs the waits of a plan, and returns its result."""
+        try:
+            while True:
+                step = next(plan)
+                if isinstance(step, Call):
+                    self._run(step)
+                elif isinstance(step, Until):
+                    wait(*step)
+                elif step:
+                    time.sleep(step)
+        except StopIteration as end:
+            return cast(Result, end.value)
+        finally:
+            plan.close()
 
     def _run(self, call: Call) -> Call:
         """Waits until the call has ended, and returns it."""

@@ -1,14 +1,15 @@
 """The parts of a transaction, its row, and its result."""
 
+import time
 from collections.abc import Iterable
-from typing import Any, Literal, NamedTuple, Optional, Union
+from typing import Any, Literal, NamedTuple, Optional, Union, cast
 
 from ._arguments import BATCH_BYTES_MAX, to_flag, to_int64, to_key, to_list, to_ms, to_version
-from ._errors import error
+from ._errors import NoriError, error
 from ._messages import TxnRequest, TxnResponse
 from ._options import explained
 from ._rows import Columns, Delete, Put, Row, read_entry, read_expiry, read_version
-from ._types import INTEGER_MAX, Bytes, Entry, Seconds, Version, VersionLike
+from ._types import INTEGER_MAX, Bytes, CounterEntry, Entry, Seconds, Version, VersionLike
 
 TXN_OPERATIONS_MAX = 1000
 
@@ -83,15 +84,20 @@ class WriteResult(NamedTuple):
     """When the key now expires, in Unix seconds of cluster time."""
 
 
-class Rejection(NamedTuple):
-    """The first condition of a transaction that did not hold."""
-
+class _RejectionFields(NamedTuple):
     reason: Reason
     index: int  # type: ignore[assignment]  # shadows tuple.index, which is not needed here
     """A position in ``checks`` if the reason is ``check``, and otherwise in ``writes``."""
     key: bytes
     current: Optional[Version]
     """The key's version. ``None`` if the key does not exist."""
+
+
+class Rejection(_RejectionFields):
+    """The first condition of a transaction that did not hold. It unpacks as reason, index, key and current."""
+
+    expires_at = cast("Optional[float]", None)
+    """For the reason ``bounds``: when the counter expires, in Unix seconds of cluster time."""
 
 
 class TxnResult(NamedTuple):
@@ -111,7 +117,7 @@ class TxnResult(NamedTuple):
 
 
 class Txn:
-    """The row of a transaction."""
+    """The row of a transaction. ``fields`` are further fields of its ``TxnRequest``."""
 
     has_value = True
 
@@ -120,7 +126,7 @@ class Txn:
         checks: Iterable[Check] = (),
         reads: Iterable[Bytes] = (),
         writes: Iterable[Write] = (),
-        lock: Optional[dict[str, Any]] = None,
+        **fields: Any,
     ) -> None:
         checks, reads, writes = to_list("checks", checks), to_list("reads", reads), to_list("writes", writes)
         if (count := len(checks) + len(reads) + len(writes)) > TXN_OPERATIONS_MAX:
@@ -128,7 +134,7 @@ class Txn:
             raise error("INVALID_ARGUMENT", message)
         self._reads = [to_key(key) for key in reads]
         request = TxnRequest(
-            checks=map(_encode_check, checks), reads=self._reads, writes=map(_encode_write, writes), lock=lock
+            checks=map(_encode_check, checks), reads=self._reads, writes=map(_encode_write, writes), **fields
         )
         self.revision = 2 if any(isinstance(write, Put) and write.keep_ttl for write in writes) else 1
         self._checked = [check.key for check in checks]
@@ -157,7 +163,10 @@ class Txn:
             reason = _REASONS[failure.reason]
             key = (self._checked if reason == "check" else list(self._written))[failure.index]
             current = read_version(failure.current) if failure.HasField("current") else None
-            return TxnResult([], [], Rejection(reason, failure.index, key, current))
+            rejection = Rejection(reason, failure.index, key, current)
+            if reason == "bounds":
+                rejection.expires_at = read_expiry(failure.expires_at_ms)
+            return TxnResult([], [], rejection)
         reads = [read_entry(key, read) if read.found else None for key, read in zip(self._reads, response.reads)]
         writes = [
             WriteResult(
@@ -238,14 +247,22 @@ def _encode_write(write: Write) -> dict[str, Any]:
     return {"kind": 2, "key": write.key}
 
 
-def incremented(result: TxnResult, increment: Increment) -> int:
+def out_of_range(message: str, current: Optional[Version], expires_at: Optional[float]) -> NoriError:
+    failure = error("OUT_OF_RANGE", message, current=current)
+    if expires_at is not None:
+        failure.expires_at, failure.retry_after = expires_at, max(0.001, expires_at - time.time())
+    return failure
+
+
+def incremented(result: TxnResult, increment: Increment, with_expiry: bool) -> Union[int, CounterEntry]:
     """Returns the result of the client's ``increment``."""
     if result.failed is not None:
         bounds = (("min", increment.min), ("max", increment.max))
         given = ", ".join(f"{name}={bound}" for name, bound in bounds if bound is not None)
         message = f"Adding {increment.by} would put the counter outside its bounds ({given}). Nothing was written"
-        raise error("OUT_OF_RANGE", message, current=result.failed.current)
-    return result.writes[0].value or 0
+        raise out_of_range(message, result.failed.current, result.failed.expires_at)
+    version, _, value, expires_at = result.writes[0]
+    return CounterEntry(value or 0, version, expires_at) if with_expiry else value or 0
 
 
 def touching(key: Bytes, ttl: Optional[Seconds], if_version: Optional[VersionLike]) -> Txn:

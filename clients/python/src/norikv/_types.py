@@ -3,10 +3,12 @@
 Two exceptions are defined here and exported by ``_errors``: errors carry versions, and ``Version.parse`` raises one.
 """
 
+import enum
+import json
 import re
 from collections.abc import Sequence
 from datetime import timedelta
-from typing import Literal, NamedTuple, Optional, Union, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, NoReturn, Optional, TypeVar, Union, cast
 
 INTEGER_MAX = 2**53 - 1
 
@@ -57,6 +59,38 @@ VersionLike = Union[Version, str, list[int]]
 """A version, its text form, or the list that it becomes in JSON."""
 
 
+def quoted(key: bytes) -> str:
+    """Formats a key for a message."""
+    try:
+        return repr(key.decode())
+    except UnicodeDecodeError:
+        return repr(key)
+
+
+def decode_text(key: bytes, content: bytes) -> str:
+    try:
+        return content.decode()
+    except UnicodeDecodeError as failure:
+        failure.reason += f" at key {quoted(key)}"
+        raise
+
+
+def _reject_constant(name: str) -> NoReturn:
+    raise ValueError(f"JSON has no {name}")
+
+
+_JSON = json.JSONDecoder(parse_constant=_reject_constant)
+
+
+def decode_json(key: bytes, value: bytes) -> Any:
+    """Unlike ``json.loads``, rejects NaN and UTF-16, as the other SDKs do."""
+    try:
+        return _JSON.decode(value.decode("utf-8-sig"))
+    except (ValueError, RecursionError) as cause:
+        message = f"The value is not valid JSON at key {quoted(key)} ({cause}); read it as bytes"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message) from cause
+
+
 class _EntryFields(NamedTuple):
     key: bytes
     value: bytes
@@ -73,7 +107,16 @@ class Entry(_EntryFields):
     @property
     def text(self) -> str:
         """The value, decoded as UTF-8."""
-        return self.value.decode()
+        return decode_text(self.key, self.value)
+
+    @property
+    def key_text(self) -> str:
+        """The key, decoded as UTF-8."""
+        return decode_text(self.key, self.key)
+
+    def json(self) -> Any:
+        """Parses the value. Raises ``InvalidArgumentError`` if it is not JSON."""
+        return decode_json(self.key, self.value)
 
 
 class KeyEntry(NamedTuple):
@@ -82,6 +125,49 @@ class KeyEntry(NamedTuple):
     key: bytes
     expires_at: Optional[float] = None
     """When the key expires, in Unix seconds of cluster time. Set only with ``with_expiry``."""
+
+    @property
+    def key_text(self) -> str:
+        """The key, decoded as UTF-8."""
+        return decode_text(self.key, self.key)
+
+
+Item = TypeVar("Item")
+
+# At run time, a named tuple can be generic only from Python 3.11 on.
+if TYPE_CHECKING:
+
+    class Page(NamedTuple, Generic[Item]):
+        entries: list[Item]
+        cursor: Optional[str]
+
+else:
+
+    class Page(NamedTuple):
+        """The result of ``page``. The cursor selects the next page, is URL-safe, and is ``None`` on the last page."""
+
+        entries: list
+        cursor: Optional[str]
+
+
+class CounterEntry(NamedTuple):
+    """The result of an increment with ``with_expiry``."""
+
+    value: int
+    version: Version
+    expires_at: Optional[float]
+    """When the counter expires, in Unix seconds of cluster time."""
+
+
+class UpdateAction(enum.Enum):
+    """What the function of an update may return instead of a value."""
+
+    DELETE = "delete"
+    KEEP = "keep"
+
+
+DELETE = UpdateAction.DELETE
+KEEP = UpdateAction.KEEP
 
 
 class Deletion(NamedTuple):
@@ -108,7 +194,9 @@ class NoriError(Exception):
     current: Optional[Version]
     """The key's current version if a condition failed. ``None`` if the key does not exist."""
     retry_after: Optional[float]
-    """The retry delay in seconds that the node requested."""
+    """The retry delay in seconds that the node requested. For ``OUT_OF_RANGE``: the time until ``expires_at``."""
+    expires_at: Optional[float] = None
+    """For ``OUT_OF_RANGE``: when the counter expires, in Unix seconds of cluster time."""
     results: "Sequence[Union[Written, NoriError]]"
     """For a non-atomic batch: the result or error of each operation."""
     deleted: int = 0

@@ -1,0 +1,258 @@
+"""The snapshots and transactions of the asyncio client."""
+
+import asyncio
+import inspect
+from collections.abc import AsyncIterator, Callable, Generator, Iterable
+from typing import Any, Literal, Optional, Protocol, Union, overload
+
+from ._arguments import to_key
+from ._options import explained
+from ._plans import Plan, Result
+from ._requests import Pages, check_keys
+from ._rows import scan_request
+from ._snapshots import SnapshotView
+from ._transact import Run, Transact, finished
+from ._tx_writes import TxWrites
+from ._types import Bytes, Entry, KeyEntry, Page, Seconds
+from ._views import View
+
+_READ_GRACE = 0.1
+
+
+class _Client(Protocol):
+    async def _drive(self, plan: Plan[Result]) -> Result: ...
+
+    def _scan(self, pages: Pages) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
+
+
+class _Reader:
+    def __init__(self, client: _Client, view: View) -> None:
+        self._client = client
+        self._view = view
+
+    @explained
+    async def get(self, key: Bytes, *, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+        """Reads a key. Returns ``None`` if it does not exist."""
+        (entry,) = await self.get_many([key], timeout=timeout)
+        return entry
+
+    @explained
+    async def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
+        """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
+        entry = await self.get(key, timeout=timeout)
+        return default if entry is None else entry.json()
+
+    @explained
+    async def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
+        """Reads many keys, and returns their entries in the order of ``keys``."""
+        return await self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> AsyncIterator[Entry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> AsyncIterator[KeyEntry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> AsyncIterator[Union[Entry, KeyEntry]]: ...
+
+    @explained
+    def scan(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        limit: Optional[int] = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        with_expiry: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> AsyncIterator[Union[Entry, KeyEntry]]:
+        """Iterates over keys in byte order, like the client's ``scan``."""
+        request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
+        return self._client._scan(self._view.pages(request, limit, timeout))
+
+    @overload
+    async def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Entry]: ...
+
+    @overload
+    async def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[KeyEntry]: ...
+
+    @overload
+    async def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Union[Entry, KeyEntry]]: ...
+
+    @explained
+    async def page(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        limit: int = 100,
+        cursor: Optional[str] = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        with_expiry: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> Page[Any]:
+        """Returns entries and the next cursor, like the client's ``page``."""
+        request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
+        return await self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
+
+    @explained
+    async def count(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> int:
+        """Counts the keys that :meth:`scan` would return."""
+        request = scan_request(prefix, start, start_after, end)
+        return await self._client._drive(self._view.pages(request, None, timeout).count())
+
+
+class AsyncSnapshot(_Reader):
+    """All keys at one instant. It ends when it is closed or dropped, or a minute after its last read.
+
+    Reads raise :class:`CompactedError` if the cluster has ended or lost it.
+    """
+
+    _view: SnapshotView
+
+    async def close(self) -> None:
+        """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
+        await self._client._drive(self._view.close())
+
+    async def __aenter__(self) -> "AsyncSnapshot":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class Buffered:
+    """The result of a write of ``tx``. Awaiting it is allowed, as for the client's writes, and does nothing."""
+
+    def __await__(self) -> Generator[Any, None, None]:
+        yield from ()
+
+
+class AsyncTransaction(_Reader, TxWrites[Buffered]):
+    """The argument of a ``transact`` function. Writes are buffered until the function returns.
+
+    Gets see its puts and deletes. Scan and count a range before you write in it. Reads return no expiry, and take no
+    ``timeout`` of their own.
+    """
+
+    _view: Run
+    _buffered = Buffered()
+
+
+async def call_function(
+    function: Callable[[AsyncTransaction], Any], client: _Client, transact: Transact, run: Run
+) -> Any:
+    """Calls the function of ``transact`` in a task of its own, so that it cannot suppress the caller's cancellation."""
+
+    async def call() -> Any:
+        try:
+            result = function(AsyncTransaction(client, run))
+            while inspect.isawaitable(result):
+                result = await result
+            return finished(result)
+        finally:
+            run.has_ended = True
+
+    task = asyncio.create_task(call())
+    try:
+        await asyncio.wait((task,), timeout=transact.time_left())
+        if not task.done() and run.pending:
+            # The read is about to time out too, and its error names the cause.
+            await asyncio.wait((task,), timeout=_READ_GRACE)
+        if not task.done():
+            raise transact.timed_out()
+    except BaseException:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+        raise
+    return task.result()

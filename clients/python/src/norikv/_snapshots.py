@@ -1,0 +1,180 @@
+"""Opens, renews and closes the snapshots of both clients."""
+
+import contextlib
+import math
+import sys
+import time
+from collections.abc import Generator, Iterator
+from typing import Any, Optional, Union
+
+from ._arguments import STALE, to_flag
+from ._core import Core
+from ._engine import Engine
+from ._errors import NoriError, closed_error, copy_error, error
+from ._operations import Call, Scope
+from ._plans import Plan, Until, send
+from ._process import this_process
+from ._requests import Pages
+from ._rows import ScanPage
+from ._scheduler import Steps, Task
+from ._types import Entry, KeyEntry, Seconds
+from ._views import ViewTxn, opened_view, read_in_parts
+
+_RENEW_INTERVAL = 15.0
+_IDLE_RENEWALS_MAX = 40
+"""A scan whose consumer takes no entry during this many renewals, or ten minutes, counts as abandoned."""
+_CLOSE_TIMEOUT = 1.0
+"""A snapshot that cannot be closed ends by itself, so nobody waits long for that."""
+
+
+class _Lifetime(Task):
+    """Sends the requests that open, renew and close one snapshot.
+
+    Callers only set a flag to close it. So a finalizer or a cancelled task can do that, even before the view arrives.
+    """
+
+    def __init__(self, engine: Engine, scope: Scope) -> None:
+        super().__init__(engine.scheduler)
+        self.view = b""
+        self.closed: Optional[NoriError] = None
+        """What reads raise from now on."""
+        self.scans: set[int] = set()
+        """The IDs of the unfinished scans. A reference would keep a dropped scan alive."""
+        self.idle_renewals = 0
+        self._engine = engine
+        self._scope = scope
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._engine.process is not this_process()
+
+    def close(self, reason: NoriError) -> None:
+        self.closed = self.closed or reason
+        if not self.is_inherited:
+            self.wake()
+
+    def shut_down(self) -> None:
+        self.close(closed_error())
+
+    def run(self) -> Steps:
+        self.view = opened_view((yield from self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT")))
+        self.notify()
+        due = self.scheduler.clock() + _RENEW_INTERVAL
+        while self.closed is None:
+            if self.scheduler.clock() >= due:
+                due = self.scheduler.clock() + _RENEW_INTERVAL
+                if self.scans and self.idle_renewals < _IDLE_RENEWALS_MAX:
+                    self.idle_renewals += 1
+                    # The next read reports a lost snapshot.
+                    self._submit(_RENEW_INTERVAL)
+            yield due
+        with contextlib.suppress(NoriError):
+            yield from self._send(_CLOSE_TIMEOUT, close_view=True)
+
+    def _submit(self, timeout: float, **fields: Any) -> Call:
+        call = Call((ViewTxn(view=self.view, **fields),), self._scope._replace(timeout=timeout).renewed())
+        call.notify = lambda _: self.wake()
+        self._engine.dispatcher.submit((call,))
+        return call
+
+    def _send(self, timeout: float, **fields: Any) -> Generator[float, None, Any]:
+        call = self._submit(timeout, **fields)
+        while call.missing:
+            yield math.inf
+        return call.result()
+
+
+class SnapshotView:
+    """Owns a snapshot. The scheduler refers only to its lifetime, so a dropped snapshot is collected and closed.
+
+    A forked child can read it, but only the parent renews it or closes it on the nodes.
+    """
+
+    def __init__(self, client: Core, lifetime: _Lifetime) -> None:
+        self._client = client
+        self.lifetime = lifetime
+
+    def __del__(self, is_finalizing: Any = sys.is_finalizing) -> None:
+        if not is_finalizing():
+            self.close_soon()
+
+    def token(self) -> bytes:
+        """Returns the view for a request. Raises if the snapshot is closed."""
+        if self.lifetime.closed is not None:
+            raise copy_error(self.lifetime.closed)
+        return self.lifetime.view
+
+    def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
+        view, scope = self.token(), self._client._scope(timeout)
+        return (yield from read_in_parts(keys, lambda part: send(ViewTxn(reads=part, view=view), scope)))
+
+    def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages:
+        return _SnapshotPages(self._client, request, limit, timeout, self)
+
+    def close_soon(self) -> None:
+        self.lifetime.close(error("INVALID_ARGUMENT", "The snapshot is closed. Finish its reads before you close it"))
+
+    def close(self) -> Plan[None]:
+        self.close_soon()
+        if not self.lifetime.is_inherited:
+            yield Until(self.lifetime, lambda: self.lifetime.is_ended, time.monotonic() + _CLOSE_TIMEOUT)
+
+
+def open_snapshot(client: Core, scope: Scope) -> Plan[SnapshotView]:
+    engine = client._ready_engine()
+    lifetime = _Lifetime(engine, scope)
+    snapshot = SnapshotView(client, lifetime)
+    try:
+        client._start(lifetime)
+        yield Until(lifetime, lambda: bool(lifetime.view) or lifetime.is_ended, scope.renewed().deadline)
+        if not lifetime.view:
+            raise copy_error(lifetime.failure or engine.dispatcher.timed_out(scope.timeout, "opening a snapshot"))
+        return snapshot
+    except BaseException:
+        snapshot.close_soon()
+        raise
+
+
+class _SnapshotPages(Pages):
+    """A scan in a snapshot. Without one, its first page opens a snapshot, and its last page closes it."""
+
+    def __init__(
+        self, client: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds], view: Optional[SnapshotView]
+    ) -> None:
+        super().__init__(request, limit, client._scope(timeout))
+        self._client = client
+        self._view = view
+        self._owns_view = view is None
+
+    def _fetch(self) -> Plan[ScanPage]:
+        if self._view is None:
+            self._view = yield from open_snapshot(self._client, self._scope)
+        self._request.view = self._view.token()
+        page = yield from super()._fetch()
+        if self._owns_view and not page.next_token:
+            self.close()
+        return page
+
+    def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
+        assert self._view is not None
+        lifetime = self._view.lifetime
+        lifetime.scans.add(id(self))
+        for entry in page:
+            lifetime.idle_renewals = 0
+            yield entry
+
+    def close(self) -> None:
+        if self._view is not None:
+            self._view.lifetime.scans.discard(id(self))
+            if self._owns_view:
+                self._view.close_soon()
+
+
+def client_pages(client: Core, request: Any, limit: Optional[int], timeout: Optional[Seconds], snapshot: bool) -> Pages:
+    """Returns the pages of a client's scan or count."""
+    if not to_flag("snapshot", snapshot):
+        return Pages(request, limit, client._scope(timeout))
+    if request.consistency == STALE:
+        raise error("INVALID_ARGUMENT", "A snapshot is never stale; omit consistency")
+    request.ClearField("consistency")
+    return _SnapshotPages(client, request, limit, timeout, None)

@@ -1,0 +1,218 @@
+"""The snapshots and transactions of the blocking client."""
+
+from collections.abc import Iterable, Iterator
+from typing import Any, Literal, Optional, Protocol, Union, overload
+
+from ._arguments import to_key
+from ._options import explained
+from ._plans import Plan, Result
+from ._requests import Pages, check_keys
+from ._rows import scan_request
+from ._snapshots import SnapshotView
+from ._transact import Run
+from ._tx_writes import TxWrites
+from ._types import Bytes, Entry, KeyEntry, Page, Seconds
+from ._views import View
+
+
+class _Client(Protocol):
+    def _drive(self, plan: Plan[Result]) -> Result: ...
+
+    def _scan(self, pages: Pages) -> Iterator[Union[Entry, KeyEntry]]: ...
+
+
+class _Reader:
+    def __init__(self, client: _Client, view: View) -> None:
+        self._client = client
+        self._view = view
+
+    @explained
+    def get(self, key: Bytes, *, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+        """Reads a key. Returns ``None`` if it does not exist."""
+        (entry,) = self.get_many([key], timeout=timeout)
+        return entry
+
+    @explained
+    def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
+        """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
+        entry = self.get(key, timeout=timeout)
+        return default if entry is None else entry.json()
+
+    @explained
+    def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
+        """Reads many keys, and returns their entries in the order of ``keys``."""
+        return self._client._drive(self._view.get([to_key(key) for key in check_keys(keys)], timeout))
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[Entry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[KeyEntry]: ...
+
+    @overload
+    def scan(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: Optional[int] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Iterator[Union[Entry, KeyEntry]]: ...
+
+    @explained
+    def scan(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        limit: Optional[int] = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        with_expiry: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> Iterator[Union[Entry, KeyEntry]]:
+        """Iterates over keys in byte order, like the client's ``scan``."""
+        request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
+        return self._client._scan(self._view.pages(request, limit, timeout))
+
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[False] = ...,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Entry]: ...
+
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: Literal[True],
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[KeyEntry]: ...
+
+    @overload
+    def page(
+        self,
+        *,
+        prefix: Bytes = ...,
+        start: Optional[Bytes] = ...,
+        start_after: Optional[Bytes] = ...,
+        end: Optional[Bytes] = ...,
+        limit: int = ...,
+        cursor: Optional[str] = ...,
+        reverse: bool = ...,
+        keys_only: bool,
+        with_expiry: bool = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Page[Union[Entry, KeyEntry]]: ...
+
+    @explained
+    def page(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        limit: int = 100,
+        cursor: Optional[str] = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+        with_expiry: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> Page[Any]:
+        """Returns entries and the next cursor, like the client's ``page``."""
+        request = scan_request(prefix, start, start_after, end, reverse, keys_only, with_expiry)
+        return self._client._drive(self._view.pages(request, None, timeout).page(limit, cursor))
+
+    @explained
+    def count(
+        self,
+        *,
+        prefix: Bytes = b"",
+        start: Optional[Bytes] = None,
+        start_after: Optional[Bytes] = None,
+        end: Optional[Bytes] = None,
+        timeout: Optional[Seconds] = None,
+    ) -> int:
+        """Counts the keys that :meth:`scan` would return."""
+        request = scan_request(prefix, start, start_after, end)
+        return self._client._drive(self._view.pages(request, None, timeout).count())
+
+
+class Snapshot(_Reader):
+    """All keys at one instant. It ends when it is closed or dropped, or a minute after its last read.
+
+    Reads raise :class:`CompactedError` if the cluster has ended or lost it.
+    """
+
+    _view: SnapshotView
+
+    def close(self) -> None:
+        """Lets the nodes free the snapshot's space. It is idempotent, and never fails."""
+        self._client._drive(self._view.close())
+
+    def __enter__(self) -> "Snapshot":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Transaction(_Reader, TxWrites[None]):
+    """The argument of a ``transact`` function. Writes are buffered until the function returns.
+
+    Gets see its puts and deletes. Scan and count a range before you write in it. Reads return no expiry, and take no
+    ``timeout`` of their own.
+    """
+
+    _view: Run
+    _buffered = None

@@ -1,0 +1,64 @@
+"""The write methods of ``tx``. They only fill a buffer, so both clients share them."""
+
+import copy
+from typing import Generic, Optional
+
+from ._arguments import to_json
+from ._options import explained
+from ._plans import Result
+from ._rows import Delete, Put
+from ._transact import Run
+from ._transactions import Check, Increment, Touch, Write
+from ._types import Bytes, Seconds
+
+
+class TxWrites(Generic[Result]):
+    _view: Run
+    _buffered: Result
+    """What each method returns."""
+
+    @explained
+    def put(self, key: Bytes, value: Bytes, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
+        """Writes a value at the commit. Later gets return it, with ``None`` as its version."""
+        return self._write(Put(key, value, ttl=ttl, keep_ttl=keep_ttl))
+
+    @explained
+    def put_json(self, key: Bytes, value: object, *, ttl: Optional[Seconds] = None, keep_ttl: bool = False) -> Result:
+        """Like :meth:`put`, but stores the value as JSON."""
+        return self.put(key, to_json(key, value), ttl=ttl, keep_ttl=keep_ttl)
+
+    @explained
+    def delete(self, key: Bytes) -> Result:
+        """Deletes a key at the commit."""
+        return self._write(Delete(key))
+
+    @explained
+    def increment(
+        self,
+        key: Bytes,
+        by: int = 1,
+        *,
+        min: Optional[int] = None,
+        max: Optional[int] = None,
+        ttl: Optional[Seconds] = None,
+    ) -> Result:
+        """Adds to a counter without reading it. Outside its bounds, ``transact`` raises ``OutOfRangeError``."""
+        return self._write(Increment(key, by, min=min, max=max, ttl=ttl))
+
+    @explained
+    def touch(self, key: Bytes, *, ttl: Optional[Seconds]) -> Result:
+        """Replaces a key's expiry. If the key does not exist, ``transact`` raises ``ConditionError``."""
+        return self._write(Touch(key, ttl=ttl))
+
+    def check(self, check: Check) -> Result:
+        """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``."""
+        if not isinstance(check, Check):
+            raise TypeError(f"check takes lock.check or a norikv.Check, not {type(check).__name__}")
+        self._view.check_usable()
+        self._view.checks.append(copy.copy(check))
+        return self._buffered
+
+    def _write(self, write: Write) -> Result:
+        self._view.check_usable()
+        self._view.writes.add(write)
+        return self._buffered

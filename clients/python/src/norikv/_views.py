@@ -1,0 +1,57 @@
+"""The requests that snapshots and callback transactions share. clients/views.md has the protocol."""
+
+from collections.abc import Callable, Iterable
+from typing import Any, Optional, Protocol
+
+from ._errors import InvalidArgumentError, error
+from ._messages import TxnResponse
+from ._plans import Plan
+from ._requests import Pages
+from ._rows import read_entry
+from ._transactions import TXN_OPERATIONS_MAX, Check, Txn, Write
+from ._types import Entry, Seconds, Version
+
+
+class View(Protocol):
+    """The source of the reads of a snapshot or a transaction."""
+
+    def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]: ...
+
+    def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages: ...
+
+
+class ViewTxn(Txn):
+    """A transaction row that opens, uses or closes a view. Its result is the ``TxnResponse``."""
+
+    def __init__(
+        self, checks: Iterable[Check] = (), reads: Iterable[bytes] = (), writes: Iterable[Write] = (), **fields: Any
+    ) -> None:
+        super().__init__(checks, reads, writes, **fields)
+        self.key = self.key or fields.get("scan_prefix") or b"\0"
+
+    def read(self, _found: bool, value: bytes, _version: Version, _expiry_ms: float) -> Any:
+        return TxnResponse.FromString(value)
+
+
+def opened_view(response: Any) -> bytes:
+    """Returns the view that a request has opened. An older node ignores that part of the request."""
+    if not response.view:
+        raise error("UNIMPLEMENTED", "A node is too old for snapshots and transact. Upgrade all nodes")
+    return bytes(response.view)
+
+
+def read_in_parts(keys: list[bytes], read: Callable[[list[bytes]], Plan[Any]]) -> Plan[list[Optional[Entry]]]:
+    """Reads any number of keys. Halves its requests while a node refuses them, because the values may be too large."""
+    found: list[Optional[Entry]] = []
+    size = TXN_OPERATIONS_MAX
+    while part := keys[len(found) : len(found) + size]:
+        try:
+            response = yield from read(part)
+        except InvalidArgumentError:
+            if (size := len(part) // 2) == 0:
+                raise
+            continue
+        if len(response.reads) != len(part):
+            raise error("INTERNAL", "A node did not return one result per key")
+        found += (read_entry(key, each) if each.found else None for key, each in zip(part, response.reads))
+    return found

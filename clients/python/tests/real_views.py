@@ -1,0 +1,247 @@
+"""Snapshots and transact with threads, tasks, forks and garbage collection, on the nodes of real_nodes.py."""
+
+import asyncio
+import contextlib
+import multiprocessing
+import time
+import unittest
+from typing import Any
+from unittest import mock
+
+from fake_node import eventually
+from real_nodes import CLUSTER, HELD, HOUR, TIMEOUT, NodesTest
+
+import norikv
+from norikv import InvalidArgumentError
+from norikv._messages import TxnRequest
+from norikv._plans import send
+from norikv._views import ViewTxn
+
+
+class ViewsTest(NodesTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.keys = self.a, self.b, self.c = [f"{self.key}:{name}" for name in "abc"]
+        self.db.txn(writes=[norikv.Put(key, "1") for key in self.keys])
+        self.sent = self.patch("_views.ViewTxn.add_to", autospec=True, side_effect=ViewTxn.add_to)
+        self.patch("_requests.SCAN_PAGE", new=2)
+
+    def patch(self, name: str, **options: Any) -> Any:
+        patcher = mock.patch(f"norikv.{name}", **options)
+        self.addCleanup(patcher.stop)
+        return patcher.start()
+
+    def requests(self) -> list[Any]:
+        """The view requests that were sent, without their retries."""
+        rows = dict.fromkeys(call.args[0] for call in list(self.sent.call_args_list))
+        return [TxnRequest.FromString(row._request) for row in rows]
+
+    def values(self) -> list[Any]:
+        return [self.db.get_json(key) for key in self.keys]
+
+    def run_async(self, body: Any) -> Any:
+        async def run() -> Any:
+            async with norikv.connect(CLUSTER, timeout=TIMEOUT, connect_timeout=TIMEOUT) as db:
+                return await body(db)
+
+        return asyncio.run(run())
+
+    def in_child(self, body: Any) -> None:
+        child = multiprocessing.get_context("fork").Process(target=body, daemon=True)
+        child.start()
+        child.join(TIMEOUT)
+        self.assertEqual(child.exitcode, 0)
+
+
+class SnapshotTest(ViewsTest):
+    def assert_closed_on_the_nodes(self) -> None:
+        eventually(lambda: any(request.close_view for request in self.requests()))
+        row = ViewTxn(reads=[b"a"], view=next(each.view for each in self.requests() if each.close_view))
+        with self.assertRaises(norikv.CompactedError):
+            eventually(lambda: self.db._drive(send(row, self.db._scope(None))) is None)
+        self.sent.reset_mock()
+
+    def test_a_scan_reads_one_instant_across_pages(self) -> None:
+        scan = self.db.scan(prefix=self.key, snapshot=True)
+        next(scan)
+        self.db.put(self.c, "2")
+        self.assertEqual([(entry.key_text, entry.json()) for entry in scan], [(self.b, 1), (self.c, 1)])
+        self.assert_closed_on_the_nodes()
+
+    def test_a_dropped_scan_a_dropped_snapshot_and_a_closed_client_close_it(self) -> None:
+        next(self.db.scan(prefix=self.key, snapshot=True))
+        self.assert_closed_on_the_nodes()
+        self.assertEqual(len(list(self.db.snapshot().scan(prefix=self.key))), 3)
+        self.assert_closed_on_the_nodes()
+        with self.connect() as other:
+            snapshot = other.snapshot()
+        self.assert_closed_on_the_nodes()
+        self.assertRaisesRegex(norikv.NoriError, "CLIENT_CLOSED", snapshot.get, self.a)
+        snapshot.close()
+
+    def test_async_with_a_break_and_a_cancelled_opening_close_it(self) -> None:
+        async def body(db: norikv.AsyncClient) -> None:
+            async with db.snapshot() as snapshot:
+                self.assertEqual(await snapshot.get_json(self.a), 1)
+            self.assert_closed_on_the_nodes()
+            async for _ in db.scan(prefix=self.key, snapshot=True):
+                break
+            await asyncio.to_thread(self.assert_closed_on_the_nodes)
+            # The request cannot be submitted while this thread holds the lock.
+            with db._sessions.calls.dispatcher._lock:
+                opening = asyncio.create_task(db.snapshot())
+                await asyncio.sleep(0)
+                opening.cancel()
+            await asyncio.to_thread(self.assert_closed_on_the_nodes)
+
+        self.run_async(body)
+
+    def test_only_a_scan_whose_consumer_makes_progress_renews_it(self) -> None:
+        def assert_renewals(count: int) -> None:
+            eventually(lambda: len(self.requests()) > count)
+            time.sleep(0.15)
+            self.assertEqual(len(self.requests()), 1 + count)
+
+        self.patch("_snapshots._RENEW_INTERVAL", new=0.02)
+        self.patch("_snapshots._IDLE_RENEWALS_MAX", new=2)
+        with self.db.snapshot() as snapshot:
+            assert_renewals(0)
+            scan = snapshot.scan(prefix=self.key)
+            next(scan)
+            assert_renewals(2)
+            next(scan)
+            assert_renewals(4)
+
+    def test_a_child_reads_it_and_does_not_close_it_for_the_parent(self) -> None:
+        def child() -> None:
+            with self.db, snapshot:
+                self.assertEqual(snapshot.get_json(self.a), 1)
+
+        with self.db.snapshot() as snapshot:
+            self.db.put(self.a, "2")
+            self.in_child(child)
+            self.assertEqual(snapshot.get_json(self.a), 1)
+
+    def test_get_many_returns_more_than_fits_in_one_response(self) -> None:
+        for key in self.keys:
+            self.db.put(key, bytes(800_000))
+        with self.db.snapshot() as snapshot:
+            self.assertEqual(snapshot.get_many(self.keys), self.db.get_many(self.keys))
+
+    def test_the_option_is_never_ignored(self) -> None:
+        self.assertRaises(norikv.UnimplementedError, self.connect(HELD).count, snapshot=True)
+        self.assertRaises(InvalidArgumentError, self.db.scan, snapshot=True, consistency="stale")
+        self.assertRaisesRegex(TypeError, r"db.snapshot\(\)", self.db.get_many, self.keys, snapshot=True)
+
+
+class TransactTest(ViewsTest):
+    def test_concurrent_gets_share_a_request(self) -> None:
+        async def add(tx: norikv.AsyncTransaction) -> None:
+            self.sent.reset_mock()
+            values = await asyncio.gather(tx.count(prefix=self.key), *map(tx.get_json, self.keys * 2))
+            await tx.put_json(self.a, sum(values))
+
+        self.run_async(lambda db: db.transact(add))
+        self.assertEqual([len(request.reads) for request in self.requests()], [3, 0])
+        self.assertEqual(self.values(), [9, 1, 1])
+
+    def test_threads_share_one_view(self) -> None:
+        def add(tx: norikv.Transaction) -> None:
+            self.sent.reset_mock()
+            list(self.threads.map(lambda key: tx.put_json(key, tx.get_json(key) + 1), self.keys))
+
+        self.db.transact(add)
+        self.assertEqual(sum(bool(request.open_view) for request in self.requests()), 1)
+        self.assertEqual(self.values(), [2, 2, 2])
+
+    def test_a_cancelled_get_leaves_the_others_working(self) -> None:
+        async def read(tx: norikv.AsyncTransaction) -> Any:
+            first, second = (asyncio.create_task(tx.get_json(key)) for key in (self.a, self.b))
+            while not tx._view._fetching.locked():
+                await asyncio.sleep(0)
+            first.cancel()
+            return await second
+
+        self.assertEqual(self.run_async(lambda db: db.transact(read)), 1)
+
+    def test_a_function_that_suppresses_a_cancellation_or_its_deadline_writes_nothing(self) -> None:
+        async def body(db: norikv.AsyncClient) -> None:
+            async def stubborn(tx: norikv.AsyncTransaction) -> None:
+                tx.delete(self.a)
+                call.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.sleep(HOUR)
+
+            call = asyncio.create_task(db.transact(stubborn))
+            with self.assertRaises(asyncio.CancelledError):
+                await call
+            with self.assertRaisesRegex(norikv.DeadlineExceededError, "did not return"):
+                await db.transact(stubborn, timeout=0.02)
+
+        self.run_async(body)
+        with self.assertRaisesRegex(norikv.DeadlineExceededError, "did not return"):
+            self.db.transact(lambda tx: (tx.delete(self.a), time.sleep(0.03)), timeout=0.02)
+        self.assertEqual(self.values(), [1, 1, 1])
+
+    def test_a_task_that_outlives_the_function_prevents_the_commit(self) -> None:
+        async def late(tx: norikv.AsyncTransaction) -> None:
+            with self.assertRaises(InvalidArgumentError):
+                tx.put_json(self.b, await tx.get_json(self.b) + 1)
+
+        async def forgetful(tx: norikv.AsyncTransaction) -> None:
+            tx.delete(self.a)
+            tasks.append(asyncio.create_task(late(tx)))
+            await asyncio.sleep(0)
+
+        tasks: list[Any] = []
+        self.assertRaisesRegex(InvalidArgumentError, "after its", self.run_async, lambda db: db.transact(forgetful))
+        self.assertEqual(self.values(), [1, 1, 1])
+
+    def test_a_function_whose_body_would_not_run_is_rejected(self) -> None:
+        async def coroutine(tx: norikv.Transaction) -> None:
+            tx.delete(self.a)
+
+        self.assertRaisesRegex(TypeError, "cannot await", self.db.transact, coroutine)
+        self.assertRaisesRegex(TypeError, "generator", self.db.transact, lambda tx: tx.scan())
+        self.assertRaisesRegex(InvalidArgumentError, "after its", self.db.transact(lambda tx: tx).get, self.a)
+
+    def test_any_exception_of_the_function_reaches_the_caller(self) -> None:
+        for raised in (StopIteration(), KeyboardInterrupt(), norikv.ConflictError("CONFLICT", "of another call")):
+            function = mock.Mock(side_effect=raised)
+            with self.assertRaises(type(raised)) as caught:
+                self.db.transact(function)
+            self.assertIs(caught.exception, raised)
+            function.assert_called_once()
+
+    def test_a_child_cannot_use_the_transaction_of_its_parent(self) -> None:
+        self.db.transact(
+            lambda tx: self.in_child(lambda: self.assertRaisesRegex(norikv.NoriError, "parent", tx.delete, self.a))
+        )
+
+    def test_a_loop_may_modify_the_keys_that_it_scans(self) -> None:
+        def double(tx: norikv.Transaction) -> None:
+            for entry in tx.scan(prefix=self.key):
+                tx.put_json(entry.key, 2 * entry.json())
+            self.assertEqual(tx.count(prefix=self.key, start_after=self.c), 0)
+
+        self.db.transact(double)
+        self.assertEqual(self.values(), [2, 2, 2])
+
+
+class ClientTest(ViewsTest):
+    def test_a_page_is_full_after_an_exclusive_start(self) -> None:
+        self.patch("_requests.SCAN_PAGE", new=1)
+        entries, cursor = self.db.page(prefix=self.key, start_after=self.a, limit=2)
+        self.assertEqual(([entry.key_text for entry in entries], cursor), ([self.b, self.c], None))
+
+    def test_an_update_does_not_delete_a_value_that_it_has_not_seen(self) -> None:
+        def delete_if_one(value: int) -> object:
+            if value == 1:
+                self.db.put_json(self.a, 2)
+            return norikv.DELETE if value == 1 else [value]
+
+        self.assertEqual(self.db.update_json(self.a, delete_if_one).json(), [2])
+
+
+if __name__ == "__main__":
+    unittest.main()

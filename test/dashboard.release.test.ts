@@ -7,6 +7,9 @@ import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '../packages/norikv-server/dist/testing.js';
+import { directoryWith } from '../packages/norikv-server/test/adapters/support/certs-dir.js';
+import { idOf, KEY_A, KEY_B } from '../packages/norikv-server/test/encryption-keys.js';
+import { launchNode } from '../packages/norikv-server/test/end-to-end/launch.js';
 import { chromiumPath, lacksChromium } from './chromium.js';
 import { newToken, TestUsers } from './secured-cluster.js';
 
@@ -37,7 +40,7 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
 
   beforeAll(async () => {
     [cluster, browser] = await Promise.all([
-      startTestCluster({ nodes: 3, replicationGroups: 24 }),
+      startTestCluster({ nodes: 3, replicationGroups: 24, encrypted: true }),
       chromium.launch({ executablePath: chromiumPath ?? 'chromium', args: ['--no-sandbox'] }),
     ]);
   });
@@ -88,6 +91,20 @@ describe.skipIf(lacksChromium())('the dashboard', () => {
     await page.getByText('"id": 1234567890123456789, "id": 10.10').waitFor();
     await page.getByLabel('Indent JSON').uncheck();
     await page.getByText(json).waitFor();
+    await page.close();
+  });
+
+  test('shows the bytes under each encryption key, and releases an old one only while the node responds', async () => {
+    const dir = directoryWith({ keys: `${KEY_B}\n${KEY_A}` });
+    const node = await launchNode(join(dir, 'data'), ['--encryption-key-file', join(dir, 'keys')]);
+    const page = await browser.newPage({ viewport: { width: 375, height: 800 } });
+    await page.goto(`${node.http}/#storage`);
+    await page.getByText(`No live data directory needs encryption key ${idOf(KEY_A)}. Copies`).waitFor();
+    const size = page.locator(`dt:text-is("Current key ${idOf(KEY_B).slice(0, 8)}") + dd`);
+    expect(await size.textContent()).toMatch(/^[1-9]/);
+    expect(await faultsOf(page)).toEqual([]);
+    await node.kill();
+    await page.getByText(`Keep encryption key ${idOf(KEY_A)}`).waitFor();
     await page.close();
   });
 

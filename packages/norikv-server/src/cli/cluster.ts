@@ -21,7 +21,7 @@ import { autoWorkers, memoryForWorkers, PORTS_PER_WORKER } from '../config/worke
 import { MEMBERS_MAX } from '../domain/cluster/hosts.js';
 import { parseInteger, parsePath } from './arguments.js';
 import { CommandFailure, usageFailure } from './failure.js';
-import { addKeyOptions } from './node-options.js';
+import { addDataKeyOptions } from './node-options.js';
 import { quoted, surviveBrokenPipe, writeError, writeOut } from './output.js';
 import { StopSignal } from './stop-signal.js';
 
@@ -71,7 +71,7 @@ interface Member {
 }
 
 export const clusterCommand = (): Command =>
-  addKeyOptions(new Command('cluster'), "all nodes'")
+  addDataKeyOptions(new Command('cluster'), "all nodes'")
     .description('Run a local cluster until interrupted; its data is kept between runs')
     .addOption(new Option('--nodes <N>', 'number of nodes, 1 to 9; must be the same on every run').default('3'))
     .addOption(new Option('--workers <N>', 'workers of each node, or auto; may change between runs').default('1'))

@@ -2,7 +2,7 @@
 import { fchmodSync, fstatSync } from 'node:fs';
 import { Command } from 'commander';
 import { usageFailure } from './failure.js';
-import { addKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
+import { addDataKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
 import { formatTable, writeError, writeJson, writeOut } from './output.js';
 import { outputFormatOf } from './session.js';
 
@@ -37,7 +37,7 @@ const restrictOutput = (): void => {
 };
 
 const listCommand = (): Command =>
-  addKeyOptions(addSettingOptions(new Command('list'), []), 'the')
+  addDataKeyOptions(addSettingOptions(new Command('list'), []), 'the')
     .description('Show the IDs of the keys in an encryption key file, in their order')
     .argument('[file]', 'short for --encryption-key-file')
     .action(async (file: string | undefined, flags: Readonly<Record<string, unknown>>, command: Command) => {

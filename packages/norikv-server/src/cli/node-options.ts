@@ -21,8 +21,8 @@ export const addSettingOptions = (command: Command, keys?: readonly string[]): C
   return command;
 };
 
-/** Adds the two flags for encryption keys to a command that has few other settings. @param whose such as "the copy's" */
-export const addKeyOptions = (command: Command, whose: string): Command =>
+/** Adds only the two flags for a data directory's encryption keys. @param whose such as "the copy's" */
+export const addDataKeyOptions = (command: Command, whose: string): Command =>
   command
     .option('--encryption-key-file <FILE>', `${whose} encryption key file (env: NORIKV_ENCRYPTION_KEY_FILE)`)
     .option(

@@ -6,7 +6,7 @@ import type { PreparedCopy } from '../backup/prepare-copy.js';
 import { countGroups } from '../domain/cluster/groups.js';
 import { IDENTITY_FILE } from '../domain/cluster/identity-file.js';
 import { usageFailure } from './failure.js';
-import { addKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
+import { addDataKeyOptions, addSettingOptions, loadNodeConfig } from './node-options.js';
 import { writeResult } from './output.js';
 import { outputFormatOf } from './session.js';
 
@@ -15,7 +15,7 @@ interface PrepareFlags extends Readonly<Record<string, unknown>> {
 }
 
 export const prepareCopyCommand = (): Command =>
-  addKeyOptions(addSettingOptions(new Command('prepare-copy'), []), "the copy's")
+  addDataKeyOptions(addSettingOptions(new Command('prepare-copy'), []), "the copy's")
     .description('Make a copied data directory safe to start, so that versions and fencing tokens do not repeat')
     .option('--data-dir <DIR>', 'the copied data directory (default: as for start; env: NORIKV_DATA_DIR)')
     .option('--min-term <N>', 'raise the Raft terms at least to N (default: the seconds since 1970)')

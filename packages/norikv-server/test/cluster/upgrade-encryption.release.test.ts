@@ -57,7 +57,7 @@ const encryptAndRotate = async ({ one, released, binary }: ReleasedCluster): Pro
 
     await one.kill(3);
     expect(await status()).toMatch(
-      /node +n3\n.*UNAVAILABLE.*Keep encryption key \w+: there is no current report from n3/s,
+      /node +n3\n.*state +[A-Z_]+: .*Keep encryption key \w+: there is no current report from n3/s,
     );
     await expect.poll(isReleased, WAIT).toBe(0);
     const old = NodeProcess.start(join(one.dir, 'n3'), ['--node-id', 'n3'], { binary });

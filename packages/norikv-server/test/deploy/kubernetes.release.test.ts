@@ -173,8 +173,11 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
   };
   await writer.check();
 
+  await follow('Encrypt');
   await follow('Upgrade and restart');
   await expectCluster(3);
+  const identity = readFileSync(join(cluster.volumeOf('data-norikv-0'), 'NORIKV'), 'utf8');
+  expect(identity).toContain('encryptionKeyIds');
   const { environment } = cluster.pods.get('norikv-0')!;
   expect(environment.NORIKV_BOOTSTRAP).toBe('never');
   const variables = Object.keys(environment).filter((name) => name.startsWith('NORIKV_'));

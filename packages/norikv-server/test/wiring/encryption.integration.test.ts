@@ -155,6 +155,36 @@ test.each(['spread', 'gather'])(
   },
 );
 
+test.each([
+  ['meta', /meta$/, 'DATA_CORRUPT'],
+  ['the log', /\.wal$/, 'DATA_CORRUPT'],
+  ['a dispensable file', /time-anchors$/, undefined],
+])('a flipped bit in the key ID of %s is damage, not a missing key', async (_, name, code) => {
+  const cluster = await loadedCluster(1, [KEY_A]);
+  const disk = cluster.nodes.n1.kill();
+  const [path, bytes] = [...(await filesBelow(disk, '/data'))].find(([each]) => name.test(each));
+  bytes[15] ^= 1;
+  await replaceFile(disk, path, [bytes]);
+  expect((await restart(cluster, 'n1', [KEY_B, KEY_A])).failure?.code).toBe(code);
+});
+
+test.each([
+  ['header', 15],
+  ['block', 200],
+])('tables of an old key with a damaged %s are repaired, and then the key can go', async (_, offset) => {
+  const cluster = await loadedCluster(3, [KEY_A]);
+  const disk = cluster.nodes.n1.kill();
+  for (const [path, bytes] of await filesBelow(disk, '/data')) {
+    bytes[offset] ^= 1;
+    if (path.endsWith('.sst')) await replaceFile(disk, path, [bytes]);
+  }
+  const node = await restart(cluster, 'n1', [KEY_B, KEY_A]);
+  const repair = () => node.parts.integrity.status().repair;
+  await cluster.until(() => isRewritten(node) && repair().repaired > 0 && repair().damaged.length === 0);
+  await restart(cluster, 'n1', [KEY_B]);
+  expect(await cluster.keys('n1', 'stale_ok')).toEqual(KEYS);
+});
+
 // NORI_UPDATE_GOLDEN=encrypted writes the file if it is missing.
 test('a golden directory of format 3, with files under two keys, keeps its data', async () => {
   const golden = new URL('./golden/encrypted.br', import.meta.url);

@@ -1,5 +1,7 @@
 // Reads continue in every state that refuses writes: with locked keys, with expired keys, and across elections.
 import { afterEach, describe, expect, test } from 'vitest';
+import { KEY_A } from '../encryption-keys.js';
+import { watchKeyStreams } from '../key-streams.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 
 const GROUPS = 4;
@@ -11,6 +13,7 @@ let cluster: VirtualCluster;
 let config: object;
 let acknowledged: string[];
 let orders: number;
+let encryptionKeys: string[] | undefined;
 
 afterEach(() => cluster.close());
 
@@ -31,11 +34,14 @@ const exists = (id, key) =>
     cluster.nodes[id].forwarder.get(bytesOf(key), 'linearizable', deadline(), sink, 0);
   });
 
-const start = async (size, settings = {}) => {
+const start = async (size, settings = {}, keys = undefined) => {
+  encryptionKeys = keys;
   [acknowledged, orders] = [[], 0];
   config = { ballastBytes: BALLAST_BYTES, ...settings };
   cluster = new VirtualCluster(size, GROUPS);
-  await cluster.bootstrap({ n1: { config }, n2: { config }, n3: { config } });
+  cluster.keyStreams = keys && watchKeyStreams();
+  const options = { config, encryptionKeys };
+  await cluster.bootstrap({ n1: options, n2: options, n3: options });
   await cluster.settle(write('n1', EXPIRING, { valueBytes: 1, ttlMs: TTL_MS }));
   await pass(3000);
 };
@@ -82,7 +88,7 @@ const expectRefusal = (id, message = 'full', code = 'RESOURCE_EXHAUSTED') =>
   });
 
 const restart = async (...ids) => {
-  const nodes = ids.map((id) => cluster.start(id, { disk: cluster.nodes[id].kill(), config }));
+  const nodes = ids.map((id) => cluster.start(id, { disk: cluster.nodes[id].kill(), config, encryptionKeys }));
   await cluster.until(() => nodes.every(({ parts }) => parts?.txns !== undefined));
   await pass(8000);
 };
@@ -132,21 +138,32 @@ describe.each(['spread', 'auto'])('with leader-placement %s', { timeout: 120_000
 });
 
 describe('a single node', { timeout: 120_000 }, () => {
-  test('restarts and serves reads after another program has taken the released space', async () => {
-    await start(1);
-    await fill('n1');
-    await orderUntilRefused('n1');
-    await fill('n1');
+  test('that is encrypted restarts on a disk that has filled while it was down', async () => {
+    await start(1, {}, [KEY_A]);
     await pass(TTL_MS);
+    await fill('n1');
+    for (let round = 0; round < 3; round++) await restart('n1');
     await expectReads('n1');
-    await restart('n1');
-    await expectRefusal('n1');
-    await expectReads('n1');
-    await expectWritesAfterFreeing('n1');
-    expect((await cluster.nodes.n1.disk.readdir('/data/store-0')).filter((name) => /ballast/.test(name))).toEqual([
-      'ballast',
-    ]);
   });
+
+  test.each([false, true])(
+    'restarts and serves reads after another program has taken the released space (encrypted: %s)',
+    async (isEncrypted) => {
+      await start(1, {}, isEncrypted ? [KEY_A] : undefined);
+      await fill('n1');
+      await orderUntilRefused('n1');
+      await fill('n1');
+      await pass(TTL_MS);
+      await expectReads('n1');
+      await restart('n1');
+      await expectRefusal('n1');
+      await expectReads('n1');
+      await expectWritesAfterFreeing('n1');
+      expect((await cluster.nodes.n1.disk.readdir('/data/store-0')).filter((name) => /ballast/.test(name))).toEqual([
+        'ballast',
+      ]);
+    },
+  );
 
   test('takes the space for its lock file from the ballast, and at a later start from the remnant', async () => {
     await start(1);

@@ -140,7 +140,11 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
   try {
     await inspect(options);
     // Files that were put back by hand may need a key that the identity file does not list.
-    if (fs.encryption) requireKeyIds(fs, dir, Object.keys(await storeBytesByKey(fs, `${dir}/${STORE_DIR}`)));
+    if (fs.encryption) {
+      // An unreadable file is left to its reader, because a table can be repaired.
+      const bytes = await storeBytesByKey(fs, `${dir}/${STORE_DIR}`).catch(() => ({}));
+      requireKeyIds(fs, dir, Object.keys(bytes));
+    }
     await fs.mkdir(dir, OWNER_ONLY);
     const lock = await lockDir(fs, dir);
     try {

@@ -1,5 +1,6 @@
 // Encryption at rest through the built command.
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { crc32c, nodeFileSystem } from 'nori-io';
@@ -7,7 +8,7 @@ import { freePorts } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { directoryWith } from '../adapters/support/certs-dir.js';
-import { norikv } from '../cli/norikv.js';
+import { launch, norikv } from '../cli/norikv.js';
 import { filesBelow, filesWith, idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 import { ENTRY, type NodeProcess } from '../node-process.js';
 import { launchNode } from './launch.js';
@@ -101,4 +102,16 @@ test('workers get the keys of one run of the command, also when they restart or 
   await node.stop();
   await start(1, [KEY_B]);
   expect(await withClient(node, (client) => client.count({ prefix: '' }))).toBe(KEYS.length);
+});
+
+test('norikv cluster passes its encryption key file to the nodes', { timeout: 120_000 }, async () => {
+  const dir = directoryWith({ key: KEY_A });
+  const [port] = await freePorts(4, { consecutive: true });
+  const args = ['cluster', '--nodes', '1', '--base-port', `${port}`, '--data-dir', `${dir}/data`];
+  const child = launch(args, { NORIKV_ENCRYPTION_KEY_FILE: `${dir}/key` });
+  const ended = once(child, 'exit');
+  await Promise.race([once(child.stdout, 'data'), ended]);
+  child.kill();
+  await ended;
+  expect(readFileSync(`${dir}/data/n1/NORIKV`, 'utf8')).toContain(idOf(KEY_A));
 });

@@ -22,7 +22,7 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'key-dropped-early',
-    nodes('a rotation'),
+    nodes('while old tables remain'),
     'An old key leaves the identity file before its last file.',
     patch(SURVEY, ' || id in bytes', ''),
   ),

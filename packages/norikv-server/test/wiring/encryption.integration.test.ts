@@ -87,6 +87,17 @@ test.each([
   }
 });
 
+test('a node serves while old tables remain, and keeps their key', async () => {
+  const cluster = await loadedCluster(1, [KEY_A]);
+  const node = cluster.start('n1', { disk: cluster.nodes.n1.kill(), encryptionKeys: [KEY_B, KEY_A] });
+  node.disk.onOperation = ({ kind, path }) =>
+    kind === 'unlink' && path.endsWith('.sst') ? new Promise(() => {}) : undefined;
+  await cluster.until(() => isReady(node) && problemsOf(node).includes('OLD_KEY_IN_USE'));
+  expect(await cluster.keys('n1')).toEqual(KEYS);
+  expect(statusOf(node).oldKeys[0].neededBy).toEqual(['n1']);
+  expect((await readIdentity(node.disk, '/data')).encryptionKeyIds).toContain(idOf(KEY_A));
+});
+
 test('a wrong or missing key names the ID, and writes nothing', async () => {
   const cluster = await loadedCluster(1, [KEY_A]);
   const expectRefused = async (disk, encryptionKeys, missing) => {

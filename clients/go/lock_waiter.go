@@ -18,7 +18,7 @@ const (
 	claimPauseMax = 250 * time.Millisecond
 )
 
-// waiter is one call of Lock or TryLock. It follows the protocol in docs/locks.md:
+// waiter is one call of Lock or TryLock. It follows the protocol in clients/locks.md:
 //
 //  1. Send a claim. If that succeeds, return the lock.
 //  2. After a rejection with a ticket, poll: send a claim that the leader holds until it is this waiter's turn.

@@ -1305,7 +1305,7 @@ func (x *TxnRequest) GetScanPrefix() []byte {
 	return nil
 }
 
-// One poll of a lock's queue. docs/locks.md has the protocol.
+// One poll of a lock's queue. clients/locks.md has the protocol.
 type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes, the same in all polls of one wait. Empty: do not join the queue, and fail if it has waiters.

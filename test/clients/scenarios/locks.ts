@@ -1,4 +1,4 @@
-// "Protocol" in docs/locks.md. The keys of a scripted cluster never expire, and it has no lock queues. Its watches do
+// clients/locks.md. The keys of a scripted cluster never expire, and it has no lock queues. Its watches do
 // not follow its keys, so scenarios refuse a holder's watch.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';

@@ -1,4 +1,4 @@
-"""The lock protocol of docs/locks.md, for both clients."""
+"""The lock protocol of clients/locks.md, for both clients."""
 
 import contextlib
 import functools

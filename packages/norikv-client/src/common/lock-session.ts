@@ -6,7 +6,7 @@ import type { OperationOptions } from './types.js';
 const POLL_BYTES_MAX = 1024 * 1024;
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** Sends the transactions of locks, apart from the application's operations (docs/locks.md, "Isolation"). */
+/** Sends the transactions of locks, apart from the application's operations (clients/locks.md, "Isolation"). */
 export interface LockTransport {
   /** The longest poll, and how many may be open in all and for one key. */
   readonly pollMsMax: number;

@@ -28,7 +28,7 @@ const RETRY_MIN_MS = 50;
 const RETRY_MAX_MS = 250;
 
 /**
- * One call of `lock` or `tryLock`, following the protocol in docs/locks.md.
+ * One call of `lock` or `tryLock`, following the protocol in clients/locks.md.
  *
  * 1. Claim the key with a transaction. If that took more than a third of the TTL, renew it.
  * 2. If the rejection has a ticket, claim again with it. The leader holds that poll until it is this waiter's turn.

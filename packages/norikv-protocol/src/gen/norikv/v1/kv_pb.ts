@@ -583,7 +583,7 @@ export const TxnRequestSchema: GenMessage<TxnRequest> = /*@__PURE__*/
   messageDesc(file_norikv_v1_kv, 14);
 
 /**
- * One poll of a lock's queue. docs/locks.md has the protocol.
+ * One poll of a lock's queue. clients/locks.md has the protocol.
  *
  * @generated from message norikv.v1.LockWait
  */

@@ -11,7 +11,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@code lock} or {@code tryLock} (docs/locks.md, "Acquiring"). Event loop only, except where noted.
+ * One call of {@code lock} or {@code tryLock} (clients/locks.md, "Acquiring"). Event loop only, except where noted.
  *
  * <ol>
  * <li>Claim the key. If that succeeds after more than a third of the TTL, renew before returning.

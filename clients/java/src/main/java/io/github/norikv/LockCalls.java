@@ -10,7 +10,7 @@ import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The requests and durations of the lock protocol (docs/locks.md), for one key. Results are handled on the event loop.
+ * The requests and durations of the protocol in clients/locks.md, for one key. Results are handled on the event loop.
  *
  * @param timeoutMs the deadline of each request
  * @param traceparent the span in which the lock was requested

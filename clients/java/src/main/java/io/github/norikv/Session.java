@@ -86,7 +86,7 @@ final class Session {
     return operation;
   }
 
-  /** The session for renewals and polls (docs/locks.md, "Isolation"). The first call must be on the event loop. */
+  /** The session for renewals and polls (clients/locks.md, "Isolation"). The first call must be on the event loop. */
   Session forLocks() {
     if (lockSession == null) lockSession = new Session(dispatcher.sibling());
     return lockSession;

@@ -475,6 +475,16 @@ class AsyncClient(Core):
     async def _snapshot(self, timeout: Optional[Seconds]) -> AsyncSnapshot:
         return AsyncSnapshot(self, await self._drive(open_snapshot(self, self._scope(timeout))))
 
+    @overload
+    async def transact(
+        self, function: Callable[[AsyncTransaction], Awaitable[Result]], *, timeout: Optional[Seconds] = ...
+    ) -> Result: ...
+
+    @overload
+    async def transact(
+        self, function: Callable[[AsyncTransaction], Result], *, timeout: Optional[Seconds] = ...
+    ) -> Result: ...
+
     @explained
     async def transact(
         self,

@@ -39,7 +39,7 @@ compile_into() {
 
 build() {
   is_current compiled || compile_client
-  compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java
+  compile_into driver test/ConformanceDriver.java test/CoordinationRequests.java test/ViewSteps.java
   classes="clients/java/target/driver:clients/java/target/classes:$(cat target/classpath)"
   echo "$quick -cp \"$classes\" ConformanceDriver" >target/driver.args
 }

@@ -1,4 +1,4 @@
-// Starts the nodes for the Java SDK's tests of expiry events, keepTtl and locks.
+// Starts the nodes for the Java SDK's tests of expiry events, keepTtl, locks and views.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ import { CLIENTS, TASK_TIMEOUT_MS } from './clients.js';
 const java = CLIENTS.find(({ id }) => id === 'java')?.toolchain;
 
 test.skipIf(java === undefined || lacking(java.isUsable(), java.remedy))(
-  'Java: expiry events, keepTtl and locks work on real nodes',
+  'Java: expiry events, keepTtl, locks and views work on real nodes',
   { timeout: TASK_TIMEOUT_MS },
   async () => {
     const dir = mkdtempSync(join(tmpdir(), 'nori-java-'));

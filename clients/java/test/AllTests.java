@@ -17,7 +17,8 @@ final class AllTests {
   /** The tests provoke warnings from the client and from gRPC. */
   private static final Logger LIBRARY_LOG = Logger.getLogger("io");
   private static final List<Class<?>> CLASSES = List.of(RetryTest.class, FailoverTest.class, RoutingTest.class,
-      WorkersTest.class, CallerTest.class, ClassPathTest.class, TxnTest.class, WatchTest.class, LockTest.class);
+      WorkersTest.class, CallerTest.class, ClassPathTest.class, TxnTest.class, WatchTest.class, LockTest.class,
+      ViewTest.class);
 
   private AllTests() {}
 

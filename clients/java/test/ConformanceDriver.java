@@ -1,4 +1,5 @@
 // The conformance driver of the Java client. See clients/README.md.
+import com.google.gson.Gson;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
@@ -11,7 +12,10 @@ import io.github.norikv.NoriClient;
 import io.github.norikv.NoriException;
 import io.github.norikv.Put;
 import io.github.norikv.Scan;
+import io.github.norikv.ScanPage;
 import io.github.norikv.Update;
+import io.github.norikv.UpdateAction;
+import io.github.norikv.ValueCodec;
 import io.github.norikv.Version;
 import io.github.norikv.Write;
 import io.github.norikv.WriteResult;
@@ -30,10 +34,12 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 
 final class ConformanceDriver {
   private ConformanceDriver() {}
@@ -44,14 +50,21 @@ final class ConformanceDriver {
   /** The threads of the running calls that have {@code cancelAs}. */
   private static final Map<String, Thread> CANCELLABLE = new ConcurrentHashMap<>();
 
-  private static final RuntimeException CALLBACK_FAILURE = new IllegalStateException("The function failed");
+  private static final ValueCodec<JsonElement> JSON =
+      ValueCodec.of(JsonElement::toString, new Gson().getAdapter(JsonElement.class)::fromJson);
 
-  private static boolean isSet(JsonObject request, String flag) {
+  static final RuntimeException CALLBACK_FAILURE = new IllegalStateException("The function failed");
+
+  static boolean isSet(JsonObject request, String flag) {
     return request.has(flag) && request.get(flag).getAsBoolean();
   }
 
   static byte[] bytes(JsonElement text) {
     return Base64.getDecoder().decode(text.getAsString());
+  }
+
+  static String text(JsonElement base64) {
+    return new String(bytes(base64), StandardCharsets.UTF_8);
   }
 
   static String base64(byte[] bytes) {
@@ -92,13 +105,17 @@ final class ConformanceDriver {
   static JsonObject json(Entry entry) {
     var json = new JsonObject();
     json.addProperty("value", base64(entry.valueBytes()));
-    json.addProperty("version", entry.version().toString());
+    try {
+      json.addProperty("version", entry.version().toString());
+    } catch (NoriException uncommitted) {
+      return json;
+    }
     entry.expiresAt().ifPresent(at -> json.addProperty("expiresAtMs", at.toEpochMilli()));
     return json;
   }
 
-  private static Scan scan(NoriClient db, JsonObject request) {
-    Scan scan = db.scan();
+  private static Scan scan(Scan all, JsonObject request) {
+    Scan scan = isSet(request, "snapshot") ? all.snapshot() : all;
     if (request.has("prefix")) scan = scan.prefix(bytes(request.get("prefix")));
     if (request.has("start")) scan = scan.from(bytes(request.get("start")));
     if (request.has("end")) scan = scan.before(bytes(request.get("end")));
@@ -152,33 +169,66 @@ final class ConformanceDriver {
     return request.has("consistency") ? client.withConsistency(consistency(request)) : client;
   }
 
-  private static JsonObject execute(NoriClient client, JsonObject request) {
+  private static JsonObject jsonOrAbsent(Optional<Entry> found) {
+    var absent = new JsonObject();
+    absent.add("value", JsonNull.INSTANCE);
+    return found.map(ConformanceDriver::json).orElse(absent);
+  }
+
+  /** Reads with the methods of a client, a snapshot or a transaction. */
+  static JsonObject read(Function<byte[], Optional<Entry>> get, Function<List<String>, Map<String, Entry>> getAll,
+      Scan all, JsonObject request) {
+    var response = new JsonObject();
+    var entries = new JsonArray();
+    switch (request.get("op").getAsString()) {
+      case "get" -> {
+        return jsonOrAbsent(get.apply(bytes(request.get("key"))));
+      }
+      case "count" -> {
+        response.addProperty("count", scan(all, request).count());
+        return response;
+      }
+      case "getMany" -> {
+        var keys = request.getAsJsonArray("keys").asList().stream().map(ConformanceDriver::text).toList();
+        var found = getAll.apply(keys);
+        var values = new JsonArray();
+        for (String key : keys) values.add(found.containsKey(key) ? base64(found.get(key).valueBytes()) : null);
+        response.add("values", values);
+        for (String key : keys) entries.add(found.containsKey(key) ? json(found.get(key)) : null);
+      }
+      case "page" -> {
+        ScanPage page = scan(all, request).page(request.has("cursor") ? request.get("cursor").getAsString() : null);
+        page.entries().forEach(each -> entries.add(scanned(each)));
+        page.cursor().ifPresent(cursor -> response.addProperty("cursor", cursor));
+      }
+      default -> scan(all, request).forEach(each -> entries.add(scanned(each)));
+    }
+    response.add("entries", entries);
+    return response;
+  }
+
+  static JsonObject execute(NoriClient client, JsonObject request) {
     NoriClient db =
         request.has("timeoutMs") ? client.withTimeout(Duration.ofMillis(request.get("timeoutMs").getAsLong())) : client;
     if (request.has("consistency")) db = db.withConsistency(consistency(request));
     var response = new JsonObject();
     switch (request.get("op").getAsString()) {
-      case "get" -> {
-        response.add("value", JsonNull.INSTANCE);
-        return db.get(bytes(request.get("key"))).map(ConformanceDriver::json).orElse(response);
-      }
-      case "getMany" -> {
-        List<String> keys = new ArrayList<>();
-        request.getAsJsonArray("keys").forEach(key -> keys.add(new String(bytes(key), StandardCharsets.UTF_8)));
-        var found = db.getAll(keys);
-        var values = new JsonArray();
-        for (String key : keys) values.add(found.containsKey(key) ? base64(found.get(key).valueBytes()) : null);
-        response.add("values", values);
-        var entries = new JsonArray();
-        for (String key : keys) entries.add(found.containsKey(key) ? json(found.get(key)) : null);
-        response.add("entries", entries);
+      case "get", "getMany", "scan", "count", "page" -> response = read(db::get, db::getAll, db.scan(), request);
+      case "snapshot", "transact" -> response = new ViewSteps(client, request).execute(db);
+      case "getJson" -> response.add("json", db.get(text(request.get("key")), JSON).orElse(null));
+      case "putJson" -> {
+        Put put = Put.of(text(request.get("key")), request.get("json"), JSON);
+        if (request.has("ttlMs")) put = put.ttl(Duration.ofMillis(request.get("ttlMs").getAsLong()));
+        response.addProperty("version", db.put(put).toString());
       }
       case "put" -> response.addProperty("version", db.put((Put) write(request)).toString());
       case "delete" -> {
         return json(db.delete((Delete) write(request)));
       }
       case "update" -> {
-        return json(db.update(increment(request)));
+        if (!request.has("action")) return json(db.update(increment(request)));
+        var action = request.get("action").getAsString().equals("keep") ? UpdateAction.keep() : UpdateAction.delete();
+        return jsonOrAbsent(db.compute(bytes(request.get("key")), found -> action));
       }
       case "batch" -> {
         List<Write> writes = new ArrayList<>();
@@ -188,12 +238,6 @@ final class ConformanceDriver {
         for (WriteResult each : atomic ? db.batch(writes) : db.writeAll(writes)) results.add(json(each));
         response.add("results", results);
       }
-      case "scan" -> {
-        var entries = new JsonArray();
-        for (Entry each : scan(db, request)) entries.add(scanned(each));
-        response.add("entries", entries);
-      }
-      case "count" -> response.addProperty("count", scan(db, request).count());
       case "deletePrefix" -> {
         byte[] prefix = bytes(request.get("prefix"));
         boolean isAll = prefix.length == 0 && isSet(request, "all");
@@ -218,6 +262,18 @@ final class ConformanceDriver {
     return error;
   }
 
+  static JsonObject error(RuntimeException failure) {
+    if (failure == CALLBACK_FAILURE) return error("CALLBACK", failure);
+    // Java's types reject a number beyond 64 bits before the SDK can.
+    if (failure instanceof NumberFormatException) return error("INVALID_ARGUMENT", failure);
+    if (!(failure instanceof NoriException e)) return error(failure.getClass().getName(), failure);
+    var error = error(e.code().name(), e);
+    error.addProperty("deleted", e.deleted());
+    e.current().ifPresent(version -> error.addProperty("current", version.toString()));
+    e.expiresAt().ifPresent(at -> error.addProperty("expiresAtMs", at.toEpochMilli()));
+    return error;
+  }
+
   private static JsonObject responseOrError(JsonObject request) {
     String name = request.has("client") ? request.get("client").getAsString() : "";
     var response = new JsonObject();
@@ -235,16 +291,8 @@ final class ConformanceDriver {
         case "setToken" -> TOKENS.put(name, request.get("token").getAsString());
         default -> response = execute(CLIENTS.get(name), request);
       }
-    } catch (NoriException e) {
-      var error = error(e.code().name(), e);
-      error.addProperty("deleted", e.deleted());
-      e.current().ifPresent(version -> error.addProperty("current", version.toString()));
-      response.add("error", error);
-    } catch (NumberFormatException e) {
-      // Java's types reject a number beyond 64 bits before the SDK can.
-      response.add("error", error("INVALID_ARGUMENT", e));
     } catch (RuntimeException e) {
-      response.add("error", error(e == CALLBACK_FAILURE ? "CALLBACK" : e.getClass().getName(), e));
+      response.add("error", error(e));
     }
     if (request.has("cancelAs")) CANCELLABLE.remove(request.get("cancelAs").getAsString());
     Thread.interrupted();

@@ -36,7 +36,7 @@ final class CoordinationRequests {
 
   private final JsonObject request;
 
-  private CoordinationRequests(JsonElement request) {
+  CoordinationRequests(JsonElement request) {
     this.request = request.getAsJsonObject();
   }
 
@@ -81,7 +81,10 @@ final class CoordinationRequests {
     var response = new JsonObject();
     switch (text("op")) {
       case "txn" -> response = txn(db);
-      case "increment" -> response.addProperty("value", Long.toString(db.increment(increment())));
+      case "increment" -> {
+        if (isSet("withExpiry")) return json(increment(), db.incrementWithExpiry(increment()));
+        response.addProperty("value", Long.toString(db.increment(increment())));
+      }
       case "touch" -> response.addProperty("found", db.touch(touch()));
       case "watchOpen" -> openWatch(db);
       case "watchNext" -> {
@@ -103,7 +106,7 @@ final class CoordinationRequests {
 
   // Transactions.
 
-  private Check check() {
+  Check check() {
     if (has("version")) return Check.version(bytes("key"), Version.parse(text("version")));
     return isSet("absent") ? Check.absent(bytes("key")) : Check.present(bytes("key"));
   }
@@ -121,8 +124,8 @@ final class CoordinationRequests {
     return has("ifVersion") ? touch.ifVersion(Version.parse(text("ifVersion"))) : touch;
   }
 
-  private TxnWrite write() {
-    return switch (text("type")) {
+  TxnWrite write(String kindField) {
+    return switch (text(kindField)) {
       case "put" -> {
         Put put = Put.of(bytes("key"), bytes("value"));
         if (isSet("keepTtl")) put = put.keepTtl();
@@ -131,12 +134,12 @@ final class CoordinationRequests {
       case "delete" -> Delete.of(bytes("key"));
       case "increment" -> increment();
       case "touch" -> touch();
-      default -> throw new IllegalArgumentException("Unknown type " + text("type"));
+      default -> throw new IllegalArgumentException("Unknown type " + text(kindField));
     };
   }
 
   private JsonObject txn(NoriClient db) {
-    var writes = list("writes").stream().map(each -> new CoordinationRequests(each).write()).toList();
+    var writes = list("writes").stream().map(each -> new CoordinationRequests(each).write("type")).toList();
     Txn txn = Txn.create().write(writes)
         .check(list("checks").stream().map(each -> new CoordinationRequests(each).check()).toList());
     for (JsonElement key : list("reads")) txn = txn.read(ConformanceDriver.bytes(key));

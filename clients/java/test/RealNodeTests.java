@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /** Arguments: the client and HTTP addresses of a cluster, and a node that is below feature level 8. */
@@ -28,6 +29,11 @@ final class RealNodeTests {
     try (NoriClient db = connect(args[0]); NoriClient older = connect(args[2])) {
       onlyAWatchThatAsksSeesAnExpiry(db);
       writesKeepTheExpiry(db);
+      auditsBesideTransfersAreExact(db);
+      viewsReadMoreThanOneResponse(db);
+      aLongQuotaReportsItsRetryDelay(db);
+      fails(Code.UNIMPLEMENTED, older.snapshotAsync());
+      fails(Code.UNIMPLEMENTED, older.transactAsync(tx -> tx.get("key")));
       waitersAreServedInOrder(db, args[0], args[1]);
       fails(Code.UNIMPLEMENTED, () -> older.put(Put.of("key", "").keepTtl()));
       fails(Code.UNIMPLEMENTED, older.watch().key("key").withExpiries().open().nextAsync());
@@ -87,6 +93,39 @@ final class RealNodeTests {
     db.update(Update.of("session", found -> found.orElseThrow().value() + "c").keepTtl());
     Entry entry = db.get("session").orElseThrow();
     check(entry.value().equals("bc") && entry.expiresAt().equals(expiry), "the expiry is unchanged");
+  }
+
+  private static void auditsBesideTransfersAreExact(NoriClient db) {
+    ValueCodec<Long> longs = ValueCodec.of(Object::toString, Long::valueOf);
+    var transfers = IntStream.range(0, 40).mapToObj(i -> db.transactAsync(tx -> {
+      tx.put("account:" + i % 4, tx.get("account:" + i % 4, longs).orElse(0L) - 1, longs);
+      tx.put("account:bank", tx.get("account:bank", longs).orElse(0L) + 1, longs);
+      return i;
+    })).toList();
+    for (var transfer : transfers) {
+      long sum = db.scan().prefix("account:").snapshot().stream().mapToLong(entry -> entry.valueAs(longs)).sum();
+      check(sum == 0, "the accounts balance");
+      await(transfer);
+    }
+    check(db.get("account:bank", longs).orElseThrow() == 40, "each transfer commits once");
+  }
+
+  private static void viewsReadMoreThanOneResponse(NoriClient db) {
+    var keys = IntStream.range(0, 2_100).mapToObj(i -> "many:" + i).toList();
+    db.writeAll(keys.stream().map(key -> Put.of(key, new byte[2_200])).toList());
+    check(db.transact(tx -> tx.getAll(keys)).size() == keys.size(), "a transaction gets all keys");
+    try (NoriSnapshot snapshot = await(db.snapshotAsync())) {
+      db.deletePrefix("many:9");
+      check(snapshot.getAll(keys).size() == keys.size() && await(snapshot.getAsync("many:9")).isPresent(), "gets");
+      check(snapshot.scan().prefix("many:").limit(10_000).page().entries().size() == keys.size(), "a page");
+    }
+  }
+
+  private static void aLongQuotaReportsItsRetryDelay(NoriClient db) {
+    Increment quota = Increment.of("quota").max(1).ttl(Duration.ofDays(30));
+    var expiry = await(db.incrementWithExpiryAsync(quota)).expiresAt();
+    var refused = fails(Code.OUT_OF_RANGE, () -> db.transactVoid(tx -> tx.increment(quota)));
+    check(refused.expiresAt().equals(expiry) && refused.retryAfter().orElseThrow().toDays() >= 29, "it is a month");
   }
 
   private static int waitersAt(String http) {

@@ -3,10 +3,14 @@ package io.github.norikv;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Comparator;
+import java.util.HexFormat;
 import java.util.Optional;
 
 /** Conversions between API arguments and wire values. */
 final class Bytes {
+  static final Comparator<ByteString> ORDER = ByteString.unsignedLexicographicalComparator();
+
   private Bytes() {}
 
   /** Rejects lone surrogates, which would make different keys collide. */
@@ -25,7 +29,17 @@ final class Bytes {
 
   static String text(ByteString bytes) {
     if (bytes.isValidUtf8()) return bytes.toStringUtf8();
-    throw NoriException.invalid("The bytes are not valid UTF-8; use keyBytes or valueBytes");
+    throw NoriException.invalid("The bytes " + quote(bytes) + " are not valid UTF-8; use keyBytes");
+  }
+
+  static String valueText(ByteString key, ByteString value) {
+    if (value.isValidUtf8()) return value.toStringUtf8();
+    throw NoriException.invalid("The value of key " + quote(key) + " is not valid UTF-8; use valueBytes");
+  }
+
+  /** Formats a key for a message. */
+  static String quote(ByteString key) {
+    return key.isValidUtf8() ? "\"" + key.toStringUtf8() + "\"" : "0x" + HexFormat.of().formatHex(key.toByteArray());
   }
 
   /** 0 means that the key does not expire. */

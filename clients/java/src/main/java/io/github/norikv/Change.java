@@ -60,7 +60,18 @@ public final class Change {
 
   /** {@return the value of a put, decoded as UTF-8} Other kinds have an empty string. */
   public String value() {
-    return Bytes.text(value);
+    return Bytes.valueText(key, value);
+  }
+
+  /**
+   * Decodes the value of a put, for example from JSON.
+   *
+   * @param <T> the type of the object
+   * @param codec the conversion
+   * @return the object, or empty for other kinds
+   */
+  public <T> Optional<T> valueAs(ValueCodec<T> codec) {
+    return kind == Kind.PUT ? Optional.of(codec.decode(key, value)) : Optional.empty();
   }
 
   /** {@return a copy of the value of a put} Other kinds have an empty array. */

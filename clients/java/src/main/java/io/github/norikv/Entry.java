@@ -42,7 +42,18 @@ public final class Entry {
    * {@return the value, decoded as UTF-8} Throws {@link NoriException.Code#INVALID_ARGUMENT} if it is not valid UTF-8.
    */
   public String value() {
-    return Bytes.text(require(value));
+    return Bytes.valueText(key, require(value));
+  }
+
+  /**
+   * Decodes the value, for example from JSON.
+   *
+   * @param <T> the type of the object
+   * @param codec the conversion
+   * @return the object
+   */
+  public <T> T valueAs(ValueCodec<T> codec) {
+    return codec.decode(key, require(value));
   }
 
   /** {@return a copy of the value's bytes} */
@@ -50,14 +61,17 @@ public final class Entry {
     return require(value).toByteArray();
   }
 
-  /** {@return the version, for use in a compare-and-set} */
+  /** {@return the version, for use in a compare-and-set} A transaction's own put has none, so this throws. */
   public Version version() {
+    if (version == null && value != null) {
+      throw NoriException.invalid("The put of key " + Bytes.quote(key) + " has no version before it is committed");
+    }
     return require(version);
   }
 
   /**
    * {@return when the key expires, on the cluster's clock} Empty if it does not expire, and also if the expiry was not
-   * read: in a scan without {@link Scan#withExpiry}, in the result of an update, and from an older node.
+   * read: in a scan without {@link Scan#withExpiry}, in an update or {@code transact}, and from an older node.
    */
   public Optional<Instant> expiresAt() {
     return Bytes.expiry(expiresAtMs);

@@ -13,6 +13,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A thread-safe client for one NoriKV cluster. Share one instance per process.
@@ -112,6 +113,18 @@ public final class NoriClient implements AutoCloseable {
   }
 
   /**
+   * Reads an object, for example from JSON. {@link Entry#valueAs} decodes the results of other reads.
+   *
+   * @param <T> the type of the object
+   * @param key the key
+   * @param codec the conversion
+   * @return the object, or empty if the key does not exist
+   */
+  public <T> Optional<T> get(String key, ValueCodec<T> codec) {
+    return get(key).map(entry -> entry.valueAs(codec));
+  }
+
+  /**
    * Reads a key asynchronously.
    *
    * @param key the key
@@ -158,7 +171,28 @@ public final class NoriClient implements AutoCloseable {
   public Scan scan() {
     var all = ScanRequest.newBuilder().setConsistency(consistency.message).setMaxStalenessMs(consistency.maxStalenessMs)
         .build();
-    return new Scan(session, timeoutMs, Tracing.traceparent(), all, Long.MAX_VALUE);
+    return new Scan(() -> new ScanSource.Direct(session, timeoutMs), Tracing.traceparent(), all, Long.MAX_VALUE);
+  }
+
+  /**
+   * Opens a snapshot, in which any number of reads see one instant. It has every write that was acknowledged before
+   * this call, whatever the consistency of this client.
+   *
+   * @return the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public NoriSnapshot snapshot() {
+    return new NoriSnapshot(session, timeoutMs, SnapshotView.open(session, timeoutMs, Tracing.traceparent()));
+  }
+
+  /**
+   * Opens a snapshot asynchronously. See {@link #snapshot}.
+   *
+   * @return a future of the snapshot, which must be closed
+   */
+  @CheckReturnValue
+  public CompletableFuture<NoriSnapshot> snapshotAsync() {
+    return NoriSnapshot.openAsync(session, timeoutMs);
   }
 
   // Writing.
@@ -194,6 +228,19 @@ public final class NoriClient implements AutoCloseable {
    */
   public Version put(byte[] key, byte[] value) {
     return put(Put.of(key, value));
+  }
+
+  /**
+   * Writes an object, for example as JSON.
+   *
+   * @param <T> the type of the object
+   * @param key the key
+   * @param value its new value
+   * @param codec the conversion
+   * @return its new version
+   */
+  public <T> Version put(String key, T value, ValueCodec<T> codec) {
+    return put(Put.of(key, value, codec));
   }
 
   /**
@@ -364,7 +411,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the stored entry
    */
   public Entry update(Update update) {
-    return new UpdateLoop(session, update, consistency, timeoutMs).run();
+    return updateLoop(update).run();
   }
 
   /**
@@ -385,10 +432,103 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the stored entry
    */
   public CompletableFuture<Entry> updateAsync(Update update) {
-    return new UpdateLoop(session, update, consistency, timeoutMs).runAsync();
+    return updateLoop(update).runAsync();
+  }
+
+  private UpdateLoop<Entry> updateLoop(Update update) {
+    return new UpdateLoop<>(session, update.key, update::decide, Optional::orElseThrow, consistency, timeoutMs);
+  }
+
+  /**
+   * Updates a key like {@link #update(Update)}, with a function that can also delete or keep it.
+   *
+   * @param key the key
+   * @param change chooses the action from the entry, which is empty if the key does not exist
+   * @return the entry afterwards, or empty if the key is then absent
+   */
+  public Optional<Entry> compute(String key, Function<Optional<Entry>, UpdateAction> change) {
+    return computeLoop(Bytes.of(key), change).run();
+  }
+
+  /**
+   * Updates a binary key like {@link #update(Update)}, with a function that can also delete or keep it.
+   *
+   * @param key the key
+   * @param change chooses the action from the entry, which is empty if the key does not exist
+   * @return the entry afterwards, or empty if the key is then absent
+   */
+  public Optional<Entry> compute(byte[] key, Function<Optional<Entry>, UpdateAction> change) {
+    return computeLoop(Bytes.of(key), change).run();
+  }
+
+  /**
+   * Updates, deletes or keeps a key asynchronously. The function runs on a thread of the client.
+   *
+   * @param key the key
+   * @param change chooses the action from the entry, which is empty if the key does not exist
+   * @return a future of the entry afterwards
+   */
+  public CompletableFuture<Optional<Entry>> computeAsync(String key, Function<Optional<Entry>, UpdateAction> change) {
+    return computeLoop(Bytes.of(key), change).runAsync();
+  }
+
+  /**
+   * Updates, deletes or keeps a binary key asynchronously. The function runs on a thread of the client.
+   *
+   * @param key the key
+   * @param change chooses the action from the entry, which is empty if the key does not exist
+   * @return a future of the entry afterwards
+   */
+  public CompletableFuture<Optional<Entry>> computeAsync(byte[] key, Function<Optional<Entry>, UpdateAction> change) {
+    return computeLoop(Bytes.of(key), change).runAsync();
+  }
+
+  private UpdateLoop<Optional<Entry>> computeLoop(ByteString key, Function<Optional<Entry>, UpdateAction> change) {
+    return new UpdateLoop<>(session, key, change, Function.identity(), consistency, timeoutMs);
   }
 
   // Transactions and counters.
+
+  /**
+   * Runs a function on this thread as a strictly serializable transaction, and commits its writes at most once. After a
+   * conflict the function runs again, so it should have no other effects. One timeout covers all runs. It does not
+   * interrupt the function, but fails its next request or the commit.
+   *
+   * @param <R> the function's result
+   * @param <E> the function's checked exception, if any
+   * @param work reads and writes through its argument
+   * @return the result of the last run
+   * @throws E if the function throws it; nothing is written
+   */
+  public <R extends @Nullable Object, E extends Exception> R transact(NoriTransaction.Work<R, E> work) throws E {
+    return new TransactLoop(session, timeoutMs).run(work);
+  }
+
+  /**
+   * Like {@link #transact}, for a function without a result.
+   *
+   * @param <E> the function's checked exception, if any
+   * @param work reads and writes through its argument
+   * @throws E if the function throws it; nothing is written
+   */
+  public <E extends Exception> void transactVoid(NoriTransaction.VoidWork<E> work) throws E {
+    transact(tx -> {
+      work.run(tx);
+      return null;
+    });
+  }
+
+  /**
+   * Runs {@link #transact} on a thread of the client. Up to 256 calls run at a time, and the others wait within their
+   * timeouts. Cancelling the future prevents a commit that has not been sent.
+   *
+   * @param <R> the function's result
+   * @param work reads and writes through its argument, and may block
+   * @return a future of the result of the last run, or of its exception
+   */
+  public <R extends @Nullable Object> CompletableFuture<R> transactAsync(NoriTransaction.Work<R, ?> work) {
+    return new TransactLoop(session, timeoutMs).runAsync(work);
+  }
 
   /**
    * Checks, reads and writes keys of any shards atomically. A condition that does not hold is a result, not an
@@ -429,7 +569,7 @@ public final class NoriClient implements AutoCloseable {
    * @return the new value
    */
   public long increment(Increment increment) {
-    return call(TxnCodec.increment(increment));
+    return call(TxnCodec.increment(increment, TxnWriteResult::value));
   }
 
   /**
@@ -449,7 +589,27 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the new value
    */
   public CompletableFuture<Long> incrementAsync(Increment increment) {
-    return callAsync(TxnCodec.increment(increment));
+    return callAsync(TxnCodec.increment(increment, TxnWriteResult::value));
+  }
+
+  /**
+   * Adds to a counter like {@link #increment(Increment)}, and also returns when it expires.
+   *
+   * @param increment the key, amount, bounds and time to live
+   * @return the new value and the expiry
+   */
+  public TxnWriteResult incrementWithExpiry(Increment increment) {
+    return call(TxnCodec.increment(increment, Function.identity()));
+  }
+
+  /**
+   * Adds to a counter asynchronously. See {@link #incrementWithExpiry}.
+   *
+   * @param increment the key, amount, bounds and time to live
+   * @return a future of the new value and the expiry
+   */
+  public CompletableFuture<TxnWriteResult> incrementWithExpiryAsync(Increment increment) {
+    return callAsync(TxnCodec.increment(increment, Function.identity()));
   }
 
   /**
@@ -575,7 +735,8 @@ public final class NoriClient implements AutoCloseable {
 
   /**
    * Closes all connections. Pending operations fail, so wait for your futures first. Watches fail too, and locks are
-   * lost without being released. Waits up to a second for lock waiters to leave their queues.
+   * lost without being released. Waits up to a second for lock waiters to leave their queues, and for
+   * snapshots to close.
    */
   @Override
   public void close() {

@@ -6,6 +6,8 @@ import io.github.norikv.v1.ErrorDetail;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import java.nio.channels.ClosedChannelException;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
@@ -64,8 +66,10 @@ public final class NoriException extends RuntimeException {
     NOT_A_NUMBER,
     /** An increment would overflow, or end beyond its bounds. Nothing was written. */
     OUT_OF_RANGE,
-    /** The changes after a watch's cursor are no longer available. Watch again with the initial state. */
-    COMPACTED
+    /** The changes after a watch's cursor are no longer available, or a snapshot has ended or is lost. Start again. */
+    COMPACTED,
+    /** A read inside {@link NoriClient#transact} met a concurrent write. Let it propagate: the function runs again. */
+    CONFLICT
   }
 
   /** The code. */
@@ -79,6 +83,9 @@ public final class NoriException extends RuntimeException {
 
   /** The keys that a prefix delete had deleted. */
   private long deleted;
+
+  /** When the counter of a rejected increment expires, or 0. */
+  private long expiresAtMs;
 
   /** The retry delay that the node requested, or 0. */
   final int retryAfterMs;
@@ -107,6 +114,10 @@ public final class NoriException extends RuntimeException {
     return new NoriException(Code.CANCELLED, "The thread was interrupted", new InterruptedException());
   }
 
+  static NoriException cancelled() {
+    return new NoriException(Code.CANCELLED, "The future was cancelled", null);
+  }
+
   static NoriException closed() {
     return new NoriException(Code.CLIENT_CLOSED, "The client was closed", null);
   }
@@ -116,9 +127,12 @@ public final class NoriException extends RuntimeException {
         "The node " + node + " is too old for " + feature + ", so the request was not sent. Upgrade all nodes", null);
   }
 
-  /** The error for a rejected one-write transaction. */
+  /** The error for a rejected transaction. */
   static NoriException rejected(Code code, String message, TxnResult result) {
-    return new NoriException(code, message, result.failure().flatMap(TxnFailure::current).orElse(null), 0, null);
+    TxnFailure failure = result.failure().orElseThrow();
+    var error = new NoriException(code, message, failure.current().orElse(null), 0, null);
+    error.expiresAtMs = failure.expiresAtMs;
+    return error;
   }
 
   /** A channel could not be created, for example because the application mixes versions of gRPC. */
@@ -190,6 +204,17 @@ public final class NoriException extends RuntimeException {
   /** {@return the key's current version, if a condition failed and the key exists} */
   public Optional<Version> current() {
     return Optional.ofNullable(current);
+  }
+
+  /** {@return when the counter expires, on the cluster's clock, if an increment would have left its bounds} */
+  public Optional<Instant> expiresAt() {
+    return Bytes.expiry(expiresAtMs);
+  }
+
+  /** {@return the time until {@link #expiresAt}, at least 1 ms, or else the delay that a node has requested} */
+  public Optional<Duration> retryAfter() {
+    long millis = expiresAtMs == 0 ? retryAfterMs : Math.max(1, expiresAtMs - System.currentTimeMillis());
+    return millis == 0 ? Optional.empty() : Optional.of(Duration.ofMillis(millis));
   }
 
   /**

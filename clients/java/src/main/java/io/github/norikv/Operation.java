@@ -1,6 +1,5 @@
 package io.github.norikv;
 
-import io.github.norikv.NoriException.Code;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -127,7 +126,7 @@ final class Operation<R> {
   /** Abandons the operation from any thread. Returns what is known about its outcome at this moment. */
   private NoriException cancel() {
     boolean wasSent = phase.compareAndExchange(Phase.UNSENT, Phase.WITHDRAWN) == Phase.SENT;
-    var cancelled = new NoriException(Code.CANCELLED, "The future was cancelled", null);
+    var cancelled = NoriException.cancelled();
     dispatcher.abandon(this, cancelled);
     return isWrite && wasSent ? cancelled.asUnknownOutcome() : cancelled;
   }
@@ -151,6 +150,13 @@ final class Operation<R> {
     isDone = true;
     if (future != null) Callbacks.execute(() -> future.settle(result, failure));
     else LockSupport.unpark(waiter);
+  }
+
+  /** Waits without ending the operation. Returns false if an interrupt came first. */
+  boolean awaitDone() {
+    waiter = Thread.currentThread();
+    while (!isDone && !Thread.currentThread().isInterrupted()) LockSupport.park(this);
+    return isDone;
   }
 
   /** Waits for the result. An interrupt ends the operation, and the thread stays interrupted. */

@@ -62,6 +62,20 @@ public final class Put implements Write {
   }
 
   /**
+   * Creates a put of an object, for example as JSON.
+   *
+   * @param <T> the type of the object
+   * @param key the key
+   * @param value its new value
+   * @param codec the conversion
+   * @return the request
+   */
+  public static <T> Put of(String key, T value, ValueCodec<T> codec) {
+    ByteString bytes = Bytes.of(key);
+    return of(bytes, codec.encode(bytes, value));
+  }
+
+  /**
    * Makes the key expire.
    *
    * @param ttl the time to live; at least 1 ms

@@ -70,13 +70,18 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
     return new WriteResult(row.version, write instanceof Delete && row.found);
   }
 
+  /** The conversion runs on the event loop. */
+  <T> Request<T> map(Function<R, T> convert) {
+    return new Request<>(key, consistency, scan, txn, writes, result.andThen(convert));
+  }
+
   boolean isWrite() {
     return txn != null ? txn.message().getWritesCount() > 0 : key == null && scan == null;
   }
 
   /** The shard whose leader serves the request. The prefix of a scan must have a hash tag. */
   int shard(int shardCount) {
-    if (txn != null) return txn.homeShard(shardCount);
+    if (txn != null && !txn.isViewRead()) return txn.homeShard(shardCount);
     return KeyHash.shard(KeyHash.of(scan == null ? firstKey() : scan.getPrefix()), shardCount);
   }
 
@@ -88,7 +93,7 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   }
 
   int rows() {
-    if (txn != null) return Math.min(txn.size(), 1);
+    if (txn != null) return txn.isViewRead() ? 1 : Math.min(txn.size(), 1);
     return isWrite() ? writes.size() : 1;
   }
 

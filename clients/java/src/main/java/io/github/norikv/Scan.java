@@ -5,10 +5,14 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
+import java.lang.ref.Reference;
 import java.util.Iterator;
+import java.util.List;
 import java.util.NoSuchElementException;
+import java.util.Optional;
 import java.util.Spliterator;
 import java.util.Spliterators;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.jspecify.annotations.Nullable;
@@ -18,31 +22,31 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>{@code for (Entry entry : db.scan().prefix("user:").limit(10)) …}</pre>
  *
- * <p>Each iteration starts a new scan. A scan is not a snapshot.
+ * <p>Each iteration starts a new scan. It may see concurrent writes, unless it has {@link #snapshot} or belongs to a
+ * {@link ReadView}.
  */
 @CheckReturnValue
 public final class Scan implements Iterable<Entry> {
   private static final int PAGE = 1_000;
   /** The size of a page without values. */
   private static final int PAGE_KEYS = 10_000;
+  private static final int PAGE_LIMIT_DEFAULT = 100;
 
-  private final Session session;
-  private final long timeoutMs;
+  private final Supplier<ScanSource> sources;
   /** The span in which the scan was created. It applies to an iteration that starts outside any span. */
   private final @Nullable String traceparent;
   private final ScanRequest request;
   private final long limit;
 
-  Scan(Session session, long timeoutMs, @Nullable String traceparent, ScanRequest request, long limit) {
-    this.session = session;
-    this.timeoutMs = timeoutMs;
+  Scan(Supplier<ScanSource> sources, @Nullable String traceparent, ScanRequest request, long limit) {
+    this.sources = sources;
     this.traceparent = traceparent;
     this.request = request;
     this.limit = limit;
   }
 
   private Scan with(ScanRequest.Builder changed) {
-    return new Scan(session, timeoutMs, traceparent, changed.build(), limit);
+    return new Scan(sources, traceparent, changed.build(), limit);
   }
 
   /**
@@ -134,7 +138,7 @@ public final class Scan implements Iterable<Entry> {
    */
   public Scan limit(long entries) {
     if (entries < 0) throw NoriException.invalid("The limit is " + entries + "; it must be 0 or more");
-    return new Scan(session, timeoutMs, traceparent, request, entries);
+    return new Scan(sources, traceparent, request, entries);
   }
 
   /**
@@ -166,8 +170,48 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
+   * Makes each iteration, count or page read all its keys at one instant. Its snapshot is closed after the last page or
+   * an error. If you may stop earlier, set a {@link #limit} or close the {@link #stream}: the snapshot of an abandoned
+   * iterator lasts until garbage collection, or for ten minutes. The scan of a {@link ReadView} needs no such option.
+   *
+   * @return the modified scan
+   */
+  public Scan snapshot() {
+    if (!(sources.get() instanceof ScanSource.Direct direct)) return this;
+    if (request.getConsistency() == Consistency.STALE.message) {
+      throw NoriException.invalid("A snapshot is never stale; use a client without the stale consistency level");
+    }
+    return new Scan(() -> new SnapshotPages(direct, direct.session().dispatcher.loop, null), traceparent, request,
+        limit);
+  }
+
+  /** {@return the first page} See {@link #page(String)}. */
+  public ScanPage page() {
+    return page(null);
+  }
+
+  /**
+   * Reads one page of a listing. Its size is the {@link #limit}: from 1 to 10,000, and 100 by default. The cursor may
+   * come from an untrusted caller, because it cannot leave the prefix and bounds of this scan.
+   *
+   * @param cursor the cursor of the previous page; null or empty for the first page
+   * @return the entries, and the cursor of the next page
+   */
+  public ScanPage page(@Nullable String cursor) {
+    long size = limit == Long.MAX_VALUE ? PAGE_LIMIT_DEFAULT : limit;
+    if (size < 1 || size > PAGE_KEYS) {
+      throw NoriException.invalid("The limit of a page is " + size + "; it must be from 1 to " + PAGE_KEYS);
+    }
+    // One more entry shows whether this page is the last.
+    List<Entry> found = with(PageCursor.rangeAfter(request, cursor)).limit(size + 1).stream().toList();
+    if (found.size() <= size) return new ScanPage(found, Optional.empty());
+    String next = PageCursor.encode(request, found.get((int) size - 1).keyBytes());
+    return new ScanPage(found.subList(0, (int) size), Optional.of(next));
+  }
+
+  /**
    * Counts the keys on the nodes, without reading values: {@code db.scan().prefix("user:").count()}. Like an iteration,
-   * it runs in pages and is not a snapshot.
+   * it runs in pages.
    *
    * @return the number of keys, up to the {@link #limit}
    */
@@ -176,27 +220,30 @@ public final class Scan implements Iterable<Entry> {
     String active = Tracing.traceparent();
     String span = active != null ? active : traceparent;
     long count = 0;
-    while (count < limit) {
-      // The node chooses the page size of an unlimited count.
-      if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
-      ScanResponse page = decode(session.start(Request.page(message.build()), Time.after(timeoutMs), span).await());
-      // An older node sends entries instead of a count.
-      count += page.getCount() + page.getEntriesCount();
-      if (page.getNextToken().isEmpty()) break;
-      message.setToken(page.getNextToken());
+    try (ScanSource source = sources.get()) {
+      while (count < limit) {
+        // The node chooses the page size of an unlimited count.
+        if (limit < Long.MAX_VALUE) message.setLimit((int) Math.min(limit - count, PAGE_KEYS));
+        ScanResponse page = source.fetch(message.build(), span).get();
+        // An older node sends entries instead of a count.
+        count += page.getCount() + page.getEntriesCount();
+        if (page.getNextToken().isEmpty()) break;
+        message.setToken(page.getNextToken());
+      }
     }
     return count;
   }
 
-  /** {@return the entries as a stream, which need not be closed} */
+  /** {@return the entries as a stream} It needs closing only if it has {@link #snapshot} and is left early. */
   public Stream<Entry> stream() {
-    return StreamSupport.stream(spliterator(), false);
+    var pages = new Pages();
+    return StreamSupport.stream(pages.spliterator(), false).onClose(pages.source::close);
   }
 
   /** {@return the entries, with a defined order} */
   @Override
   public Spliterator<Entry> spliterator() {
-    return Spliterators.spliteratorUnknownSize(iterator(), Spliterator.ORDERED | Spliterator.NONNULL);
+    return new Pages().spliterator();
   }
 
   /** {@return the entries} */
@@ -218,29 +265,44 @@ public final class Scan implements Iterable<Entry> {
     private int at;
     private long left = limit;
     private final @Nullable String active = Tracing.traceparent();
-    private @Nullable Operation<ByteString> next = limit > 0 ? fetch(ByteString.EMPTY) : null;
+    private final ScanSource source = sources.get();
+    private @Nullable Supplier<ScanResponse> next = limit > 0 ? fetch(ByteString.EMPTY) : null;
 
-    private Operation<ByteString> fetch(ByteString token) {
+    Pages() {
+      // Nothing else reveals that a loop was left early.
+      if (source instanceof SnapshotPages) Session.CLEANER.register(this, source::close);
+    }
+
+    Spliterator<Entry> spliterator() {
+      return Spliterators.spliteratorUnknownSize(this, Spliterator.ORDERED | Spliterator.NONNULL);
+    }
+
+    private Supplier<ScanResponse> fetch(ByteString token) {
       int size = request.getKeysOnly() ? PAGE_KEYS : PAGE;
       var message = request.toBuilder().setToken(token).setLimit((int) Math.min(left, size)).build();
-      return session.start(Request.page(message), Time.after(timeoutMs), active != null ? active : traceparent);
+      return source.fetch(message, active != null ? active : traceparent);
     }
 
     @Override
     public boolean hasNext() {
       while (at == page.getEntriesCount() && next != null) {
-        page = decode(next.await());
+        page = next.get();
         at = 0;
         left -= page.getEntriesCount();
         // Prefetch the next page while the caller consumes this one.
         next = page.getNextToken().isEmpty() || left <= 0 ? null : fetch(page.getNextToken());
+        if (next == null) source.onLastPage();
+        Reference.reachabilityFence(this);
       }
-      return at < page.getEntriesCount();
+      if (at < page.getEntriesCount()) return true;
+      source.close();
+      return false;
     }
 
     @Override
     public Entry next() {
       if (!hasNext()) throw new NoSuchElementException();
+      source.onEntry();
       var entry = page.getEntries(at++);
       if (request.getWithExpiry() && !entry.hasExpiresAtMs()) {
         throw new NoriException(NoriException.Code.UNIMPLEMENTED,

@@ -2,9 +2,13 @@ package io.github.norikv;
 
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
@@ -13,13 +17,16 @@ import org.jspecify.annotations.Nullable;
  * only through open watches and locks, so a client that the application drops is collected, and then closed.
  */
 final class Session {
-  private static final Cleaner CLEANER = Cleaner.create();
+  static final Cleaner CLEANER = Cleaner.create();
   private static final AtomicBoolean HAS_WARNED_OF_LEAK = new AtomicBoolean();
-  /** How long closing waits for lock waiters to leave their queues. */
+  /** How long closing waits for lock waiters to leave their queues, and for snapshots to close. */
   private static final long LEAVE_TIMEOUT_MS = 1_000;
 
   final Dispatcher dispatcher;
   final LockPolls lockPolls = new LockPolls();
+  final ThreadPoolExecutor transactThreads = TransactLoop.newThreads();
+  /** Weak, because a snapshot that the application drops ends by itself. */
+  final Set<SnapshotView> snapshots = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
   private final Set<LockAcquisition<?>> acquisitions = ConcurrentHashMap.newKeySet();
   private volatile boolean isClosing;
   private volatile @Nullable Session lockSession;
@@ -100,13 +107,18 @@ final class Session {
     acquisition.finished.complete(null);
   }
 
+  void checkOpen() {
+    if (isClosing) throw NoriException.closed();
+  }
+
   void close() {
     isClosing = true;
     var waiters = acquisitions.stream().filter(each -> !each.hasResult()).toList();
     waiters.forEach(each -> each.fail(NoriException.closed()));
     // A claim that was cut off could block its lock for a whole TTL.
-    var left =
-        CompletableFuture.allOf(waiters.stream().map(each -> each.finished).toArray(CompletableFuture<?>[]::new));
+    var ends = new ArrayList<CompletableFuture<?>>(waiters.stream().map(each -> each.finished).toList());
+    for (SnapshotView snapshot : new ArrayList<>(snapshots)) ends.add(snapshot.close());
+    var left = CompletableFuture.allOf(ends.toArray(CompletableFuture<?>[]::new));
     // Not the JDK's timer, on whose thread the caller may be.
     Timer.Task timeout = dispatcher.loop.schedule(() -> left.complete(null), LEAVE_TIMEOUT_MS * Time.MS);
     dispatcher.addCloseListener(reason -> left.complete(null));

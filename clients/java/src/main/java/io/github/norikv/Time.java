@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.locks.LockSupport;
 
 /** Monotonic time in nanoseconds. Every instant is positive, so 0 can mean "never". */
 final class Time {
@@ -21,6 +22,12 @@ final class Time {
   /** Limits the duration to about 146 years, so that adding it to an instant cannot overflow. */
   static long nanos(long millis) {
     return Math.min(millis, Long.MAX_VALUE / 2 / MS) * MS;
+  }
+
+  /** An interrupt ends the pause, and the thread stays interrupted. */
+  static void pause(long nanos) {
+    long resumeAt = now() + nanos;
+    while (now() < resumeAt && !Thread.currentThread().isInterrupted()) LockSupport.parkNanos(resumeAt - now());
   }
 
   /** A delay that doubles with each failure after the first. Jitter removes up to half. */

@@ -19,7 +19,8 @@ import java.util.stream.IntStream;
 
 /** Converts transactions to requests, and responses to results. An increment or touch is a one-write transaction. */
 final class TxnCodec {
-  private static final int OPERATIONS_MAX = 1000;
+  static final int OPERATIONS_MAX = 1000;
+  private static final ByteString NO_KEY = ByteString.copyFrom(new byte[1]);
 
   /**
    * A transaction as a row of a frame.
@@ -31,7 +32,18 @@ final class TxnCodec {
       return message.getChecksCount() + message.getReadsCount() + message.getWritesCount();
     }
 
+    /** Whether it opens, reads, renews or closes a view. */
+    boolean isViewRead() {
+      return message.getChecksCount() + message.getWritesCount() == 0
+          && (message.getOpenViewValue() != 0 || !message.getView().isEmpty());
+    }
+
+    boolean isKeyless() {
+      return size() == 0 && message.getScanPrefix().isEmpty();
+    }
+
     ByteString firstKey() {
+      if (size() == 0) return isKeyless() ? NO_KEY : message.getScanPrefix();
       if (message.getChecksCount() > 0) return message.getChecks(0).getKey();
       return message.getReadsCount() > 0 ? message.getReads(0) : message.getWrites(0).getKey();
     }
@@ -107,9 +119,9 @@ final class TxnCodec {
     });
   }
 
-  static Request<Long> increment(Increment increment) {
+  static <R> Request<R> increment(Increment increment, Function<TxnWriteResult, R> convert) {
     return request(Txn.create().write(increment), result -> {
-      if (result.isCommitted()) return result.writes().get(0).value();
+      if (result.isCommitted()) return convert.apply(result.writes().get(0));
       throw NoriException.rejected(Code.OUT_OF_RANGE,
           "The increment would take the counter beyond its min or max. Nothing was written", result);
     });
@@ -125,6 +137,11 @@ final class TxnCodec {
     });
   }
 
+  /** A request of a snapshot or a callback transaction. */
+  static Request<TxnResponse> raw(TxnRequest.Builder message) {
+    return Request.txn(new Encoded(message.build(), false), rows -> parse(rows[0].value()));
+  }
+
   private static <R> Request<R> request(Txn txn, Function<TxnResult, R> convert) {
     return request(TxnRequest.newBuilder(), txn, convert);
   }
@@ -135,7 +152,7 @@ final class TxnCodec {
     for (TxnWrite write : txn.writes) builder.addWrites(encode(write));
     TxnRequest message = builder.build();
     return Request.txn(new Encoded(message, txn.writes.stream().anyMatch(TxnCodec::isConditional)),
-        rows -> convert.apply(decode(message, rows.length == 0 ? ByteString.EMPTY : rows[0].value())));
+        rows -> convert.apply(decode(message, parse(rows.length == 0 ? ByteString.EMPTY : rows[0].value()))));
   }
 
   static Builder write(Kind kind, ByteString key) {
@@ -159,13 +176,15 @@ final class TxnCodec {
         || write instanceof Touch touch && touch.ifVersion != null;
   }
 
-  private static TxnResult decode(TxnRequest request, ByteString encoded) {
-    TxnResponse response;
+  private static TxnResponse parse(ByteString encoded) {
     try {
-      response = TxnResponse.parseFrom(encoded);
+      return TxnResponse.parseFrom(encoded);
     } catch (InvalidProtocolBufferException e) {
       throw malformed(e.getMessage());
     }
+  }
+
+  static TxnResult decode(TxnRequest request, TxnResponse response) {
     if (response.hasFailure()) return new TxnResult(List.of(), List.of(), failureOf(request, response.getFailure()));
     if (response.getReadsCount() != request.getReadsCount() || response.getWritesCount() != request.getWritesCount()) {
       throw malformed("it does not have one result per read and write");
@@ -175,7 +194,7 @@ final class TxnCodec {
     return new TxnResult(reads, response.getWritesList().stream().map(TxnWriteResult::new).toList(), null);
   }
 
-  private static Optional<Entry> entryOf(ByteString key, GetResponse read) {
+  static Optional<Entry> entryOf(ByteString key, GetResponse read) {
     if (!read.getFound()) return Optional.empty();
     return Optional.of(new Entry(key, read.getValue(), Version.of(read.getVersion()), read.getExpiresAtMs()));
   }
@@ -193,10 +212,10 @@ final class TxnCodec {
     }
     ByteString key = reason == Reason.CHECK ? request.getChecks(index).getKey() : request.getWrites(index).getKey();
     Version current = failure.hasCurrent() ? Version.of(failure.getCurrent()) : null;
-    return new TxnFailure(reason, index, key, current, failure.getTicket());
+    return new TxnFailure(reason, index, key, current, failure.getTicket(), failure.getExpiresAtMs());
   }
 
-  private static NoriException malformed(String problem) {
+  static NoriException malformed(String problem) {
     return new NoriException(Code.INTERNAL, "Malformed transaction result: " + problem, null);
   }
 }

@@ -1,6 +1,7 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import java.time.Instant;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -18,12 +19,14 @@ public final class TxnFailure {
 
   /** A lock waiter's place in its queue, or 0. */
   final long ticket;
+  final long expiresAtMs;
   private final Reason reason;
   private final int index;
   private final ByteString key;
   private final @Nullable Version current;
 
-  TxnFailure(Reason reason, int index, ByteString key, @Nullable Version current, long ticket) {
+  TxnFailure(Reason reason, int index, ByteString key, @Nullable Version current, long ticket, long expiresAtMs) {
+    this.expiresAtMs = expiresAtMs;
     this.ticket = ticket;
     this.reason = reason;
     this.index = index;
@@ -54,6 +57,11 @@ public final class TxnFailure {
   /** {@return the key's version, or empty if it does not exist} */
   public Optional<Version> current() {
     return Optional.ofNullable(current);
+  }
+
+  /** {@return for {@link Reason#BOUNDS}, when the counter expires, or empty if it does not} */
+  public Optional<Instant> expiresAt() {
+    return Bytes.expiry(expiresAtMs);
   }
 
   /** {@return reason, index and key} */

@@ -56,7 +56,7 @@ public final class Update {
     return new Update(Bytes.of(key), change.andThen(value -> Bytes.of(required(value))), null, false);
   }
 
-  private static <T> T required(@Nullable T value) {
+  static <T> T required(@Nullable T value) {
     if (value != null) return value;
     throw NoriException.invalid("The function of the update returned null, so nothing was written; return the value");
   }
@@ -81,11 +81,11 @@ public final class Update {
     return new Update(key, change, ttl, true);
   }
 
-  /** Calls the function, and returns a put that succeeds only if the key is still as it was read. */
-  Put toPut(Optional<Entry> found) {
-    Put put = Put.of(key, change.apply(found));
-    if (ttl != null) put = put.ttl(ttl);
-    if (keepsTtl) put = put.keepTtl();
-    return found.isPresent() ? put.ifVersion(found.get().version()) : put.ifAbsent();
+  /** Calls the function. */
+  UpdateAction decide(Optional<Entry> found) {
+    ByteString value = change.apply(found);
+    var action = new UpdateAction(each -> Put.of(each, value));
+    if (ttl != null) action = action.ttl(ttl);
+    return keepsTtl ? action.keepTtl() : action;
   }
 }

@@ -1,21 +1,25 @@
 package io.github.norikv;
 
+import com.google.protobuf.ByteString;
 import io.github.norikv.NoriException.Code;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Runs one {@link Update}: a get and a conditional put, repeated under one deadline while the condition fails. */
-final class UpdateLoop {
+/** Runs one update: a get and a conditional write, repeated under one deadline while the condition fails. */
+final class UpdateLoop<T> {
   private static final long BACKOFF_MAX_MS = 250;
 
   private final Session session;
-  private final Update update;
+  private final ByteString key;
+  private final Function<Optional<Entry>, UpdateAction> decide;
+  /** Converts the key's final state to the caller's result. */
+  private final Function<Optional<Entry>, T> finish;
   private final Request<Optional<Entry>> get;
   private final long deadline;
   private final @Nullable String traceparent = Tracing.traceparent();
@@ -23,48 +27,55 @@ final class UpdateLoop {
 
   // For the asynchronous form.
 
-  private final OperationFuture<Entry> future = new OperationFuture<>(this::cancel);
+  private final OperationFuture<T> future = new OperationFuture<>(this::cancel);
   private final Tracing.CallerContext context = Tracing.capture();
   /** Orders a cancellation and the start of a step. */
   private final ReentrantLock lock = new ReentrantLock();
   private @Nullable OperationFuture<?> step;
   private boolean isCancelled;
 
-  UpdateLoop(Session session, Update update, Consistency consistency, long timeoutMs) {
+  UpdateLoop(Session session, ByteString key, Function<Optional<Entry>, UpdateAction> decide,
+      Function<Optional<Entry>, T> finish, Consistency consistency, long timeoutMs) {
     this.session = session;
-    this.update = update;
+    this.key = key;
+    this.decide = decide.andThen(Update::required);
+    this.finish = finish;
     // A stale read would fail the condition for as long as the replica lags.
-    get = Request.get(update.key, consistency.notStale());
+    get = Request.get(key, consistency.notStale());
     deadline = Time.after(timeoutMs);
   }
 
-  Entry run() {
+  T run() {
     while (true) {
-      Put put = update.toPut(session.start(get, deadline, traceparent).await());
+      Optional<Entry> found = session.start(get, deadline, traceparent).await();
+      Write write = decide.apply(found).toWrite(key, found);
+      if (write == null) return finish.apply(found);
       try {
-        return entryOf(put, session.start(Request.put(put), deadline, traceparent).await());
+        return resultOf(write, session.start(Request.write(write), deadline, traceparent).await());
       } catch (NoriException e) {
         if (!isConflict(e)) throw e;
       }
       // An interrupt ends the pause, and fails the next get.
-      long resumeAt = Time.now() + backoff();
-      while (Time.now() < resumeAt && !Thread.currentThread().isInterrupted()) {
-        LockSupport.parkNanos(resumeAt - Time.now());
-      }
+      Time.pause(backoff());
     }
   }
 
-  CompletableFuture<Entry> runAsync() {
+  CompletableFuture<T> runAsync() {
     startStep(get, (found, failure) -> {
       if (failure != null) future.settle(null, failure);
-      else write(update.toPut(found));
+      else write(found);
     });
     return future;
   }
 
-  private void write(Put put) {
-    startStep(Request.put(put), (version, failure) -> {
-      if (failure == null) future.settle(entryOf(put, version), null);
+  private void write(Optional<Entry> found) {
+    Write write = decide.apply(found).toWrite(key, found);
+    if (write == null) {
+      future.settle(finish.apply(found), null);
+      return;
+    }
+    startStep(Request.write(write), (written, failure) -> {
+      if (failure == null) future.settle(resultOf(write, written), null);
       else if (!isConflict(failure)) future.settle(null, failure);
       else CompletableFuture.delayedExecutor(backoff(), TimeUnit.NANOSECONDS, Runnable::run).execute(this::runAsync);
     });
@@ -113,7 +124,8 @@ final class UpdateLoop {
         + " times before its deadline. Retry, or raise the timeout");
   }
 
-  private Entry entryOf(Put put, Version version) {
-    return new Entry(update.key, put.request.getValue(), version, 0);
+  private T resultOf(Write write, WriteResult written) {
+    if (!(write instanceof Put put)) return finish.apply(Optional.empty());
+    return finish.apply(Optional.of(new Entry(key, put.request.getValue(), written.version(), 0)));
   }
 }

@@ -159,7 +159,8 @@ final class WatchConnector {
     }
     int window = needsWide ? WIDE_WINDOW_BYTES : WINDOW_BYTES;
     String authority = dispatcher.security.authority(node.endpoint);
-    var channel = new Channel(node, dispatcher.loop.newChannel(node.address, authority, credentials, window), needsWide);
+    var channel = new Channel(node,
+        dispatcher.loop.newChannel(node.address, authority, credentials, window), needsWide);
     channels.add(needsWide ? 0 : channels.size(), channel);
     return channel;
   }

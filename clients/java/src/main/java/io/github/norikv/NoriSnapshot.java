@@ -1,0 +1,93 @@
+package io.github.norikv;
+
+import com.google.protobuf.ByteString;
+import io.github.norikv.v1.TxnRequest;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * All keys at one instant, from {@link NoriClient#snapshot}. It is thread-safe, and must be closed.
+ *
+ * <p>It ends after 60 seconds without a read or a running scan. Once it has ended or is lost, reads fail with
+ * {@link NoriException.Code#COMPACTED}. Each request has the timeout of the client that opened it.
+ */
+public final class NoriSnapshot extends ReadView implements AutoCloseable {
+  private final Session session;
+  private final long timeoutMs;
+  private final SnapshotView view;
+
+  NoriSnapshot(Session session, long timeoutMs, SnapshotView view) {
+    this.session = session;
+    this.timeoutMs = timeoutMs;
+    this.view = view;
+  }
+
+  static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs) {
+    var future = new OperationFuture<NoriSnapshot>(NoriException::cancelled);
+    String traceparent = Tracing.traceparent();
+    var opening = session.startAsync(SnapshotView.opening(session, traceparent), Time.after(timeoutMs), traceparent);
+    opening.whenComplete((view, failure) -> {
+      if (failure != null) future.settle(null, failure);
+      else if (!future.settle(new NoriSnapshot(session, timeoutMs, view), null)) view.close();
+    });
+    return future;
+  }
+
+  @Override
+  List<Optional<Entry>> read(List<ByteString> keys) {
+    ByteString bytes = view.bytes();
+    return ViewRequests.readInParts(keys,
+        part -> session.start(TxnCodec.raw(part.setView(bytes)), Time.after(timeoutMs), Tracing.traceparent()).await());
+  }
+
+  @Override
+  ScanSource newSource() {
+    return new SnapshotPages(new ScanSource.Direct(session, timeoutMs), session.dispatcher.loop, view);
+  }
+
+  /**
+   * Reads a key asynchronously.
+   *
+   * @param key the key
+   * @return a future of the entry, which is empty if the key does not exist
+   */
+  public CompletableFuture<Optional<Entry>> getAsync(String key) {
+    return readAsync(Bytes.of(key));
+  }
+
+  /**
+   * Reads a binary key asynchronously.
+   *
+   * @param key the key
+   * @return a future of the entry, which is empty if the key does not exist
+   */
+  public CompletableFuture<Optional<Entry>> getAsync(byte[] key) {
+    return readAsync(Bytes.of(key));
+  }
+
+  private CompletableFuture<Optional<Entry>> readAsync(ByteString key) {
+    try {
+      var get = TxnCodec.raw(TxnRequest.newBuilder().setView(view.bytes()).addReads(key))
+          .map(response -> ViewRequests.entries(List.of(key), response).get(0));
+      return session.startAsync(get, Time.after(timeoutMs), Tracing.traceparent());
+    } catch (NoriException closed) {
+      return CompletableFuture.failedFuture(closed);
+    }
+  }
+
+  /**
+   * Ends the snapshot without blocking.
+   *
+   * @return a future that completes within a second, and never fails
+   */
+  public CompletableFuture<Void> closeAsync() {
+    return view.close().copy();
+  }
+
+  /** Ends the snapshot, also on an interrupted thread. It is idempotent, waits up to a second, and never throws. */
+  @Override
+  public void close() {
+    view.close().join();
+  }
+}

@@ -1,0 +1,77 @@
+package io.github.norikv;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import com.google.protobuf.ByteString;
+import io.github.norikv.v1.ScanRequest;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** Reads that all see one state of the cluster: that of a snapshot, or of a transaction. */
+public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
+  ReadView() {}
+
+  /** Returns one result for each of the distinct, valid keys. */
+  abstract List<Optional<Entry>> read(List<ByteString> keys);
+
+  abstract ScanSource newSource();
+
+  private List<Optional<Entry>> checkAndRead(List<ByteString> keys) {
+    keys.forEach(Request::checkKey);
+    return read(keys);
+  }
+
+  /**
+   * Reads a key.
+   *
+   * @param key the key
+   * @return the entry, or empty if the key does not exist
+   */
+  public Optional<Entry> get(String key) {
+    return checkAndRead(List.of(Bytes.of(key))).get(0);
+  }
+
+  /**
+   * Reads a binary key.
+   *
+   * @param key the key
+   * @return the entry, or empty if the key does not exist
+   */
+  public Optional<Entry> get(byte[] key) {
+    return checkAndRead(List.of(Bytes.of(key))).get(0);
+  }
+
+  /**
+   * Reads an object, for example from JSON. {@link Entry#valueAs} decodes the results of other reads.
+   *
+   * @param <T> the type of the object
+   * @param key the key
+   * @param codec the conversion
+   * @return the object, or empty if the key does not exist
+   */
+  public <T> Optional<T> get(String key, ValueCodec<T> codec) {
+    return get(key).map(entry -> entry.valueAs(codec));
+  }
+
+  /**
+   * Reads many keys, with one request per 1,000.
+   *
+   * @param keys the keys
+   * @return the entries that exist, in the order of {@code keys}
+   */
+  public Map<String, Entry> getAll(Collection<String> keys) {
+    var found = new LinkedHashMap<String, Entry>();
+    for (Optional<Entry> each : checkAndRead(keys.stream().distinct().map(Bytes::of).toList())) {
+      each.ifPresent(entry -> found.put(entry.key(), entry));
+    }
+    return found;
+  }
+
+  /** {@return a scan of all keys in this view, which its methods can narrow or count} */
+  @CheckReturnValue
+  public Scan scan() {
+    return new Scan(this::newSource, Tracing.traceparent(), ScanRequest.getDefaultInstance(), Long.MAX_VALUE);
+  }
+}

@@ -1,0 +1,31 @@
+package io.github.norikv;
+
+import io.github.norikv.v1.ScanRequest;
+import io.github.norikv.v1.ScanResponse;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Fetches the pages of one iteration or count, from current data, a snapshot or a transaction. */
+interface ScanSource extends AutoCloseable {
+  /** Reads current data, or the view that a request names. */
+  record Direct(Session session, long timeoutMs) implements ScanSource {
+    @Override
+    public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
+      var operation = session.start(Request.page(request), Time.after(timeoutMs), traceparent);
+      return () -> Scan.decode(operation.await());
+    }
+  }
+
+  /** Returns a function that waits for the page. The source decides whether to send the request before that call. */
+  Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent);
+
+  /** Called before the consumer gets an entry. It may throw. */
+  default void onEntry() {}
+
+  /** Called when the last page has arrived, before the consumer gets its entries. */
+  default void onLastPage() {}
+
+  /** Frees what the scan holds. It is idempotent and thread-safe, and does not block. */
+  @Override
+  default void close() {}
+}

@@ -1,0 +1,92 @@
+package io.github.norikv;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** What the function of {@link NoriClient#compute(String, Function)} asks for. It is immutable. */
+@CheckReturnValue
+public final class UpdateAction {
+  private static final UpdateAction DELETE = new UpdateAction(null);
+  private static final UpdateAction KEEP = new UpdateAction(null);
+
+  private final @Nullable Function<ByteString, Put> putOfKey;
+
+  UpdateAction(@Nullable Function<ByteString, Put> putOfKey) {
+    this.putOfKey = putOfKey;
+  }
+
+  /** {@return the action that deletes the key, if it exists} */
+  public static UpdateAction delete() {
+    return DELETE;
+  }
+
+  /** {@return the action that writes nothing} */
+  public static UpdateAction keep() {
+    return KEEP;
+  }
+
+  /**
+   * Writes text.
+   *
+   * @param value the new value
+   * @return the action
+   */
+  public static UpdateAction put(String value) {
+    return new UpdateAction(key -> Put.of(key, Bytes.of(value)));
+  }
+
+  /**
+   * Writes bytes.
+   *
+   * @param value the new value
+   * @return the action
+   */
+  public static UpdateAction put(byte[] value) {
+    ByteString copy = Bytes.of(value);
+    return new UpdateAction(key -> Put.of(key, copy));
+  }
+
+  /**
+   * Writes an object, for example as JSON.
+   *
+   * @param <T> the type of the object
+   * @param value the new value
+   * @param codec the conversion
+   * @return the action
+   */
+  public static <T> UpdateAction put(T value, ValueCodec<T> codec) {
+    return new UpdateAction(key -> Put.of(key, codec.encode(key, value)));
+  }
+
+  /**
+   * Makes the key of a put expire. Without this or {@link #keepTtl}, it no longer expires.
+   *
+   * @param ttl the time to live; at least 1 ms
+   * @return a copy with this TTL
+   */
+  public UpdateAction ttl(Duration ttl) {
+    return with(put -> put.ttl(ttl));
+  }
+
+  /** {@return a copy of a put that keeps the key's expiry} */
+  public UpdateAction keepTtl() {
+    return with(Put::keepTtl);
+  }
+
+  private UpdateAction with(Function<Put, Put> option) {
+    if (putOfKey == null) throw NoriException.invalid("Only a put can have ttl or keepTtl; to renew a key, use touch");
+    return new UpdateAction(putOfKey.andThen(option));
+  }
+
+  /** Returns a write that succeeds only if the key is still as it was read, or null if none is needed. */
+  @Nullable Write toWrite(ByteString key, Optional<Entry> found) {
+    if (this == KEEP) return null;
+    if (this == DELETE) return found.map(entry -> Delete.of(key).ifVersion(entry.version())).orElse(null);
+    Put put = putOfKey.apply(key);
+    return found.isPresent() ? put.ifVersion(found.get().version()) : put.ifAbsent();
+  }
+}

@@ -1,0 +1,73 @@
+package io.github.norikv;
+
+import com.google.protobuf.ByteString;
+import io.github.norikv.NoriException.Code;
+import java.util.Objects;
+
+/**
+ * Converts objects to and from text, usually JSON, with the application's own library:
+ *
+ * <pre>{@code ValueCodec<Show> shows = ValueCodec.of(gson::toJson, json -> gson.fromJson(json, Show.class));}</pre>
+ *
+ * <p>A conversion that throws or returns null causes {@link NoriException.Code#INVALID_ARGUMENT}, which names the key.
+ *
+ * @param <T> the type of the objects
+ */
+public final class ValueCodec<T> {
+  /**
+   * A thread-safe function that may throw checked exceptions.
+   *
+   * @param <A> the input
+   * @param <B> the output
+   */
+  @FunctionalInterface
+  public interface Conversion<A, B> {
+    /**
+     * Converts one value.
+     *
+     * @param value the input
+     * @return the output
+     * @throws Exception if the input is invalid
+     */
+    B apply(A value) throws Exception;
+  }
+
+  private final Conversion<T, String> encoder;
+  private final Conversion<String, T> decoder;
+
+  private ValueCodec(Conversion<T, String> encoder, Conversion<String, T> decoder) {
+    this.encoder = Objects.requireNonNull(encoder, "encoder");
+    this.decoder = Objects.requireNonNull(decoder, "decoder");
+  }
+
+  /**
+   * Creates a codec.
+   *
+   * @param <T> the type of the objects
+   * @param encoder converts an object to text
+   * @param decoder converts text, without any byte order mark, to an object
+   * @return the codec
+   */
+  public static <T> ValueCodec<T> of(Conversion<T, String> encoder, Conversion<String, T> decoder) {
+    return new ValueCodec<>(encoder, decoder);
+  }
+
+  ByteString encode(ByteString key, T value) {
+    return convert("encode", key, value, each -> Bytes.of(encoder.apply(Objects.requireNonNull(each, "it is null"))));
+  }
+
+  T decode(ByteString key, ByteString value) {
+    String text = Bytes.valueText(key, value);
+    return convert("decode", key, text.startsWith("\ufeff") ? text.substring(1) : text, decoder);
+  }
+
+  private static <A, B> B convert(String verb, ByteString key, A value, Conversion<A, B> conversion) {
+    try {
+      return Objects.requireNonNull(conversion.apply(value), "the codec returned null");
+    } catch (Exception e) {
+      if (e instanceof InterruptedException) Thread.currentThread().interrupt();
+      throw new NoriException(Code.INVALID_ARGUMENT,
+          "Cannot " + verb + " the value of key " + Bytes.quote(key) + ": " + e.getMessage(), e);
+    }
+  }
+}

@@ -86,7 +86,7 @@ const REQUIRED = {
     ],
   },
   viewSchedules: { common: ['schedule completed'], rare: [] },
-  viewMoves: { common: ['snapshot read'], rare: ['snapshot outlived a replica'] },
+  viewWorkers: { common: ['snapshot read'], rare: ['snapshot outlived a replica'] },
   viewUpgrade: { common: ['snapshot read'], rare: ['view refused by an older cluster'] },
 } as const satisfies Partial<Record<ProfileName, Record<'common' | 'rare', readonly string[]>>>;
 

@@ -6,8 +6,15 @@ import type { ObjectStore } from '../stores/object-store.js';
 import { asDamage, DamageError, objectName } from './layout.js';
 import { decodeGroupId } from './manifest.js';
 import { checkObject, getObject } from './objects.js';
-import { type GroupPieces, type PieceChain, PieceDecoder, PieceEncoder, type StoredObject } from './pieces.js';
-import { asFields, asList, seal, unseal } from './sealed-json.js';
+import {
+  type GroupPieces,
+  isSameObject,
+  type PieceChain,
+  PieceDecoder,
+  PieceEncoder,
+  type StoredObject,
+} from './pieces.js';
+import { asCount, asFields, asList, seal, unseal } from './sealed-json.js';
 
 /** A piece takes at most 220 bytes, with the name of its object. */
 const INDEX_PIECES_MAX = 50_000;
@@ -72,7 +79,7 @@ export const resolveChains = async (
     if (open.length === 0) break;
     const object = open.map(({ index }) => index!).reduce((a, b) => (b.serial > a.serial ? b : a));
     const links = await readIndex(store, object).catch(asDamage);
-    for (const walk of open.filter(({ index }) => index!.sha256 === object.sha256)) {
+    for (const walk of open.filter(({ index }) => isSameObject(index, object))) {
       const link = links instanceof DamageError ? links : (links.get(walk.group) ?? lacks(store, object, walk.group));
       if (link instanceof DamageError) walk.damage = link;
       else {
@@ -101,6 +108,10 @@ const readIndex = async (store: ObjectStore, object: StoredObject): Promise<Map<
   if (damage !== undefined) throw damage;
   return unseal(store, name, bytes, (fields) => {
     const pieces = new PieceDecoder(fields.objects);
+    // No MAC covers the serial of an index object, but the writer numbers new objects from it.
+    if (asList(fields.objects).some((listed) => asCount(asList(listed)[0]) >= object.serial)) {
+      throw new RangeError('it lists an object whose serial is not below its own');
+    }
     const groups = asList(fields.groups).map(asFields);
     return new Map(groups.map((group) => [decodeGroupId(group.group), pieces.chain(group)]));
   });

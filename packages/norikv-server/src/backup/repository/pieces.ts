@@ -32,6 +32,9 @@ export interface PieceChain extends GroupPieces {
   readonly index: StoredObject | undefined;
 }
 
+export const isSameObject = (a: StoredObject | undefined, b: StoredObject | undefined): boolean =>
+  a?.sha256 === b?.sha256 && a?.serial === b?.serial && a?.bytes === b?.bytes;
+
 export const bytesOfPieces = (pieces: readonly Piece[]): number => pieces.reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** A hash chain over all that locates and authenticates the pieces. It continues `before`, if that is given. */

@@ -8,7 +8,7 @@ import { checkMac, keyOf } from './encrypted-backup.js';
 import { asDamage, DamageError, type ListedBackup } from './layout.js';
 import { type GroupState, type Manifest, readManifest } from './manifest.js';
 import { type ResolvedChain, resolveChains } from './piece-index.js';
-import type { Piece } from './pieces.js';
+import { isSameObject, type Piece } from './pieces.js';
 import { readAhead } from './read-ahead.js';
 
 /** The pieces and index objects that a backup adds to a group. */
@@ -92,7 +92,7 @@ const hasSameSnapshot = (a: GroupState, b: GroupState): boolean =>
   a.snapshotBytes === b.snapshotBytes;
 
 const continues = (chain: ResolvedChain, before: GroupState): boolean =>
-  chain.index?.sha256 === before.index?.sha256 &&
+  isSameObject(chain.index, before.index) &&
   chain.snapshot.length === before.snapshot.length &&
   startsWith(chain.snapshot, before.snapshot) &&
   startsWith(chain.log, before.log);

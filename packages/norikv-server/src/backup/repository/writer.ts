@@ -81,7 +81,7 @@ interface WriterDependencies extends Pick<WriterOptions, 'clock' | 'onNotice' | 
  * - A manifest is written after all its objects are durable, and only while the lease is confirmed.
  * - A sequence number is used once, even if writing its manifest fails, because that write may have taken effect.
  * - No backup builds on one that is known to be damaged, and no backup is deleted before a kept one is verified.
- * - A backup builds only on one with the same encryption key.
+ * - A backup builds only on one with the same encryption key and cluster ID. The marker is not authenticated.
  * - A prune never overlaps a draft or a commit, whose objects it would take for garbage. It abandons an open draft.
  */
 class Writer implements BackupWriter {
@@ -102,7 +102,8 @@ class Writer implements BackupWriter {
   }
 
   get latest(): BackupState | undefined {
-    return this.changesKey ? undefined : this.#latest.state;
+    const { state } = this.#latest;
+    return this.changesKey || state?.clusterId !== this.#dependencies.clusterId ? undefined : state;
   }
 
   get changesKey(): boolean {

@@ -78,7 +78,9 @@ const otherKey = ({ id, keyId }: Backup): BackupError =>
   new BackupError(
     'RECOVERY_REFUSED',
     `A recovery builds on backup ${id}, so it cannot change the encryption. Nothing was changed. ` +
-      (keyId === undefined ? 'Give --unencrypted and no key' : `Put key ${keyId} first in the encryption key file`) +
+      (keyId === undefined
+        ? 'Give --unencrypted and no key if you know that it was taken without one'
+        : `Put key ${keyId} first in the encryption key file`) +
       ', or use a new destination if the survivors have all Raft groups.',
   );
 
@@ -98,7 +100,10 @@ const readLatest = async (store: ObjectStore, clusterId: string, { keys }: Backu
     const onProgress = (bytes: number): void => line.update(() => `Verified ${formatBytes(bytes)}`);
     const id = await newestWholeId(store, { keys, onProgress }).finally(() => line.end());
     if (id !== last?.id) line.note(`WARNING: The latest backup is damaged. The newest whole one is: ${id ?? 'none'}.`);
-    if (id !== undefined) return (await repository.read(id, keys)).backup;
+    if (id === undefined) return undefined;
+    const { backup } = await repository.read(id, keys);
+    if (backup.clusterId === clusterId) return backup;
+    line.note(`WARNING: Backup ${id} cannot be used, because it is of another cluster: ${backup.clusterId}.`);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     if (error.code === 'BACKUP_CORRUPT') line.note(`The latest backup cannot be used. ${error.message}`);

@@ -2,7 +2,13 @@
 import { crc32c, Keyring } from 'nori-io';
 import { expect, test } from 'vitest';
 import { sha256 } from '../../../src/adapters/process/sha256.js';
+import { baseManifestOf, loadState } from '../../../src/backup/repository/backup-state.js';
+import { listBackups } from '../../../src/backup/repository/layout.js';
+import { encodeManifest } from '../../../src/backup/repository/manifest.js';
+import { encodeMarker } from '../../../src/backup/repository/marker.js';
 import { noteDamage } from '../../../src/backup/repository/notes.js';
+import { putObject } from '../../../src/backup/repository/objects.js';
+import { writeIndexes } from '../../../src/backup/repository/piece-index.js';
 import { Repository } from '../../../src/backup/repository/repository.js';
 import { seal } from '../../../src/backup/repository/sealed-json.js';
 import { verifyRepository } from '../../../src/backup/repository/verify.js';
@@ -135,4 +141,38 @@ test('each change of the first key starts a full backup, and the listing has the
   const ids = [undefined, idOf(KEY_A), idOf(KEY_B), undefined];
   expect(listing.map(({ keyId }) => keyId)).toEqual(ids.flatMap((id) => [id, id]));
   expect(archive.notices).toEqual([]);
+});
+
+/** Turns b2 and b3 into bases that list the pieces of b1 in one index object, to which b3 has a changed reference. */
+const withIndexReference = async (change) => {
+  const { archive } = await prepare();
+  const { store } = archive;
+  const listing = await listBackups(store);
+  const [first, ...later] = await Promise.all(listing.map((listed) => loadState(store, listed, listing)));
+  const index = (await writeIndexes(first.groups, (bytes) => putObject(store, 100, bytes))).get(1);
+  for (const state of later) {
+    for (const [id, group] of state.groups) {
+      const log = group.log.slice(first.groups.get(id).log.length);
+      state.groups.set(id, { ...group, index: { ...index, ...(state.id === 'b3' && change) }, snapshot: [], log });
+    }
+    await store.put(state.name, encodeManifest(state, baseManifestOf(state)));
+  }
+  return archive;
+};
+
+test.each([{ bytes: 1 }, { serial: 0 }])('a reference to an index object with %j is detected', async (change) => {
+  const archive = await withIndexReference(change);
+  expect(await wholeIds(archive)).toEqual(['b1', 'b2']);
+  await expectDetected(archive, 'b3');
+  expect((await archive.backUp(await archive.open())).kind).toBe('full');
+});
+
+test('no backup builds on one of another cluster that has the same key', async () => {
+  const { archive } = await prepare();
+  const clusterId = 'f'.repeat(32);
+  await archive.store.put('norikv-backups.json', encodeMarker(clusterId));
+  const writer = await archive.open({ clusterId });
+  expect(writer.latest).toBeUndefined();
+  await writer.fallBack();
+  expect(await archive.backUp(writer)).toMatchObject({ kind: 'full', clusterId });
 });

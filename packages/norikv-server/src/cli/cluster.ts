@@ -12,6 +12,7 @@ import { Command, Option } from 'commander';
 import { machineCores } from '../adapters/process/machine-cores.js';
 import { memoryEnvironment, memoryOptions } from '../adapters/process/memory-options.js';
 import { nodePoolVariables } from '../adapters/process/thread-pool.js';
+import { refuseStrayKeyVariable } from '../config/key-source.js';
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf } from '../config/memory-budget.js';
 import { MEMORY_SIZE_ALLOWED, type MemorySize, parseMemorySize } from '../config/memory-size.js';
@@ -108,7 +109,10 @@ const idOf = (at: number): string => `n${at + 1}`;
 const keyArgumentsOf = async (flags: ClusterFlags, dataDir: string): Promise<string[]> => {
   const file = flags.encryptionKeyFile ?? (trimmed(process.env.NORIKV_ENCRYPTION_KEY_FILE ?? '') || undefined);
   const command = flags.encryptionKeyCommand ?? (process.env.NORIKV_ENCRYPTION_KEY_COMMAND?.trim() || undefined);
-  if (file === undefined && command === undefined) return [];
+  if (file === undefined && command === undefined) {
+    refuseStrayKeyVariable(process.env, 'NORIKV_');
+    return [];
+  }
   const { loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
   await loadEncryptionKeys({ file, command }, { outside: dataDir });
   return file === undefined ? ['--encryption-key-command', command!] : ['--encryption-key-file', file];

@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import type { Keyring } from 'nori-io';
 import type { Backup, BackupReader } from '../backup/repository/backup.js';
 import type { DoubtfulTxn } from '../backup/restore/prepared-txns.js';
+import { refuseStrayKeyVariable } from '../config/key-source.js';
 import type { LoadedConfig, SettingSource } from '../config/load.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { toHex } from '../domain/codec/hex.js';
@@ -101,6 +102,7 @@ const restore = async (
   const groupCount = groupCountOf(backup, loaded);
   const clusterId = flags.replace ? successorId(backup.clusterId, randomBytes) : toHex(randomBytes(16));
   const dataKeys = await loadDataKeys(flags, loaded);
+  if (dataKeys === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_');
   const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);

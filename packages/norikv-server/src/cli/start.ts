@@ -15,6 +15,7 @@ import { threadPoolProblem } from '../adapters/process/thread-pool.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
 import { WORKER_OPTION } from '../adapters/workers/messages.js';
 import { formatAddress } from '../config/address.js';
+import { refuseStrayKeyVariable } from '../config/key-source.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';
 import { escapeControls } from '../domain/display-text.js';
@@ -35,6 +36,7 @@ export const startCommand = (): Command =>
       if (flags.supervisedWorker !== undefined) return runWorker();
       const loaded = await loadNodeConfig(flags);
       const { config, file } = loaded;
+      if (!config.encryptionKeyFile && !config.encryptionKeyCommand) refuseStrayKeyVariable(process.env, 'NORIKV_');
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;

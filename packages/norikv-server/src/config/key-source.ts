@@ -1,4 +1,5 @@
 // Checks the settings that say where encryption keys come from. No problem quotes the value, which may be a key.
+import { ConfigError } from './config-error.js';
 import { pathProblem } from './text.js';
 
 /** 32 bytes in base64, as a word of its own. */
@@ -19,6 +20,26 @@ export const keyCommandProblem = (command: string): string | undefined => {
   return commandWords(command)[0] === '' ? 'the name of the program is empty' : undefined;
 };
 
+/**
+ * For a command that has no key source. Other unknown variables are ignored, but this kind would leave data in
+ * plaintext. Beside a key source it is allowed, because a key command may read it.
+ * @throws ConfigError
+ */
+export const refuseStrayKeyVariable = (
+  env: Readonly<Record<string, string | undefined>>,
+  prefix: 'NORIKV_' | 'NORIKV_BACKUP_',
+): void => {
+  const known = `${prefix}ENCRYPTION_KEY`;
+  // Kubernetes sets the names with _PORT and _SERVICE_ for each Service.
+  const stray = new RegExp(`^(?!${known}_(FILE|COMMAND)$|.*_(PORT|SERVICE_))${prefix}(DATA_)?(ENC.*KEY|KEY_?COMMAND)`);
+  const name = Object.keys(env).find((each) => stray.test(each) && env[each]?.trim());
+  if (name === undefined) return;
+  throw new ConfigError('INVALID_CONFIG', [
+    `${name}: unknown variable, so no encryption key is set; name a file with ${known}_FILE, or a command with ` +
+      `${known}_COMMAND`,
+  ]);
+};
+
 /** Splits a command at white space outside quotes. Other backslashes than escapes stay, for Windows paths. */
 export const commandWords = (command: string): string[] =>
   Array.from(command.matchAll(WORD), ([word]) =>
@@ -36,3 +57,9 @@ export const shownKeySource = (text: string): string =>
     const isRandom = capitals >= Math.max(7, run.length / 6) || /[A-Za-z0-9+]{28}/.test(run);
     return isRandom ? '(hidden)' : run;
   });
+
+/** A key command for display. Its arguments may hold a token or a passphrase. */
+export const shownKeyCommand = (command: string): string => {
+  const [program = '', ...args] = commandWords(command);
+  return shownKeySource(program) + (args.length === 0 ? '' : ' (arguments hidden)');
+};

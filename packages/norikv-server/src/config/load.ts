@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import type { z } from 'zod';
 import { type Address, formatAddress, isIpAddress, isLoopback, parseAddress } from './address.js';
 import { ConfigError } from './config-error.js';
-import { shownKeySource } from './key-source.js';
+import { shownKeyCommand, shownKeySource } from './key-source.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
 import { budgetBytesOf, type GivenSizes, type MemoryPlan, pageCacheBytesOf, planMemory } from './memory-budget.js';
 import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js';
@@ -237,7 +237,9 @@ const written = (setting: Setting, value: unknown): ResolvedSetting['value'] => 
   if (setting.kind.type === 'address') return formatAddress(value as Address);
   if (setting.kind.type === 'port-range')
     return value === undefined ? AUTO : Object.values(value as PortRange).join('-');
-  if (setting.kind.type === 'key-source') return shownKeySource(value as string);
+  if (setting.kind.type === 'key-source') {
+    return (setting.kind.isCommand ? shownKeyCommand : shownKeySource)(value as string);
+  }
   if (setting.kind.type === 'memory') return `${(value as number) / 2 ** 20} MiB`;
   if (setting.kind.type === 'integer') return (value as number) / (setting.kind.scale ?? 1);
   return value as ResolvedSetting['value'];

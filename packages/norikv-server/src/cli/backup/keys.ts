@@ -4,6 +4,7 @@ import type { Keyring } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
+import { refuseStrayKeyVariable } from '../../config/key-source.js';
 import type { ClusterLayout } from '../../ports/backup.js';
 import { usageFailure } from '../failure.js';
 import { quoted, writeError } from '../output.js';
@@ -44,6 +45,7 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
   const { loadEncryptionKeys } = await import('../../adapters/credentials/encryption-keys.js');
   const warn = (message: string): void => writeError(`WARNING: ${message}`);
   const ring = await loadEncryptionKeys(source, { outside: store.location, warn });
+  if (ring === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_BACKUP_');
   return { current: ring?.current, keys: ring?.keys ?? [], allowsPlaintext: flags.unencrypted === true };
 };
 

@@ -1,11 +1,15 @@
-import { chmodSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { keySourceOf, loadEncryptionKeys } from '../../../src/adapters/credentials/encryption-keys.js';
-import { commandWords } from '../../../src/config/key-source.js';
+import { commandWords, refuseStrayKeyVariable } from '../../../src/config/key-source.js';
 import { loadConfig } from '../../../src/config/load.js';
 import { configRows } from '../../../src/config/print.js';
+import { unpackGolden } from '../../backup/repository/golden-repository.js';
+import { norikv } from '../../cli/norikv.js';
 import { idOf, KEY_A, KEY_B } from '../../encryption-keys.js';
+import { launchNode } from '../../end-to-end/launch.js';
 import { isRunning } from '../../end-to-end/worker-nodes.js';
 import { directoryWith } from '../support/certs-dir.js';
 
@@ -65,6 +69,36 @@ test.each([
 ])('the command %s is split into words', async (text, words) => {
   const { config } = await load({}, `encryption-key-command: ${text}`);
   expect(commandWords(config.encryptionKeyCommand)).toEqual(words);
+});
+
+test('the printed configuration hides the arguments of a command', async () => {
+  const rows = configRows(await load({ 'encryption-key-command': 'openssl enc -d -pass pass:swordfish' }));
+  expect(rows.find(([name]) => name === 'encryption-key-command')[1]).toBe('openssl (arguments hidden)');
+});
+
+test('only a variable that was meant to give a key is stray', () => {
+  const check = (name) => () => refuseStrayKeyVariable({ [`NORIKV_${name}`]: 'a' }, 'NORIKV_');
+  for (const name of ['ENCRYPTION_KEYS', 'ENCRYPTION_KEYFILE', 'ENCRYPTON_KEY_FILE', 'DATA_ENCRYPTION_KEY_FILE']) {
+    expect(check(name)).toThrow(name);
+  }
+  for (const name of ['ENCRYPTION_KEY_FILE', 'BACKUP_ENCRYPTION_KEY_FILE', 'ENCRYPTION_KEYS_PORT', 'KEY_FILES']) {
+    expect(check(name)).not.toThrow();
+  }
+});
+
+test('commands refuse a key in an unknown variable, unless a key command may read it', async () => {
+  const dir = directoryWith({});
+  const golden = new URL('../../backup/repository/golden/backups-2.br', import.meta.url);
+  await unpackGolden(fileURLToPath(golden), `${dir}/backups`);
+  const env = { NORIKV_ENCRYPTION_KEY: KEY_B, NORIKV_BACKUP_ENCRYPTION_KEY: KEY_A };
+  const refusal = (name) => ({ code: 2, stderr: expect.stringContaining(`${name}: unknown variable`) });
+  const restore = (...args) => norikv(['restore', `${dir}/backups`, '--data-dir', `${dir}/data`, ...args], { env });
+  expect(await restore()).toMatchObject(refusal('NORIKV_BACKUP_ENCRYPTION_KEY'));
+  const withBackupKey = await restore('--encryption-key-command', 'printenv NORIKV_BACKUP_ENCRYPTION_KEY');
+  expect(withBackupKey).toMatchObject(refusal('NORIKV_ENCRYPTION_KEY'));
+  const started = launchNode(`${dir}/data`, [], env).then((node) => node.kill());
+  await expect(started).rejects.toMatchObject(refusal('NORIKV_ENCRYPTION_KEY'));
+  expect(existsSync(`${dir}/data`)).toBe(false);
 });
 
 test('a file inside the data directory is refused, also through a link', async () => {

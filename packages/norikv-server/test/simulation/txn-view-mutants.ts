@@ -95,6 +95,12 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     patch(BASELINES, ' && seq <= write.seq', ''),
   ),
   directed(
+    'backdated-after-a-replaced-state',
+    views('a Raft snapshot has skipped'),
+    'A part that a snapshot has removed counts as resolved by the next step of any transaction.',
+    patch(BASELINES, 'this.#committed.delete(group);', ''),
+  ),
+  directed(
     'part-read-by-an-older-view',
     views('reads an unresolved part'),
     'A get returns the write of a part that has committed after its view was opened.',

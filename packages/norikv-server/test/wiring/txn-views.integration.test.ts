@@ -2,6 +2,7 @@
 import { Lsm } from 'nori-lsm';
 import { LIMITS } from 'norikv-protocol';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { BallastedStorage } from '../../src/adapters/raft/ballasted-storage.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { LeaderCalls } from '../../src/core/txn/leader-calls.js';
 import { Participant } from '../../src/core/txn/participant.js';
@@ -390,6 +391,36 @@ describe('on several nodes', () => {
     const staged = await cluster.settle(snapshots.stage(1, snapshots.take(1, storeOf(1).position(1)).read(0)));
     await cluster.settle(staged.install());
     expect([await count(view), await get(view, b)]).toEqual(['CONFLICT', [undefined]]);
+  });
+
+  test('a resolve that a Raft snapshot has skipped hides no later write', async () => {
+    await start(3, 'spread', { historyBytes: 0 });
+    const [lagging, everyone] = [leaderOf(1), running];
+    const onStateReplaced = vi.fn();
+    storeOf(1).subscribe({ onStateReplaced });
+    hold(Participant.prototype, 'resolve', 'before');
+    await write(putOf(a, '1'), putOf(c, '1'));
+    running = everyone.filter((id) => id !== lagging);
+    cluster.partition(lagging, running);
+    await cluster.until(() => leaderOf(1) !== undefined && !storeOf(1).tableOf(1).hasLocks);
+    // The logs retain nothing for the lagging replica.
+    const compactLog = BallastedStorage.prototype.compact;
+    vi.spyOn(BallastedStorage.prototype, 'compact').mockImplementation(function (group, index) {
+      compactLog.call(this, group, index);
+    });
+    await pass(20_000);
+    for (let i = 0; i < 8; i++) await write(putOf(keyIn(1), 'x'.repeat(60_000)));
+    await pass(5_000);
+    cluster.wires.release();
+    running = everyone;
+    await cluster.until(() => onStateReplaced.mock.calls.flat().includes(1));
+    await moveLeader(1, lagging);
+    via = lagging;
+    const view = await open();
+    expect(await get(view, a)).toEqual(['1']);
+    await write(putOf(a, '2'));
+    await write(putOf(keyIn(1), 'x'), putOf(keyIn(3), 'x'));
+    await expectConflicts(view, a);
   });
 
   test('a deposed leader does not validate', async () => {

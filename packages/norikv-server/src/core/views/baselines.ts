@@ -80,7 +80,11 @@ export class Baselines {
     this.#deps = deps;
     deps.store.subscribe({
       onTxnState: (group) => this.#backdate(group),
-      onStateReplaced: (group) => this.#replacedAfter.set(group, this.#serial),
+      onStateReplaced: (group) => {
+        this.#replacedAfter.set(group, this.#serial);
+        // These parts have gone without a resolve. The next step would otherwise backdate all writes up to itself.
+        this.#committed.delete(group);
+      },
     });
   }
 

@@ -1,4 +1,3 @@
-import { ValidationGate } from './validation-gate.js';
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { EXPIRY_LEVEL } from '../../domain/cluster/features.js';
@@ -32,6 +31,7 @@ import { ReplicaSnapshots } from './replica-snapshots.js';
 import { ReplicaTable } from './replica-table.js';
 import { Responder } from './responder.js';
 import type { StoreListener } from './store-listener.js';
+import { ValidationGate } from './validation-gate.js';
 import { WriteScreen } from './write-screen.js';
 
 /** How long a shutdown waits for accepted writes, whose callers are gone by then. Without a quorum they take 10 s. */

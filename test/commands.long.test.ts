@@ -1,6 +1,6 @@
 // Runs the shell commands in the documentation against a node of this checkout. Commands that install software or start
 // nodes are covered by test/install.release.test.ts and packages/norikv-server/test/deploy, and those for a secure
-// cluster by test/security-page.release.test.ts and test/backup-page.release.test.ts.
+// cluster by the test of their page, such as test/security-page.release.test.ts.
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { filesBelow, readText, root } from './workspace.js';
 
 const run = promisify(execFile);
-const SECURE_PAGES = ['docs/operations/security.md', 'docs/operations/backup.md', 'docs/operations/kubernetes.md'];
+const SECURE_PAGES = ['security', 'backup', 'kubernetes', 'production'].map((name) => `docs/operations/${name}.md`);
 const documents = ['README.md', 'packages/norikv-server/README.md', ...filesBelow('docs')].filter(
   (path) => path.endsWith('.md') && !SECURE_PAGES.includes(path),
 );

@@ -1,4 +1,4 @@
-// Runs the first example of each package's README with plain Node, as example.mjs in an empty folder.
+// Runs the first example of each package's README, and the recipes, with plain Node as example.mjs in an empty folder.
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -25,9 +25,9 @@ beforeAll(async () => {
 });
 afterAll(() => rm(scratch, { recursive: true, force: true }));
 
-/** The first program in a README, and its documented output. */
-const firstExample = (page: string) =>
-  /^```js\n(.*?)^```\n\n```text\n(.*?)^```$/ms.exec(readText(page))!.slice(1) as [program: string, output: string];
+/** The first program in a text, and its documented output. */
+const firstExample = (text: string) =>
+  /^```js\n(.*?)^```\n\n```text\n(.*?)^```$/ms.exec(text)!.slice(1) as [program: string, output: string];
 
 const runProgram = async (name: string, program: string): Promise<string> => {
   const dir = join(scratch, name);
@@ -39,7 +39,7 @@ const runProgram = async (name: string, program: string): Promise<string> => {
 const ALONE = ['nori-io', 'nori-lsm', 'nori-observe', 'nori-sstable', 'nori-wal', 'norikv-protocol'];
 
 test.each(ALONE)('%s: the first example prints its documented output', async (name) => {
-  const [program, output] = firstExample(`packages/${name}/README.md`);
+  const [program, output] = firstExample(readText(`packages/${name}/README.md`));
   expect(await runProgram(name, program)).toBe(output);
 });
 
@@ -47,11 +47,29 @@ test.each([
   ['norikv-client', 'packages/norikv-client/README.md'],
   ['guide', 'docs/sdks/typescript.md'],
 ])('%s: the first example prints its documented output', { timeout: 60_000 }, async (name, page) => {
-  const [program, output] = firstExample(page);
+  const [program, output] = firstExample(readText(page));
   expect(program).toContain(NODE_ADDRESS);
   const node = await NodeProcess.start(join(scratch, `${name}-data`));
   try {
     expect(await runProgram(name, program.replace(NODE_ADDRESS, node.rpc))).toBe(output);
+  } finally {
+    await node.stop();
+  }
+});
+
+test('every recipe prints its documented output', { timeout: 120_000 }, async () => {
+  const [introduction, ...recipes] = readText('docs/recipes.md').split('\n## ');
+  const [, frame] = /^```js\n(.*?)^```/ms.exec(introduction);
+  expect(frame).toContain(NODE_ADDRESS);
+  expect(recipes).not.toEqual([]);
+  const node = await NodeProcess.start(join(scratch, 'recipes-data'));
+  try {
+    for (const recipe of recipes) {
+      const [title] = recipe.split('\n');
+      const [code, output] = firstExample(recipe);
+      const program = frame.replace(NODE_ADDRESS, node.rpc).replace('// The recipe goes here.', () => code);
+      expect(await runProgram(title, program), title).toBe(output);
+    }
   } finally {
     await node.stop();
   }

@@ -7,7 +7,7 @@ import { readText } from './workspace.js';
 
 const published = JSON.parse(readText('bench/published.json'));
 const machine = { ...published.machine, commit: 'abc1234', date: '2999-01-01' };
-const runs = { nori: [{ perSecond: 900 }], etcd: [{ perSecond: 300 }] };
+const runs = { nori: new Array(3).fill({ perSecond: 900 }), etcd: new Array(3).fill({ perSecond: 300 }) };
 const record = {
   suite: 'everyday',
   id: 'put-16',
@@ -65,9 +65,20 @@ test('the advantage is over the best peer, and above 1 if NoriKV is better', () 
   });
 });
 
+test.each([
+  [1, 1, false],
+  [2, 2, false],
+  [3, 1, false],
+  [3, 3, true],
+])('the headline needs three rounds of each store: %i and %i', (own, theirs, isShown) => {
+  const load = { nori: new Array(own).fill(900), etcd: new Array(theirs).fill(300) };
+  const { headline } = readmeBlocks({ ...published, samples: { ...published.samples, load } });
+  expect(headline.includes('load of 2 GB')).toBe(isShown);
+});
+
 test('the README names a workload once a peer wins it', () => {
   const { what } = ROWS.find(({ id }) => id === 'lock');
   const lossesWith = (lock) => readmeBlocks({ ...published, samples: { ...published.samples, lock } }).losses;
-  expect(lossesWith({ nori: [99], etcd: [100] })).toContain(`| ${what} | 99/s | etcd: 100/s |`);
+  expect(lossesWith({ nori: [99], etcd: [100] })).toContain(`| ${what} (measured once) | 99/s | etcd: 100/s |`);
   expect(lossesWith({ nori: [101], etcd: [100] })).not.toContain(what);
 });

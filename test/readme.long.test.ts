@@ -1,15 +1,13 @@
-// Runs the README's examples against a real node and a real directory.
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+// Runs the README's examples, and the recipe with a watch, against a real node and a real directory.
+import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { NodeProcess } from '../packages/norikv-server/test/node-process.js';
 import { lacking, runs } from './prerequisites.js';
-import { root } from './workspace.js';
+import { readText, root } from './workspace.js';
 
 /** Inside the repository, so that the examples can import packages by name. */
 const SCRATCH = join(root, '.reports');
@@ -52,34 +50,26 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
     const runBlock = async (name: string, code: string): Promise<string> =>
       (await run(command, [...flags, await saveBlock(name, code)], { env })).stdout;
 
-    /** For an example that does not end by itself. */
-    const firstLines = async (name: string, code: string, count: number): Promise<string[]> => {
-      const args = [...flags, await saveBlock(name, code)];
-      const child = spawn(command, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
-      const exited = once(child, 'exit');
-      const lines: string[] = [];
-      for await (const line of createInterface({ input: child.stdout })) if (lines.push(line) === count) break;
-      child.kill();
-      await exited;
-      return lines;
-    };
-
     test('the SDK examples run against a node', async () => {
       const node = await NodeProcess.start(join(dir, runtime, 'node'));
       try {
         expect(blocks[0]).toContain('127.0.0.1:7447');
         const output = await runBlock('sdk', blocks[0]!.replace('127.0.0.1:7447', node.rpc));
-        expect(output).toBe('alice\nuser:42\n');
-        const lines = await firstLines('watch', blocks[1]!.replace('127.0.0.1:7447', node.rpc), 2);
-        expect(lines).toEqual(['true', 'put seat:7:ann {"row":4}']);
+        expect(output).toBe('{"row":4}\n');
+        const [, frame, watch, printed] =
+          /```js\n(.*?)```.*## Configuration with a watch.*?```js\n(.*?)```\n\n```text\n(.*?)```/s.exec(
+            readText('docs/recipes.md'),
+          );
+        const program = frame.replace('127.0.0.1:7447', node.rpc).replace('// The recipe goes here.', watch);
+        expect(await runBlock('watch', program)).toBe(printed);
       } finally {
         await node.stop();
       }
     });
 
     test('the embedded example runs on a directory', async () => {
-      expect(blocks[2]).toContain('./my-data');
-      const output = await runBlock('embedded', blocks[2]!.replace('./my-data', join(dir, runtime, 'embedded')));
+      expect(blocks[1]).toContain('./my-data');
+      const output = await runBlock('embedded', blocks[1]!.replace('./my-data', join(dir, runtime, 'embedded')));
       expect(output).toContain('Uint8Array');
     });
   });

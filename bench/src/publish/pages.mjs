@@ -9,10 +9,13 @@ import { ROWS, TABLES } from './rows.mjs';
 /**
  * @typedef {import('./collect.mjs').Published} Published
  * @typedef {import('./rows.mjs').Row} Row
- * @typedef {Row & { figures: Record<string, number>, peer: string, ratio: number, error?: number }} Result
+ * @typedef {{ peer: string, ratio: number, error?: number, rounds: number }} Comparison
+ * @typedef {Row & Comparison & { figures: Record<string, number> }} Result
  */
 
 const HEADLINE = ['put-1', 'put-16', 'put-64', 'put-512', 'get-64', 'get-512', 'load', 'scan', 'one-put', 'one-get'];
+/** The README promises this many rounds for each figure of its headline. */
+const HEADLINE_ROUNDS_MIN = 3;
 const NAMES = { etcd: 'etcd', redis: 'Valkey', 'classic-level': 'LevelDB', lmdb: 'LMDB', one: 'One worker' };
 const OWN_NAMES = { workers: 'Four workers', storage: 'nori-lsm' };
 const PROGRAMS = ['etcd', 'valkey', 'ioredis', 'classic-level', 'lmdb'];
@@ -31,7 +34,8 @@ export const resultOf = (row, { samples: { [row.id]: samples } }) => {
     }))
     .toSorted((a, b) => a.ratio - b.ratio);
   const figures = Object.fromEntries(Object.entries(samples).map(([store, all]) => [store, geometricMean(all)]));
-  return { ...row, figures, ...best };
+  const rounds = Math.min(...Object.values(samples).map((all) => all.length));
+  return { ...row, figures, ...best, rounds };
 };
 
 /** @type {(ratio: number, scale?: number) => string} */
@@ -100,16 +104,20 @@ export const benchmarkBlocks = (published) => ({
 export const readmeBlocks = (published) => {
   const results = ROWS.map((row) => resultOf(row, published));
   const versions = { etcd: published.versions.etcd, redis: published.versions.valkey };
-  const headline = HEADLINE.map((id) => results.find((result) => result.id === id)).map((result) => [
-    result.what,
-    cell(result, 'nori'),
-    `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
-    sourceOf(published, result).commit,
-  ]);
+  const headline = HEADLINE.map((id) => results.find((result) => result.id === id))
+    .filter(({ rounds }) => rounds >= HEADLINE_ROUNDS_MIN)
+    .map((result) => [
+      result.what,
+      cell(result, 'nori'),
+      `${NAMES[result.peer]} ${versions[result.peer]}: ${cell(result, result.peer)}`,
+      sourceOf(published, result).commit,
+    ]);
   const losses = results
     .filter(({ peer, ratio }) => ratio < 1 && peer !== 'one')
     .map((result) => [
-      `${TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : ''}${result.what}`,
+      (TABLES.storage.peers.includes(result.peer) ? 'nori-lsm: ' : '') +
+        result.what +
+        (result.rounds === 1 ? ' (measured once)' : ''),
       cell(result, 'nori'),
       `${NAMES[result.peer]}: ${cell(result, result.peer)}`,
       sourceOf(published, result).commit,

@@ -16,6 +16,8 @@ const OTHERS: ReadonlySet<string> = new Set([
   // Bundlers, frameworks and packagers.
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
   ...['CacheModule', 'createCache'],
+  // Jackson.
+  ...['readValue', 'writeValueAsString'],
   // Prometheus and OpenTelemetry.
   ...['enable-feature', 'exemplar-storage', 'rule_files', 'scrape_configs', 'OTEL_TRACES_EXPORTER'],
   'OTEL_BSP_MAX_EXPORT_BATCH_SIZE',

@@ -1,5 +1,5 @@
-// Bugs in the cut of a snapshot. Each has a schedule in view-schedules.ts, so nearly any seed with the right placement of
-// the leaders finds it.
+// Bugs in the cut of a snapshot. Each has a schedule in view-schedules.ts, so nearly any seed with the right placement
+// of the leaders finds it.
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
 const holds = (find: string, replace: string) => patch('core/snapshots/commit-holds', find, replace);

@@ -423,6 +423,9 @@ importers:
       nori-testkit:
         specifier: workspace:*
         version: link:../nori-testkit
+      nori-wal:
+        specifier: workspace:*
+        version: link:../nori-wal
       preact:
         specifier: 11.3.0
         version: 11.3.0

@@ -30,6 +30,7 @@ export { Space as SpaceService } from './gen/peer/v1/space_pb.js';
 export {
   TransactionViewSchema,
   TransactionViews as TransactionViewsService,
+  type ValidateResponse_Cause as TransactionConflictCause,
 } from './gen/peer/v1/transaction_views_pb.js';
 export {
   type Decision as TransactionDecision,

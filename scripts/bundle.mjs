@@ -81,6 +81,7 @@ async function bundleRuntime(entries) {
     cli: 'norikv-server/src/cli/main.ts',
     norikv: 'norikv-server/src/cli/launch.ts',
     'lock-watchdog': 'norikv-server/src/cli/lock/watchdog-main.ts',
+    'bench-generator': 'norikv-server/src/cli/bench/generator-main.ts',
     'nori-lsm': 'nori-lsm/src/cli/main.ts',
   };
   const manifest = readJson(join(root, 'package.json'));

@@ -3,7 +3,12 @@ import { library } from '../../tsup.base.js';
 export default library(
   { index: 'src/index.ts', testing: 'src/testing.ts' },
   {
-    programs: { cli: 'src/cli/main.ts', launch: 'src/cli/launch.ts', 'lock-watchdog': 'src/cli/lock/watchdog-main.ts' },
+    programs: {
+      cli: 'src/cli/main.ts',
+      launch: 'src/cli/launch.ts',
+      'lock-watchdog': 'src/cli/lock/watchdog-main.ts',
+      'bench-generator': 'src/cli/bench/generator-main.ts',
+    },
     threads: { 'test-node': 'src/testing/node-thread.ts', 'test-certificates': 'src/testing/certificates-thread.ts' },
     inlined: {
       // The built nori-observe has its own copy of opentelemetry-js. The server uses the packages that it depends on.

@@ -1,5 +1,6 @@
 // norikv bench: generates load from this process and reports throughput and latency.
-import { Command } from 'commander';
+import { availableParallelism } from 'node:os';
+import { Command, Option } from 'commander';
 import { shown } from '../config/text.js';
 import { parseChoice, parseInteger, parseNumber } from './arguments.js';
 import { type BenchPlan, DISTRIBUTIONS, parseMix } from './bench/plan.js';
@@ -21,11 +22,15 @@ interface BenchFlags {
   readonly preload?: boolean;
   readonly clean?: boolean;
   readonly quiet?: boolean;
+  readonly targets?: boolean;
+  readonly scale?: string;
+  readonly threads?: string;
 }
 
 const VALUE_BYTES_MAX = 1024 * 1024;
 const KEYS_MAX = 1_000_000_000;
 const PREFIX_LENGTH_MAX = 200;
+const DEFAULT_THREADS_MAX = 16;
 
 export const benchCommand = (): Command =>
   new Command('bench')
@@ -44,7 +49,14 @@ export const benchCommand = (): Command =>
     .option('--no-preload', 'do not write the keys first')
     .option('--clean', 'delete the keys at the end')
     .option('--quiet', 'print no progress on stderr')
+    .addOption(
+      new Option('--targets', 'check the design targets for rate and latency').conflicts(['mix', 'rate', 'callers']),
+    )
+    .option('--scale <FACTOR>', 'with --targets: multiply the rates, such as by 0.1 (default: 1)')
+    .option('--threads <N>', `with --targets: load threads (default: cores minus one, up to ${DEFAULT_THREADS_MAX})`)
     .action(async (flags: BenchFlags, command: Command) => {
+      if (flags.targets) return checkTargets(flags, command);
+      if ((flags.scale ?? flags.threads) !== undefined) throw usageFailure('--scale and --threads require --targets');
       const session = sessionOptions(command);
       const plan = readPlan(flags);
       const { runBench } = await import('./bench/run.js');
@@ -54,17 +66,40 @@ export const benchCommand = (): Command =>
       if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
       else await writeOut(formatReport(report));
       const results = Object.values(report.operations);
-      const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) =>
-        results.some(({ errors }) => code in errors),
-      );
-      if (denial !== undefined) {
-        const message = `Operations were refused. Use a token with a grant for --key-prefix ${shown(plan.keyPrefix)}.`;
-        throw new CommandFailure(denial, message);
-      }
+      requirePermitted(results, plan);
       if (results.some((result) => result.count === 0 && Object.keys(result.errors).length > 0)) {
         throw new CommandFailure('BENCH_FAILED', 'All operations of one kind failed. The report lists the errors.');
       }
     });
+
+const checkTargets = async (flags: BenchFlags, command: Command): Promise<void> => {
+  const session = sessionOptions(command);
+  const plan = readPlan(flags);
+  const spareCores = Math.min(DEFAULT_THREADS_MAX, Math.max(1, availableParallelism() - 1));
+  const options = {
+    plan,
+    scale: parseNumber('--scale', flags.scale ?? '1', 0.001, 100),
+    threads: flags.threads === undefined ? spareCores : parseInteger('--threads', flags.threads, 1, 256),
+    flags: command.optsWithGlobals(),
+    onProgress: flags.quiet ? () => undefined : writeError,
+  };
+  const { checkPlan, requireMet, runTargets } = await import('./bench/run-targets.js');
+  const { formatTargets } = await import('./bench/report.js');
+  checkPlan(plan);
+  const report = await withClient(session, (client) => runTargets(client, options));
+  if (session.output === 'json') await writeJson({ endpoints: session.endpoints, ...report });
+  else await writeOut(formatTargets(report, plan));
+  requirePermitted(report.targets, plan);
+  requireMet(report.targets);
+};
+
+const requirePermitted = (results: readonly { readonly errors: object }[], plan: BenchPlan): void => {
+  const denial = ['UNAUTHENTICATED', 'PERMISSION_DENIED'].find((code) => results.some(({ errors }) => code in errors));
+  if (denial !== undefined) {
+    const message = `Operations were refused. Use a token with a grant for --key-prefix ${shown(plan.keyPrefix)}.`;
+    throw new CommandFailure(denial, message);
+  }
+};
 
 const readPlan = (flags: BenchFlags): BenchPlan => {
   const mix = parseMix(flags.mix);

@@ -2,10 +2,13 @@ import type { Clock } from 'nori-io';
 import { VirtualClock } from 'nori-testkit';
 import type { NoriClient } from 'norikv-client';
 import { describe, expect, test } from 'vitest';
+import { generate } from '../../src/cli/bench/generator.js';
 import type { BenchPlan } from '../../src/cli/bench/plan.js';
 import { FastRandom, ZipfRanks } from '../../src/cli/bench/random.js';
 import { formatReport } from '../../src/cli/bench/report.js';
 import { runBench } from '../../src/cli/bench/run.js';
+import { requireMet } from '../../src/cli/bench/run-targets.js';
+import { evaluate, TARGETS } from '../../src/cli/bench/targets.js';
 import { keyOfRank, Workload } from '../../src/cli/bench/workload.js';
 
 const PLAN: BenchPlan = {
@@ -249,4 +252,81 @@ test('ranks map to keys without overflow for large key counts', () => {
   ] as const) {
     expect(keyOfRank(rank, keys)).toBe(Number((BigInt(rank) * 2_147_483_647n) % BigInt(keys)));
   }
+});
+
+describe('design targets', () => {
+  const [PUT, LINEARIZABLE, STALE, SCAN] = TARGETS;
+
+  /** One thread, whose event loop runs only every `turnMs`. */
+  const measure = ({ name }, clientOn, { ratePerS = 1000, turnMs = 0.25 } = {}) => {
+    const { clock: exact, run } = movingClock();
+    const setTimer = (delayMs, fn) => exact.setTimer(Math.ceil(delayMs / turnMs) * turnMs, fn);
+    const clock = { ...exact, setTimer, nextTurn: (fn) => void setTimer(turnMs, fn) };
+    return run(generate(clientOn(clock), { name, ratePerS, plan: { ...PLAN, warmupS: 0.1, durationS: 0.4 } }, clock));
+  };
+  const taking = (ms, fail) => (clock) => fakeClient(clock, () => ms, fail).client;
+
+  test.each([
+    ['a fast cluster', 'met', taking(19), {}],
+    ['operations that are due in the last iteration', 'met', taking(1), { turnMs: 7 }],
+    ['a slow cluster', 'missed', taking(21), {}],
+    ['one error', 'missed', taking(1, (now) => (now === 300 ? 'UNAVAILABLE' : undefined)), {}],
+    ['errors in a saturated generator', 'missed', taking(1, () => 'UNAVAILABLE'), { turnMs: 30 }],
+    ['a stalled cluster', 'missed', taking(2000), {}],
+    ['a saturated generator', 'inconclusive', taking(1), { turnMs: 30 }],
+    ['a generator that cannot start all operations', 'inconclusive', taking(1), { turnMs: 400 }],
+    ['no measured operation', 'inconclusive', taking(1), { ratePerS: 1 }],
+  ])('%s: %s', async (_, verdict, clientOn, options) => {
+    expect(evaluate(PUT, 1000, [await measure(PUT, clientOn, options)]).verdict).toBe(verdict);
+  });
+
+  test('operations that a stall keeps from starting are a miss, even with a good p95', async () => {
+    const { unstarted } = await measure(PUT, taking(2000));
+    expect(unstarted).toBe(500 - 256);
+    const fast = await measure(PUT, taking(1));
+    expect(evaluate(PUT, 2000, [fast, { ...fast, unstarted }]).verdict).toBe('missed');
+  });
+
+  test('occasional lag excuses only the latency that it can have caused', async () => {
+    const slow = await measure(PUT, taking(25));
+    const verdicts = [2, 3].map((p95) => evaluate(PUT, 1000, [{ ...slow, lagMs: { p50: 0, p95 } }]).verdict);
+    expect(verdicts).toEqual(['missed', 'inconclusive']);
+  });
+
+  test.each([
+    [40, 1],
+    [100, 50],
+  ])('the p95 covers all threads: %i slow operations per second give %i ms', async (ratePerS, p95Ms) => {
+    const result = evaluate(PUT, 0, [await measure(PUT, taking(1)), await measure(PUT, taking(50), { ratePerS })]);
+    expect(result.p95Ms).toBeCloseTo(p95Ms, 0);
+    expect(result.reachedPerS).toBeCloseTo(1000 + ratePerS, -1);
+  });
+
+  test.each([
+    [LINEARIZABLE, 'linearizable'],
+    [STALE, 'stale'],
+  ])('$name uses its consistency, and is missed if keys are absent', async (target, consistency) => {
+    const used = new Set();
+    const get = async (_, options) => void used.add(options.consistency);
+    const result = evaluate(target, 1000, [await measure(target, () => ({ get }))]);
+    expect([result.verdict, result.errors, [...used]]).toEqual(['missed', { NOT_FOUND: 400 }, [consistency]]);
+  });
+
+  test.each([
+    [50, 'met'],
+    [49, 'missed'],
+  ])('scans that return %i keys: %s', async (length, verdict) => {
+    const thread = await measure(SCAN, () => ({ scan: () => Array.from({ length }) }), { ratePerS: 50 });
+    expect(evaluate(SCAN, 50, [thread]).verdict).toBe(verdict);
+  });
+
+  test('the worst verdict sets the exit code', () => {
+    const exit =
+      (...verdicts) =>
+      () =>
+        requireMet(verdicts.map((verdict) => ({ name: 'put', verdict })));
+    expect(exit('met', 'met')).not.toThrow();
+    expect(exit('met', 'inconclusive')).toThrow(expect.objectContaining({ exitCode: 7 }));
+    expect(exit('inconclusive', 'missed')).toThrow(expect.objectContaining({ exitCode: 1 }));
+  });
 });

@@ -186,6 +186,34 @@ describe('commands', () => {
     expect(await countKeys('only:')).toBe(0);
   });
 
+  const TARGETS = 'bench --targets --scale 0.01 --threads 2 --keys 60 --duration-s 0.4 --warmup-s 0'.split(' ');
+
+  test('bench --targets offers each rate from several threads', async () => {
+    const { code, text } = await run(...TARGETS, '--key-prefix', 'targets:', '--clean', '-o', 'json');
+    const { nodes, targets } = JSON.parse(text);
+    expect(nodes).toBe(1);
+    expect(targets.map(({ offeredPerS }) => offeredPerS)).toEqual([500, 1000, 2000, 10]);
+    for (const { errors, p95Ms } of targets) expect([errors, p95Ms > 0]).toEqual([{}, true]);
+    expect(code === 0).toBe(targets.every(({ verdict }) => verdict === 'met'));
+    expect(await countKeys('targets:')).toBe(0);
+  });
+
+  test('bench --targets fails if keys are absent', async () => {
+    const { code, text, stderr } = await run(...TARGETS, '--key-prefix', 'few:', '--keys', '9999999', '--no-preload');
+    expect(text).toMatch(/^stale-get +2,000 .* NOT_FOUND .* missed$/m);
+    expect([code, stderr]).toEqual([1, expect.stringContaining('TARGET_MISSED')]);
+  });
+
+  test.each(['--scale 1', '--targets --rate 5', '--targets --keys 49', '--targets --duration-s 0'])(
+    'bench refuses %s',
+    async (flags) => {
+      expect(await run('bench', ...flags.split(' '))).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining('--targets'),
+      });
+    },
+  );
+
   test('bench measures and reports', async () => {
     const flags = ['--keys', '100', '--callers', '8', '--value-bytes', '100', '--duration-s', '1', '--warmup-s', '0.2'];
     const closed = await run('bench', ...flags, '-o', 'json');

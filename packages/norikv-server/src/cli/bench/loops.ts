@@ -13,6 +13,8 @@ export interface LoopContext {
   readonly workload: Workload;
   readonly recorder: Recorder;
   readonly clock: Clock;
+  /** Replaces the plain get. */
+  readonly read?: (key: Uint8Array) => Promise<void>;
   /** No operation starts after this. */
   readonly endMs: number;
 }
@@ -28,6 +30,7 @@ const perform = async (context: LoopContext, operation: OperationName, plannedMs
   try {
     let found = true;
     if (operation === 'put') await client.put(workload.nextKey(), workload.nextValue());
+    else if (context.read !== undefined) await context.read(workload.nextKey());
     else found = (await client.get(workload.nextKey())) !== undefined;
     recorder.done(operation, plannedMs, clock.monotonic(), found);
     return true;

@@ -72,6 +72,10 @@ export class Recorder {
     errors.set(name, (errors.get(name) ?? 0) + 1);
   }
 
+  latencyUs(operation: OperationName): Histogram {
+    return this.#records[operation].latencyUs;
+  }
+
   /** Results for the operations whose share is not 0. */
   results(shares: Readonly<Record<OperationName, number>>): Partial<Record<OperationName, OperationResult>> {
     const seconds = (this.#toMs - this.#fromMs) / 1000;

@@ -1,8 +1,11 @@
 // A bench report as text.
 import { formatTable } from '../output.js';
+import type { BenchPlan } from './plan.js';
 import { type BenchReport, formatCount } from './run.js';
+import type { TargetsReport } from './run-targets.js';
 
 const HEADER = ['OPERATION', 'COUNT', 'PER SECOND', 'P50', 'P95', 'P99', 'P99.9', 'MAX', 'ERRORS'];
+const TARGETS_HEADER = ['TARGET', 'OFFERED/S', 'REACHED/S', 'P95', 'LIMIT', 'UNSTARTED', 'ERRORS', 'LAG', 'VERDICT'];
 const GENERATOR_BUSY_PERCENT = 90;
 
 /** Formats a table of operations, followed by any warnings. */
@@ -29,7 +32,26 @@ export const formatReport = (report: BenchReport): string => {
   if (report.generatorCpuPercent > GENERATOR_BUSY_PERCENT) {
     lines.push(`the benchmark used ${Math.round(report.generatorCpuPercent)} % of a core and may be the bottleneck`);
   }
-  const { plan } = report;
+  return withRemainingKeys(lines, report.plan);
+};
+
+export const formatTargets = ({ nodes, scale, threads, targets }: TargetsReport, plan: BenchPlan): string => {
+  const rows = targets.map((result) => [
+    result.name,
+    formatCount(result.offeredPerS),
+    formatCount(result.reachedPerS),
+    result.p95Ms === null ? '-' : `${result.p95Ms.toFixed(3)} ms`,
+    `${result.targetP95Ms} ms`,
+    formatCount(result.unstarted),
+    formatErrors(result.errors, 0),
+    `${result.generatorLagMs.toFixed(1)} ms`,
+    result.verdict,
+  ]);
+  const heading = `offered rate = target per node x nodes (${nodes}) x scale (${scale}); generator threads: ${threads}`;
+  return withRemainingKeys([heading, formatTable([TARGETS_HEADER, ...rows]).trimEnd()], plan);
+};
+
+const withRemainingKeys = (lines: string[], plan: BenchPlan): string => {
   if (!plan.clean && (plan.preload || plan.mix.put > 0)) {
     const prefix = JSON.stringify(plan.keyPrefix);
     lines.push(

@@ -191,7 +191,8 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 	code, format := ErrVersionMismatch, "The check of key %q does not hold. Nothing was written"
 	switch {
 	case failure.Reason == reasonChanged:
-		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text()}
+		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +
+			": The range or a leader has changed, or the run exceeded its limit of 10 s"}
 	case failure.Reason == ReasonBounds:
 		return txn.outOfBounds(failure)
 	case failure.Reason == ReasonAbsent:

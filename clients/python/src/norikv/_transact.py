@@ -199,7 +199,8 @@ class Run(Notifier):
     def _explain(self, failure: Any, checks: list[Check], writes: list[Write]) -> NoriError:
         current = read_version(failure.current) if failure.HasField("current") else None
         if failure.reason == failure.REASON_CHANGED:
-            return error("CONFLICT", f"Conflict on {self._ranges[failure.index][1]}")
+            why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
+            return error("CONFLICT", f"Conflict on {self._ranges[failure.index][1]}: {why}")
         if failure.reason == failure.REASON_CHECK:
             check = checks[failure.index]
             if failure.index >= len(self.checks):

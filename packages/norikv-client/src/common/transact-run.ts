@@ -141,7 +141,10 @@ export class TransactRun {
   }
 
   #explain({ reason, index, current, expiresAtMs }: Rejection, { checks, writes }: TxnFields): NoriError {
-    if (reason === 'changed') return new NoriError('CONFLICT', `Conflict on ${rangeText(this.#ranges[index]!.range)}`);
+    if (reason === 'changed') {
+      const why = `The range or a leader has changed, or the run exceeded its limit of ${LIMITS.txnViewMsMax / 1000} s`;
+      return new NoriError('CONFLICT', `Conflict on ${rangeText(this.#ranges[index]!.range)}: ${why}`);
+    }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
     const subject = keysText([key]);
     if (reason === 'check' && index >= this.checks.length) return new NoriError('CONFLICT', `Conflict on ${subject}`);

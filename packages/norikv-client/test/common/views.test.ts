@@ -114,6 +114,17 @@ describe('transact', () => {
     await expect(db.transact(() => Promise.reject(conflict))).rejects.toBe(conflict);
   });
 
+  test('a function that outlasts its view learns of the limit, although its commit only reports a range', async () => {
+    const { db, txn, settled } = start();
+    const changed = { ok: false, reason: 'changed', index: 0 };
+    txn.mockImplementation(async (fields) => (fields.writes.length > 0 ? changed : served(fields)));
+    const work = vi.fn(never).mockImplementationOnce(async (tx) => tx.putJson('n', await tx.count({ prefix: 'p' })));
+    expect(await settled(db.transact(work, { timeoutMs: 100 }), 100)).toMatchObject({
+      code: 'DEADLINE_EXCEEDED',
+      message: expect.stringMatching(/prefix "p".* limit of 10 s/),
+    });
+  });
+
   test('a write that follows a read that was not awaited prevents the commit', async () => {
     const { db, settled, commits } = start();
     const call = db.transact((tx) => {

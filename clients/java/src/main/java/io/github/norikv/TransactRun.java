@@ -174,7 +174,8 @@ final class TransactRun implements ScanSource {
   private void checkCommitted(TxnRequest request, TxnResponse response) {
     int index = response.getFailure().getIndex();
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
-      throw conflict(describe(pages.get(index).request));
+      String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
+      throw conflict(describe(pages.get(index).request) + ": " + why);
     }
     TxnResult result = TxnCodec.decode(request, response);
     if (result.isCommitted()) return;

@@ -23,7 +23,7 @@ const LEFT_OUT = /norikv(\.js)? (start|cluster|decommission|status --safe-to-sto
 
 const blocks = documents.flatMap((path) =>
   [...readText(path).matchAll(/^( *)```sh\n(.*?)^ *```/gms)].flatMap(([, , text], at) => {
-    const withOneLineBodies = text!.replace(/-d '[^']*'/g, (body) => body.replace(/\s*\n\s*/g, ' '));
+    const withOneLineBodies = text!.replace(/-d (?:'[^']*'|\$\w+)+/g, (body) => body.replace(/\s*\n\s*/g, ' '));
     const lines = withOneLineBodies.split('\n').map((line) => line.trim());
     const tried = lines.filter((line) => TRIED.test(line) && !LEFT_OUT.test(line));
     return tried.length === 0 ? [] : [{ name: `${path}, ${at + 1}`, script: tried.join('\n') }];

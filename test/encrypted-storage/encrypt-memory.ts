@@ -42,7 +42,14 @@ const openToDamage = (fs: MemoryFileSystem, path: string): File => {
   return file;
 };
 
-const isCalledByTest = (): boolean => !/nori-\w+\/src\//.test(new Error().stack!);
+const isCalledByTest = (): boolean => {
+  // The Raft simulation turns stack traces off.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit ||= 10;
+  const { stack } = new Error();
+  Error.stackTraceLimit = stackTraceLimit;
+  return !/nori-\w+\/src\//.test(stack!);
+};
 
 for (const name of ['open', 'openSync', 'stat']) {
   prototype[name] = function (path: string, mode: OpenMode) {
@@ -57,7 +64,7 @@ Object.defineProperty(prototype, 'encryption', {
 });
 
 beforeEach(({ task, skip }) => {
-  if (!isCrashTest(task.file.name, task.location!.line, task.name)) skip();
+  if (!isCrashTest(task.file.name, task.location?.line ?? 1, task.name)) skip();
 });
 
 afterEach(({ task }) => {

@@ -1,7 +1,8 @@
 // Real nodes in virtual time go back to copies of their data directories.
+import { encryptedFileSystem } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng } from 'nori-testkit';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { prepareCopy } from '../../src/backup/prepare-copy.js';
 import { recover } from '../../src/backup/recover/recover.js';
 import type { BackupWriter } from '../../src/backup/repository/backup.js';
@@ -12,6 +13,8 @@ import { decodeCursor, encodeCursor } from '../../src/core/watch/cursor.js';
 import { TRANSACTIONS_LEVEL } from '../../src/domain/cluster/features.js';
 import { asGroupId } from '../../src/domain/cluster/groups.js';
 import type { BackupSource } from '../../src/ports/backup.js';
+import { KEY_A } from '../encryption-keys.js';
+import { watchKeyStreams } from '../key-streams.js';
 import { isReady, VirtualCluster } from './virtual-cluster.js';
 import { put, Watcher, write } from './watcher.js';
 
@@ -21,15 +24,21 @@ const GROUP = asGroupId(1);
 const KEYS = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const rng = new Rng(1);
 const randomBytes = (length: number): Uint8Array => rng.bytes(length);
+const MODES = [
+  ['plaintext', undefined],
+  ['encrypted', [KEY_A]],
+];
+let encryptionKeys: string[] | undefined;
 let cluster: VirtualCluster;
 let repository: DirectoryStore;
 
 afterEach(() => cluster.close());
 
-const bootstrap = async (size: number, groups = 1): Promise<void> => {
+const bootstrap = async (size: number, groups = 1, n3 = {}): Promise<void> => {
   cluster = new VirtualCluster(size, groups);
   repository = new DirectoryStore(new MemoryFileSystem(), '/backups');
-  await cluster.bootstrap();
+  cluster.keyStreams = encryptionKeys && watchKeyStreams();
+  await cluster.bootstrap({ n1: { encryptionKeys }, n2: { encryptionKeys }, n3: { encryptionKeys, ...n3 } });
 };
 
 const copyOf = (disks: Disks): Disks =>
@@ -43,7 +52,7 @@ const stop = async (): Promise<Disks> => {
 /** Restarts all nodes, by default with their own data. Returns a copy of what they have started with. */
 const restart = async (disks?: Disks): Promise<Disks> => {
   const own = await stop();
-  const nodes = Object.entries(copyOf(disks ?? own)).map(([id, disk]) => cluster.start(id, { disk }));
+  const nodes = Object.entries(copyOf(disks ?? own)).map(([id, disk]) => cluster.start(id, { disk, encryptionKeys }));
   await cluster.until(() => nodes.every(isReady));
   return disks ?? own;
 };
@@ -100,7 +109,11 @@ const run = async (steps: readonly Step[]): Promise<void> => {
   for (const step of steps) await STEPS[step]();
 };
 
-describe('cursors and backups', () => {
+describe.each(MODES)('cursors and backups (%s)', (_, keys) => {
+  beforeEach(() => {
+    encryptionKeys = keys;
+  });
+
   test.each<[string, Step[], Step[]]>([
     ['a write', [], ['write']],
     ['an election', ['restart'], []],
@@ -152,12 +165,11 @@ describe('cursors and backups', () => {
   });
 
   test('cursors have times only while all members can resume them, and survive an upgrade and a failover', async () => {
-    cluster = new VirtualCluster(3, 3);
-    await cluster.bootstrap({ n3: { featureLevel: TRANSACTIONS_LEVEL } });
+    await bootstrap(3, 3, { featureLevel: TRANSACTIONS_LEVEL });
     const mixed = (await watch()).cursor;
     expect(encodeCursor(decodeCursor(mixed))).toBe(mixed);
     await set('a');
-    const upgraded = cluster.start('n3', { disk: cluster.nodes.n3!.kill() });
+    const upgraded = cluster.start('n3', { disk: cluster.nodes.n3!.kill(), encryptionKeys });
     await cluster.until(() => isReady(upgraded));
     await cluster.clock.advanceAsync(1_000);
     const { outcome, cursor } = await watch(mixed);
@@ -188,9 +200,15 @@ describe('cursors and backups', () => {
   });
 });
 
-describe('prepareCopy', () => {
-  const prepare = (fs: MemoryFileSystem, minTerm?: number) =>
-    cluster.settle(prepareCopy({ dir: '/data', minTerm, fs, clock: cluster.clock, random: () => rng.next() }));
+describe.each(MODES)('prepareCopy (%s)', (_, keys) => {
+  beforeEach(() => {
+    encryptionKeys = keys;
+  });
+
+  const prepare = (disk: MemoryFileSystem, minTerm?: number) => {
+    const fs = keys ? encryptedFileSystem(cluster.keyStreams.wrap(disk), keys) : disk;
+    return cluster.settle(prepareCopy({ dir: '/data', minTerm, fs, clock: cluster.clock, random: () => rng.next() }));
+  };
 
   /** Writes to all three groups, and returns their terms. */
   const termsOfWrites = async (): Promise<number[]> => {

@@ -1,11 +1,13 @@
 // Random writes, snapshots and elections. Every way to read the backup must give the keys of a plain map.
-import { systemClock } from 'nori-io';
+import { encryptedFileSystem, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import type { KeyRow } from '../../../src/backup/key-row.js';
 import { readKeys } from '../../../src/backup/restore/read-keys.js';
 import type { Command } from '../../../src/domain/kv/command.js';
+import { KEY_A } from '../../encryption-keys.js';
+import { watchKeyStreams } from '../../key-streams.js';
 import { bytesOf, describeRow, openRestored, operation, restore, SourceGroups, textOf } from './source-groups.js';
 
 const SEED = seedFromEnv();
@@ -54,11 +56,15 @@ const retryOf = ({ command, atMs }: { command: Command; atMs: number }, nowMs: n
   identity: { ...command.identity!, ageMs: nowMs - atMs },
 });
 
-test.each([
-  [1, [1, 1024]],
-  [24, [24, 1, 25, 96]],
-  [1024, [1024, 24, 1]],
-])('a backup of %i groups has the keys of the model as %j groups, and by prefix', async (from, counts) => {
+const CASES = ['plaintext', 'encrypted'].flatMap((mode) => [
+  [1, [1, 1024], mode],
+  [24, [24, 1, 25, 96], mode],
+  [1024, [1024, 24, 1], mode],
+]);
+
+test.each(CASES)('a backup of %i groups matches the model as %j, and by prefix (%s)', async (from, counts, mode) => {
+  const keyStreams = mode === 'encrypted' && watchKeyStreams();
+  const keyed = (fs) => (keyStreams ? encryptedFileSystem(keyStreams.wrap(fs), KEY_A) : fs);
   const rng = new Rng(SEED + from);
   await using source = await SourceGroups.open(from);
   const { rows, sent } = await runWorkload(source, rng);
@@ -67,8 +73,8 @@ test.each([
   for (const groupCount of [...counts, 2 + rng.int(200)]) {
     const context = `NORI_SEED=${SEED}, ${groupCount} groups`;
     const fs = new MemoryFileSystem();
-    await restore(fs, reader, { groupCount });
-    await using restored = await openRestored(fs.crash(rng));
+    await restore(keyed(fs), reader, { groupCount });
+    await using restored = await openRestored(keyed(fs.crash(rng)));
     expect(restored.machines.size, context).toBe(groupCount);
     expect(restored.rows(source.timeMs), context).toEqual(rows);
 
@@ -84,7 +90,7 @@ test.each([
   }
 
   for (const prefix of ['', 'a/1', '{tag}1', 'none']) {
-    const fs = new MemoryFileSystem();
+    const fs = keyed(new MemoryFileSystem());
     const found: [string, string][] = [];
     for await (const batch of readKeys({ reader, prefix: bytesOf(prefix), tempDir: '/t', fs, clock: systemClock })) {
       for (const row of batch) found.push([textOf(row.key), describeRow(row)]);

@@ -4,6 +4,7 @@ import { RecordingMeter } from 'nori-observe';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { afterEach, expect, test } from 'vitest';
 import type { Command } from '../../../src/domain/kv/command.js';
+import { watchKeyStreams } from '../../key-streams.js';
 import { text, utf8 } from '../fixture.js';
 import { batchOf, deleteOf, GROUP, incrementOf, putOf, RecordedGroup, summaryOf, txnOf } from './recorded-group.js';
 
@@ -131,12 +132,12 @@ test('a removed replica leaves neither records nor a floor', async () => {
   expect(summaryOf(await group.readAll(start))).toEqual(['put a=first']);
 });
 
-test('a repair that skips entries never turns their failed writes into changes, wherever it crashes', async () => {
+test.each(['plaintext', 'encrypted'])('a crashed repair never turns failed writes into changes (%s)', async (mode) => {
   const rng = new Rng(seedFromEnv());
   const entries: Command[][] = [[CREATE], [RECREATE], [RECREATE]];
   const source = await RecordedGroup.open();
   for (const commands of entries) await source.append(commands);
-  group = await RecordedGroup.open();
+  group = await RecordedGroup.open({ keyStreams: mode === 'encrypted' ? watchKeyStreams() : undefined });
   const start = await group.append(entries[0]!);
   await group.append(entries[1]!);
   const snapshot = source.snapshot();

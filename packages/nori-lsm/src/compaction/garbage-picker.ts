@@ -79,7 +79,11 @@ export const pickGarbage = (view: GarbageView, base: number): GarbageFound => {
       }
       const { tombstones, shadowed, expiring } = table.meta;
       if (tombstones + shadowed + expiring === 0 || view.isBlocked(table)) continue;
-      if (isWhollyExpired(view, level, table)) return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
+      if (isWhollyExpired(view, level, table)) {
+        // A snapshot also keeps the deletes after it, by which its owner detects changes.
+        if (tombstones > 0 && isHeld(view, [table])) isHeldBySnapshot = true;
+        else return { pick: pickDrop('expired', level, [table]), isHeldBySnapshot };
+      }
       // L0 tables overlap each other, so they are rated in pieces.
       const upper = level > 0 ? [table] : rated.has(table) ? [] : l0Piece(view, table, base);
       if (level === 0) for (const each of upper) rated.add(each);

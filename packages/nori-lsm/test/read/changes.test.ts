@@ -1,6 +1,7 @@
 import { MemoryFileSystem } from 'nori-io/memory';
 import { expect, test } from 'vitest';
 import { Lsm } from '../../src/index.js';
+import { idle } from '../damage-support.js';
 
 test.each(['always', 'never'])(
   'detects later writes through flushes and compactions (key files: %s)',
@@ -36,3 +37,31 @@ test.each(['always', 'never'])(
     }
   },
 );
+
+test('a snapshot keeps a later delete in a table whose other entries have expired', async () => {
+  let horizonMs = 0;
+  const fs = new MemoryFileSystem();
+  const expiry = { readNowMs: () => horizonMs, durableNowMs: () => horizonMs };
+  await using db = await Lsm.open({ dir: '/db', fs, expiry });
+  await db.put('pa', '1', { ttlMs: 1 });
+  using older = db.snapshot();
+  await db.put('pb', '1');
+  const since = db.lastSeq;
+  await db.delete('pb');
+  await db.flush();
+  const showsDelete = async () => {
+    await idle(fs);
+    const cursor = db.mergedCursor([Buffer.from('p')], { showDeletedAfter: since });
+    cursor.first();
+    const { valid } = cursor;
+    cursor.close();
+    return valid;
+  };
+  horizonMs = Date.now() + 60_000;
+  // A flush of another range makes the compactor pick again.
+  await db.put('z', '1');
+  await db.flush();
+  expect(await showsDelete()).toBe(true);
+  older.close();
+  expect(await showsDelete()).toBe(false);
+});

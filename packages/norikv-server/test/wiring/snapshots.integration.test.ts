@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
-import { text, utf8 } from '../core/fixture.js';
+import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
 import { GROUPS, SnapshotCluster } from './snapshot-cluster.js';
 import { isReady } from './virtual-cluster.js';
@@ -252,6 +252,21 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
     await c.pass(50);
     expect(c.openCounts()).toEqual([0, 0, 0]);
   });
+});
+
+test('a long scan keeps the keys that an upgraded group removes before its first expiry event', async () => {
+  c = new SnapshotCluster(3, GROUPS.length, { leaderPlacement: 'spread' });
+  c.running = ['n1', 'n2', 'n3'];
+  await c.bootstrap({ n3: { config: { holdFeatureLevel: 7 } } });
+  await c.write(KEYS.map((key) => putOf(key, 'old', 30_000)));
+  const released = c.start('n3', { disk: c.nodes.n3.kill() });
+  await c.until(() => isReady(released));
+  await c.pass(5000);
+  const view = await c.open();
+  await c.pass(30_000);
+  const deletion = { ...deleteOf(KEYS.at(-1)), value: utf8(''), ttlMs: 0, ifAbsent: false };
+  await c.settle(write(c.nodes.n1.forwarder, [deletion, deletion]));
+  for (const via of c.running) expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
 });
 
 test("a snapshot survives the replacement and the removal of its holder's replica", async () => {

@@ -82,7 +82,9 @@ export class Mirrors {
       ({ group, index, timeMs }) =>
         (store.settledMachine(group)?.index ?? 0) >= index &&
         store.damage.of(group) === undefined &&
-        store.snapshots.droppedToMs(group) <= timeMs,
+        store.snapshots.droppedToMs(group) <= timeMs &&
+        // Without expiry events, the log omits a batch's delete of an expired key. A group without a time had no keys.
+        (timeMs === 0 || (store.history.expiriesSince(group) ?? Number.POSITIVE_INFINITY) <= index),
     );
     if (positions.length === 0) return undefined;
     const state = new PinnedState(store, positions);

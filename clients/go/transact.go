@@ -167,8 +167,7 @@ func (tx *Tx) commit() error {
 		return invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit is %d "+
 			"in all. Nothing was written", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax)
 	}
-	// The function's own checks are first, so that a lost lock is reported in preference to a conflict.
-	txn := tx.client.Txn(tx.ctx).If(tx.checks...).Then(tx.writes.list...)
+	txn := tx.client.Txn(tx.ctx).Then(tx.writes.list...)
 	for _, read := range tx.reads.list {
 		if read.Found {
 			txn.If(HasVersion(read.Key, read.Version))
@@ -176,6 +175,8 @@ func (tx *Tx) commit() error {
 			txn.If(Absent(read.Key))
 		}
 	}
+	// The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+	txn.If(tx.checks...)
 	txn.request.View = tx.view
 	for _, page := range tx.pages {
 		txn.request.Unchanged = append(txn.request.Unchanged, page.covered)
@@ -197,9 +198,9 @@ func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
 		return txn.outOfBounds(failure)
 	case failure.Reason == ReasonAbsent:
 		format = "The touched key %q does not exist. Nothing was written"
-	case failure.Index >= len(tx.checks):
+	case failure.Index < len(tx.reads.list):
 		code, format = ErrConflict, "Conflict on key %q"
-	case tx.checks[failure.Index].kind == norikvpb.TxnCheck_KIND_ABSENT:
+	case tx.checks[failure.Index-len(tx.reads.list)].kind == norikvpb.TxnCheck_KIND_ABSENT:
 		code = ErrAlreadyExists
 	}
 	return &Error{Code: code, Message: fmt.Sprintf(format, failure.Key), Current: failure.Current}

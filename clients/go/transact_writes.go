@@ -22,8 +22,8 @@ func (tx *Tx) Increment(key string, by int64, options ...IncrementOption) error 
 // Touch buffers a new expiry. If the key does not exist, the transaction fails with [ErrVersionMismatch].
 func (tx *Tx) Touch(key string, ttl time.Duration) error { return tx.write(Touch(key, ttl)) }
 
-// Check adds a condition, such as [Lock.Check]. If it does not hold at the commit, the transaction fails without
-// another run: with [ErrAlreadyExists] for [Absent], and otherwise with [ErrVersionMismatch].
+// Check adds a condition, such as [Lock.Check]. If it does not hold at a commit without a conflict, the transaction
+// fails: with [ErrAlreadyExists] for [Absent], and otherwise with [ErrVersionMismatch].
 func (tx *Tx) Check(check Check) error {
 	return tx.use(func() error {
 		if err := check.validate(); err != nil {

@@ -121,6 +121,19 @@ const CASES: readonly CoordinationCase[] = [
     },
   },
   {
+    name: 'transact reports a failed check only for a run whose reads are current',
+    async run({ untagged: db }) {
+      for (const [key, read] of [
+        ['a', get('a')],
+        ['b', { op: 'count', prefix: 'b' }],
+      ] as const) {
+        const failed = await failure(db, read, outside(put(key, '')), { op: 'check', key, absent: true }, put('c', ''));
+        expect(failed).toMatchObject({ code: 'ALREADY_EXISTS', runs: expect.toSatisfy((runs) => runs > 1) });
+      }
+      expect(await values(db, 'c')).toEqual([undefined]);
+    },
+  },
+  {
     name: 'the deadline of transact names the contended key or range',
     async run({ db }) {
       let timeoutMs = 200;

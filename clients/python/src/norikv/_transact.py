@@ -184,8 +184,8 @@ class Run(Notifier):
         read = [
             Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
         ]
-        # The function's own checks are first, so that a lost lock is reported in preference to a conflict.
-        checks, writes, unchanged = self.checks + read, self.writes.all(), [covered for covered, _ in self._ranges]
+        # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+        checks, writes, unchanged = read + self.checks, self.writes.all(), [covered for covered, _ in self._ranges]
         if len(checks) + len(writes) + len(unchanged) > TXN_OPERATIONS_MAX:
             message = (
                 f"The transaction has {len(checks)} keys read or checked, {len(unchanged)} pages scanned and "
@@ -203,7 +203,7 @@ class Run(Notifier):
             return error("CONFLICT", f"Conflict on {self._ranges[failure.index][1]}: {why}")
         if failure.reason == failure.REASON_CHECK:
             check = checks[failure.index]
-            if failure.index >= len(self.checks):
+            if failure.index < len(checks) - len(self.checks):
                 return error("CONFLICT", f"Conflict on key {quoted(check.key)}")
             message = f"The check of key {quoted(check.key)} does not hold. Nothing was written"
             return error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message, current=current)

@@ -121,8 +121,8 @@ export class TransactRun {
 
   /** Resolves to the error, unless the run has taken effect. */
   async commit(): Promise<NoriError | undefined> {
-    // The function's own checks are first, so that a lost lock is reported in preference to a conflict.
-    const checks = [...this.checks, ...this.#readChecks];
+    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+    const checks = [...this.#readChecks, ...this.checks];
     const writes = [...this.writes.values()];
     const unchanged = this.#ranges.map(({ covered }) => covered);
     if (checks.length + writes.length + unchanged.length > LIMITS.txnOperationsMax) {
@@ -147,7 +147,8 @@ export class TransactRun {
     }
     const { key, kind } = (reason === 'check' ? checks : writes)[index]!;
     const subject = keysText([key]);
-    if (reason === 'check' && index >= this.checks.length) return new NoriError('CONFLICT', `Conflict on ${subject}`);
+    const isOutdated = reason === 'check' && index < checks.length - this.checks.length;
+    if (isOutdated) return new NoriError('CONFLICT', `Conflict on ${subject}`);
     if (reason === 'bounds') {
       const message = `The increment of ${subject} would leave its bounds, so nothing was written`;
       return outOfRange(message, current, expiresAtMs, this.#host.scope.clock);

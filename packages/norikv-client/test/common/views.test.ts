@@ -114,6 +114,22 @@ describe('transact', () => {
     await expect(db.transact(() => Promise.reject(conflict))).rejects.toBe(conflict);
   });
 
+  test('a failed check ends the call only if the gets were current', async () => {
+    const { db, txn, settled, commits } = start();
+    txn.mockImplementation(async (fields) => {
+      if (fields.writes.length === 0) return served(fields);
+      // At first both checks fail, and then only the function's own.
+      const index = commits().length === 1 ? 0 : fields.checks.findIndex(({ kind }) => kind === 'absent');
+      return { ok: false, reason: 'check', index };
+    });
+    const call = db.transact(async (tx) => {
+      tx.check({ key: `item:${await tx.getString('next')}`, absent: true });
+      tx.put('next', '2');
+    });
+    expect(await settled(call)).toMatchObject({ code: 'ALREADY_EXISTS', message: expect.stringMatching('item:1') });
+    expect(commits()).toHaveLength(2);
+  });
+
   test('a function that outlasts its view learns of the limit, although its commit only reports a range', async () => {
     const { db, txn, settled } = start();
     const changed = { ok: false, reason: 'changed', index: 0 };

@@ -121,6 +121,24 @@ describe.each([
     expect(await run({ view: first.view, checks, writes: [deleteOf(c)] })).toMatchObject({ reason: 'check' });
   });
 
+  test('a changed range outranks a failed check, which may stem from the outdated read', async () => {
+    // After the first conflict, the commits are contended.
+    for (const key of [a, b, c]) {
+      const view = await open();
+      await write(putOf(key, '1'));
+      const checks = [check('none', 'absent'), check(key, 'absent')];
+      const unchanged = [{ start: utf8('x'), end: utf8('y') }, SEATS];
+      for (const writes of [[putOf(key, '2')], []]) {
+        expect(await run({ view, checks, unchanged, writes })).toMatchObject({ ...CHANGED, index: 1 });
+        expect(await run({ view: await open(), checks, unchanged, writes })).toMatchObject({
+          reason: 'check',
+          index: 1,
+        });
+      }
+    }
+    expect(await get(undefined, a, b, c)).toEqual(['1', '1', '1']);
+  });
+
   test('a key that came and went is a change, also after compaction', async () => {
     const view = await open();
     await write(putOf(a, '1'));

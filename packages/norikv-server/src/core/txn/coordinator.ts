@@ -86,6 +86,12 @@ const voteAgainst = ({ home, term }: AttemptId, verdict: TxnFailure): Vote => ({
   bytes: 0,
 });
 
+const layoutOfOneVote = (checkCount: number, { writes }: TxnLayout): TxnLayout => ({
+  checks: new Array<number>(checkCount).fill(0),
+  reads: [],
+  writes: writes.map(() => 0),
+});
+
 const orThrow = (result: TxnResult | NodeError): TxnResult => {
   if (result instanceof NodeError) throw result;
   return result;
@@ -138,7 +144,7 @@ export class Coordinator {
     if (validate !== undefined) parts = [...split.parts, { group: home, txn: NO_KEYS }];
     else if (failure !== undefined) {
       parts = [{ group: home, txn: NO_KEYS }];
-      layout = { checks: layout.checks.map(() => 0), reads: [], writes: layout.writes.map(() => 0) };
+      layout = layoutOfOneVote(layout.checks.length, layout);
     }
     const arrivedMs = clock.monotonic();
     const bytes = txnBytes(txn);
@@ -189,18 +195,19 @@ export class Coordinator {
   }
 
   /**
-   * A changed range becomes a further vote, which fails a check beyond the transaction's own. The decision then stores
+   * A changed range becomes the only vote, which fails a check beyond the transaction's own. The decision then stores
    * the conflict like any other rejection, and a duplicate of a committed request gets its original result instead.
+   * It outranks a failed check, which the client may have derived from its outdated read.
    */
   async #validate(attempt: Attempt, votes: Vote[]): Promise<void> {
-    if (votes.some(({ verdict }) => !verdict.ok && verdict.reason === 'check')) return;
     const { id, layout } = attempt;
     attempt.leaveGate = await this.#deps.store.validations.enter();
     this.#checkWanted(attempt);
     const changed = await attempt.validate!(id);
     if (changed === undefined) return;
-    attempt.layout = { ...layout, checks: [...layout.checks, ...new Array<number>(changed + 1).fill(votes.length)] };
-    votes.push(voteAgainst(id, { ok: false, reason: 'check', index: changed, current: undefined }));
+    const index = layout.checks.length + changed;
+    attempt.layout = layoutOfOneVote(index + 1, layout);
+    votes.splice(0, votes.length, voteAgainst(id, { ok: false, reason: 'check', index, current: undefined }));
   }
 
   /** Prepares the first `count` parts without waiting for locks. */

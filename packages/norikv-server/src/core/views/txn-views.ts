@@ -164,10 +164,11 @@ export class TxnViews implements TransactionViews {
 
   /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
   #commitInTurn(view: TxnView, request: TxnRequest): Promise<TxnResult> {
-    const { checks, writes } = request.txn;
+    const { checks, writes, unchanged } = request.txn;
     const keys = checks.map(({ key }) => key);
     return this.#inFlight.after(keys, IN_FLIGHT_WAIT_MS, () => {
-      const failure = this.#current.failureOf(checks);
+      // A changed range outranks a failed check, and only a validation finds it.
+      const failure = unchanged === undefined ? this.#current.failureOf(checks) : undefined;
       if (failure !== undefined) return this.#deps.txns.run(request, this.#split(request), { failure });
       const commit = this.#commit(view, request);
       this.#inFlight.add(writes, commit);

@@ -160,10 +160,11 @@ final class TransactRun implements ScanSource {
   }
 
   private TxnRequest.Builder commitMessage() {
-    // The function's own checks are first, so that a lost lock is reported in preference to a conflict.
-    var message = TxnRequest.newBuilder().setView(view).addAllChecks(ownChecks).addAllWrites(writes.all());
+    var message = TxnRequest.newBuilder().setView(view).addAllWrites(writes.all());
     reads.forEach((key, found) ->
         message.addChecks((found.isEmpty() ? Check.absent(key) : Check.version(key, found.get().version())).message));
+    // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
+    message.addAllChecks(ownChecks);
     for (Scanned page : pages) message.addUnchanged(page.covered);
     if (message.getChecksCount() + pages.size() + message.getWritesCount() <= TxnCodec.OPERATIONS_MAX) return message;
     throw NoriException.invalid("The transaction has " + message.getChecksCount() + " keys read or checked, "
@@ -185,8 +186,8 @@ final class TransactRun implements ScanSource {
       case BOUNDS -> rejected(Code.OUT_OF_RANGE, "The increment of " + key + " would leave its bounds", result);
       case ABSENT -> rejected(Code.VERSION_MISMATCH, "The touched " + key + " does not exist", result);
       case CHECK -> {
-        if (index >= ownChecks.size()) yield conflict(key);
-        boolean exists = ownChecks.get(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
+        if (index < reads.size()) yield conflict(key);
+        boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
         yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of " + key + " failed", result);
       }
     };

@@ -13,6 +13,7 @@ from real_nodes import CLUSTER, HELD, HOUR, TIMEOUT, NodesTest
 
 import norikv
 from norikv import InvalidArgumentError
+from norikv._frames import Frames
 from norikv._messages import TxnRequest
 from norikv._plans import send
 from norikv._views import ViewTxn
@@ -144,6 +145,20 @@ class TransactTest(ViewsTest):
         self.run_async(lambda db: db.transact(add))
         self.assertEqual([len(request.reads) for request in self.requests()], [3, 0])
         self.assertEqual(self.values(), [9, 1, 1])
+
+    def test_rivals_open_their_views_on_one_node(self) -> None:
+        def encode(frames: Frames, *arguments: Any) -> bytes:
+            used.add(frames)
+            return original(frames, *arguments)
+
+        used, original = set(), Frames.encode
+        eventually(lambda: len(self.db._sessions.calls.dispatcher.nodes.streams) == len(CLUSTER))
+        self.patch("_nodes.Nodes.is_preferred", return_value=True)
+        self.patch("_dispatcher.Dispatcher._fail_over")
+        self.patch("_frames.Frames.encode", new=encode)
+        for _ in range(6):
+            self.db.transact(lambda tx: tx.get(self.a))
+        self.assertEqual(len(used), 1)
 
     def test_threads_share_one_view(self) -> None:
         def add(tx: norikv.Transaction) -> None:

@@ -4,6 +4,7 @@ import contextlib
 import math
 import threading
 import time
+import zlib
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
@@ -284,6 +285,10 @@ class Dispatcher:
 
     def _enqueue(self, call: Call) -> None:
         queue = self._queue
+        if call.affinity and (streams := [each for each in self.nodes.streams if self.nodes.is_preferred(each)]):
+            stream = sorted(streams, key=attrgetter("node.address"))[zlib.crc32(call.affinity) % len(streams)]
+            queue = stream.retries
+            stream.wake()
         for operation in call.operations:
             operation.queue = queue
             queue[operation] = None

@@ -49,7 +49,7 @@ class Scope(NamedTuple):
 class Call:
     """The operations that a caller submits and waits for together. A call without rows waits for a connection."""
 
-    __slots__ = ("is_admitted", "missing", "notify", "operations", "results", "scope", "waiter")
+    __slots__ = ("affinity", "is_admitted", "missing", "notify", "operations", "results", "scope", "waiter")
 
     notify: "Callable[[list[Call]], None]"
     """Wakes the callers of ended calls. Any thread may call it. The client sets it before it submits the call."""
@@ -66,6 +66,8 @@ class Call:
         """The number of results that are not final yet."""
         self.results: list[Outcome] = [None] * self.missing
         self.is_admitted = False
+        self.affinity = b""
+        """Calls with the same non-empty value go to the same node first, while it is healthy."""
 
     def result(self) -> Any:
         """Returns the only result, or raises it."""
@@ -117,7 +119,7 @@ class Operation:
         self.node: Optional[str] = None
         """The address of the current attempt, while that has no response."""
         self.hold = 0.0
-        """For a poll of a lock: how long the leader may hold it."""
+        """For a poll of a lock, or the opening of a view: how long a node may hold it."""
         self.attempted_at = 0.0
         """From when the current attempt's response is expected: when it was sent, plus ``hold``."""
         self.unanswered: tuple[str, ...] = ()

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Optional, Union
 
 from ._errors import ConflictError, DeadlineExceededError, NoriError, copy_error, error
-from ._operations import Scope
+from ._operations import Call, Scope
 from ._plans import Plan, Result, Until, send
 from ._requests import Pages
 from ._rows import Scan, ScanPage, read_expiry, read_version
@@ -23,6 +23,7 @@ from ._write_buffer import WriteBuffer
 # The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest.
 _IMMEDIATE_RERUNS = 3
 _BACKOFF_MAX_MS = 20
+_OPEN_HOLD_MAX = 10.0
 _KEYS_NAMED_MAX = 5
 
 
@@ -238,7 +239,11 @@ class Run(Notifier):
         if self._view:
             return (yield from send(ViewTxn(reads=keys, view=self._view), self._scope))
         row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix)
-        response = yield from send(row, self._scope)
+        call = Call((row,), self._scope)
+        # Rivals that open their views on one node take turns there. That wait must not be mistaken for a stall.
+        call.affinity, call.operations[0].hold = row.key, min(_OPEN_HOLD_MAX, self._scope.timeout / 2)
+        yield call
+        response = call.result()
         self._view = opened_view(response)
         return response
 

@@ -235,8 +235,10 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     isWrite: boolean,
     options: OperationOptions,
     traceparent?: string,
+    queuedMs = 0,
   ): Promise<TxnResultFields> {
     const operation = new Operation(txnRow(key, request, isWrite), isWrite, 0);
+    operation.queuedMs = queuedMs;
     const shard = key === NO_KEY ? ALL_SHARDS : this.#shardOf(key);
     return this.#submit(operation, shard, options, traceparent) as Promise<TxnResultFields>;
   }

@@ -103,6 +103,8 @@ export class Operation implements DeadlineEntry, OperationRow {
   channel: OperationHolder | undefined = undefined;
   /** When the current attempt started. */
   attemptMs = 0;
+  /** An attempt is not overdue for this long, because the node may have queued it. */
+  queuedMs = 0;
   /** The ID of its first row on the stream of the latest attempt. */
   id = 0;
   /** An earlier attempt of the write may have been applied. */

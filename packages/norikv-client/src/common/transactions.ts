@@ -20,6 +20,8 @@ import { toEntry } from './values.js';
 
 /** An upper bound on what a frame or request adds to a transaction and its routing key. */
 const OVERHEAD_BYTES = 320;
+/** A node queues the opening of a transaction's view for up to 10 s, and then still has to read. */
+const QUEUED_MS_MAX = 12_000;
 
 /** Stands for the routing key of a request that only opens, renews or closes a view. */
 export const NO_KEY: Uint8Array = /* @__PURE__ */ new Uint8Array(1);
@@ -29,6 +31,7 @@ export const NO_KEY: Uint8Array = /* @__PURE__ */ new Uint8Array(1);
  *
  * @param key the key by which it is routed
  * @param request an encoded `TxnRequest` without an identity
+ * @param queuedMs how long a responsive node may take before the request can count as stalled
  * @returns the response, whose values have their own buffers
  */
 export type TxnSender = (
@@ -37,6 +40,7 @@ export type TxnSender = (
   isWrite: boolean,
   options: OperationOptions,
   traceparent?: string,
+  queuedMs?: number,
 ) => Promise<TxnResultFields>;
 
 type Committed = Extract<TxnResultFields, { ok: true }>;
@@ -177,7 +181,10 @@ export class Transactions {
       const limit = LIMITS.requestBytesMax;
       throw invalidArgument(`The transaction has ${bytes} bytes including overhead; the request limit is ${limit}`);
     }
-    const response = this.#send(key, request, writes.length > 0, options, traceparent);
+    // Half of the time is left for another node, in case this one has stalled after all.
+    const queuedMs =
+      fields.openView === 'transaction' ? Math.min(QUEUED_MS_MAX, Math.floor(options.timeoutMs! / 2)) : 0;
+    const response = this.#send(key, request, writes.length > 0, options, traceparent, queuedMs);
     return writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
   }
 }

@@ -132,8 +132,9 @@ export class Failover {
     // A large response on a slow link would take as long from another node.
     if (channel.isReceiving) return;
     const nowMs = this.#host.now() - uploadMs(channel.inFlightBytes);
-    const isOverdue = ({ state, attemptMs, failures }: Operation): boolean =>
-      state === STATE.sent && nowMs - Math.max(attemptMs, channel.uploadProgressMs) > OVERDUE_MS * 2 ** failures;
+    const isOverdue = ({ state, attemptMs, failures, queuedMs }: Operation): boolean =>
+      state === STATE.sent &&
+      nowMs - Math.max(attemptMs, channel.uploadProgressMs) > Math.max(queuedMs, OVERDUE_MS * 2 ** failures);
     if (!channel.hasInFlight(isOverdue)) return;
     this.#routes.avoid(channel.address);
     // Without a quorum no node is ready, and this one is about to report that the operation was not applied.

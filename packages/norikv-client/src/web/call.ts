@@ -18,6 +18,8 @@ export interface Rpc<Result> {
   /** For a scan: its prefix or lower bound. */
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
+  /** See `TxnSender`. */
+  readonly queuedMs?: number;
   readonly decode: (result: Uint8Array) => Result;
 }
 
@@ -225,7 +227,7 @@ export class Call<Result> implements PendingCall {
         failover.record(endpoint, failure, this.#elapsedMs() - startedMs);
         resolve(failure);
       };
-      const detector = new StallDetector(exchange, failover.stalls, failover.untried, report);
+      const detector = new StallDetector(exchange, failover.stalls, failover.untried, report, this.#rpc.queuedMs);
       this.#inFlight.set(exchange, detector);
       void this.#send(exchange, new Handshake(exchange, this.#limiter, attempt)).then((result) => {
         const isAborted = exchange.isAborted;

@@ -81,7 +81,7 @@ export class NoriClient extends BaseClient {
     const open: StreamOpener<FetchWatchStream> = (...args) => new FetchWatchStream(context, ...args);
     const locks = new LockSession(
       new LockCalls(context, (key, request, isWrite, options, via) =>
-        this.#sendTxn(key, request, isWrite, options, activeTraceparent(), via),
+        this.#sendTxn(key, request, isWrite, options, activeTraceparent(), 0, via),
       ),
     );
     super({
@@ -177,11 +177,12 @@ export class NoriClient extends BaseClient {
     isWrite: boolean,
     options: OperationOptions,
     traceparent: string = activeTraceparent(),
+    queuedMs = 0,
     context?: CallContext,
   ): Promise<TxnResultFields> {
     const request = isWrite ? (identity: Identity) => txnRequest(value, identity) : txnRequest(value, undefined);
     const decode = (response: Uint8Array) => withOwnValues(decodeTxnResponse(response));
-    return this.#call({ method: 'Txn', key, value, request, decode }, options, traceparent, context);
+    return this.#call({ method: 'Txn', key, value, request, decode, queuedMs }, options, traceparent, context);
   }
 
   #pages(range: ScanRange, timeoutMs: number | undefined, traceparent: string = activeTraceparent()): ScanSource {

@@ -45,12 +45,14 @@ export class StallDetector {
   /**
    * @param stalls how many attempts of the call have stalled
    * @param untried how many endpoints the call has yet to try. A short deadline is shared with them
+   * @param queuedMs the attempt is not slow for this long, because the node may have queued it
    */
-  constructor(exchange: Exchange, stalls: number, untried: number, onStall: (failure: Failure) => void) {
+  constructor(exchange: Exchange, stalls: number, untried: number, onStall: (failure: Failure) => void, queuedMs = 0) {
     const leftMs = exchange.sender.timeLeftMs();
     this.#exchange = exchange;
     this.#factor = 2 ** stalls;
-    this.#slowMs = Math.min(SLOW_MS * this.#factor, untried > 0 ? leftMs / (untried + 1) : Number.POSITIVE_INFINITY);
+    const slowMs = Math.min(SLOW_MS * this.#factor, untried > 0 ? leftMs / (untried + 1) : Number.POSITIVE_INFINITY);
+    this.#slowMs = Math.max(slowMs, queuedMs);
     this.#uploadMsMax = leftMs / 2;
     this.#onStall = onStall;
     this.#check(false);

@@ -161,6 +161,18 @@ test('operations that a responsive node holds are forwarded by another, within t
   expect(others.flatMap(({ rows }) => rows)).toMatchObject([{ sequence: 1, isProxy: true }]);
 });
 
+test('a transaction that may be queued behind its rivals stays on its node for half of its timeout', async () => {
+  const [leader, ...others] = await cluster();
+  for (const node of [leader, ...others]) node.publish({ protocolRevision: 1 });
+  const client = await connect([leader, ...others]);
+  leader.onRows = () => {};
+  for (const node of others) node.onRow = () => errorDetail('PERMISSION_DENIED');
+  const failed = failure(client.transact((tx) => tx.get('k'), { timeoutMs: 10_000 }));
+  await sleep(4_500);
+  expect(others.flatMap(({ rows }) => rows)).toEqual([]);
+  expect((await failed).code).toBe('PERMISSION_DENIED');
+});
+
 test('an operation stays on a node that is still receiving it', async () => {
   const [leader, ...others] = await cluster();
   const client = await connect([leader, ...others]);

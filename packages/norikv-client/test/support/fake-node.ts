@@ -72,6 +72,7 @@ export interface PipelineCall {
 export interface ViewInit {
   readonly clusterId: Uint8Array;
   readonly epoch: bigint;
+  readonly protocolRevision?: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
   readonly keyHash: string;

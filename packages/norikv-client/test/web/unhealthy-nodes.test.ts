@@ -126,6 +126,16 @@ describe('slowness', () => {
     },
   );
 
+  test.each([
+    [10_000, 5_000],
+    [60_000, 12_000],
+  ])('of a transaction that may be queued, with a timeout of %d ms, moves it after %d ms', async (timeoutMs, ms) => {
+    const db = await start();
+    web.on = (request) => (request.method === 'Txn' ? (freeze(A)(request) ?? refusal('PERMISSION_DENIED')) : undefined);
+    const outcome = await timed(db.transact((tx) => tx.get('a'), { timeoutMs }));
+    expect(outcome).toMatchObject({ code: 'PERMISSION_DENIED', ms });
+  });
+
   test('of an upload or a download causes no retry', async () => {
     const db = await start();
     web.on = ({ identity }, serve) => identity && after(8_000, serve);

@@ -132,6 +132,19 @@ final class FailoverTest {
     }
   }
 
+  static void aTransactionThatWaitsForItsTurnIsNotOverdue(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(builder(one, two), one, two)) {
+      db.withTimeout(Duration.ofMinutes(1)).transactAsync(tx -> tx.get("key"));
+      Row held = one.next();
+      held.node().onRow = row -> row.found("held");
+      for (int i = 0; i < 3; i++) {
+        HealthClock.pass(db, 1_500);
+        eventually("the node serves a get", () -> db.get("key").isPresent());
+      }
+      check(one.rows.isEmpty(), "the view is not opened elsewhere");
+    }
+  }
+
   static void anOutageNamesTheNodeAndAppliesNothing(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       node.close();

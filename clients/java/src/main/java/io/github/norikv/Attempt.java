@@ -1,10 +1,13 @@
 package io.github.norikv;
 
+import io.github.norikv.v1.TxnRequest;
+import io.github.norikv.v1.ViewKind;
 import org.jspecify.annotations.Nullable;
 
 /** One transmission of an operation. It collects the rows of the response, which may arrive in several frames. */
 final class Attempt {
   private static final long TIMEOUT = 2_000 * Time.MS;
+  private static final long QUEUED_MAX = 10_000 * Time.MS;
 
   final Operation<?> operation;
   final Connection connection;
@@ -27,8 +30,14 @@ final class Attempt {
     sentAt = connection.health.now();
     missing = operation.rows;
     response = new Request.Row[missing];
-    long hold = operation.isTxn ? operation.request.txn().message().getLock().getWaitMs() * Time.MS : 0;
+    long hold = operation.isTxn ? holdOf(operation.request.txn().message()) : 0;
     timeout = hold + (TIMEOUT << Math.min(operation.stalls, 16)) + Health.uploadTime(unansweredBytes);
+  }
+
+  /** How long a healthy node may keep the request waiting for a lock, or for its turn among rivals. */
+  private long holdOf(TxnRequest request) {
+    if (request.getOpenView() != ViewKind.VIEW_KIND_TRANSACTION) return request.getLock().getWaitMs() * Time.MS;
+    return Math.min(QUEUED_MAX, (operation.deadline - Time.now()) / 2);
   }
 
   boolean isOverdue() {

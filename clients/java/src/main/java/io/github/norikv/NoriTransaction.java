@@ -172,7 +172,7 @@ public final class NoriTransaction extends ReadView {
   }
 
   /**
-   * Adds conditions, such as {@link NoriLock#check}. If one does not hold, the function does not run again: the call
+   * Adds conditions, such as {@link NoriLock#check}. If one does not hold and no read has changed, the call
    * fails with {@code ALREADY_EXISTS} for an absence check, and otherwise with {@code VERSION_MISMATCH}.
    *
    * @param checks at least one condition

@@ -28,7 +28,9 @@ const program = (endpoints: string, other: string): string => `
     const { code } = await db.put('page:1', '', { ifAbsent: true }).catch((error) => error);
     return { values: [await db.getString('page:1'), await db.getString('page:2')], found, code };
   };
-  const refused = () => db.put('page:3', '', { timeoutMs: 200 }).catch(({ message }) => message);
+  // A call has no cause to report if its deadline comes before the first refusal.
+  const refused = () => db.put('page:3', '', { timeoutMs: 200 })
+    .catch(({ message }) => (message === 'Timed out after 200 ms' ? refused() : message));
   const isOther = location.origin === '${other}';
   const result = await (isOther ? refused() : work()).catch(String);
   await fetch('/result', { method: 'POST', body: JSON.stringify(result) });

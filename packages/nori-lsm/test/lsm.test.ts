@@ -517,7 +517,7 @@ test('close aborts a running verify, which does not touch a database that replac
   /** Table reads wait while this gate is set. */
   const gated = new Proxy(fs, {
     get: (_, name: keyof MemoryFileSystem) => {
-      if (name !== 'open') return (fs[name] as () => void).bind(fs);
+      if (name !== 'open') return (fs[name] as (() => void) | undefined)?.bind(fs);
       return async (...call: Parameters<MemoryFileSystem['open']>) => {
         const file = await fs.open(...call);
         const read = file.read.bind(file);

@@ -35,7 +35,9 @@ test.skipIf(lacking(hasHistory, 'fetch the full git history (git fetch --unshall
     }
     const kv = join(dir, PACKAGE, 'proto/norikv/v1/kv.proto');
     writeFileSync(kv, readFileSync(kv, 'utf8').replace(/rpc (Put|Txn|Watch)\(/g, 'rpc Renamed$1('));
-    for (const name of ['norikv/v1/users', 'peer/v1/transactions']) rmSync(join(dir, PACKAGE, `proto/${name}.proto`));
+    for (const name of ['norikv/v1/users', 'peer/v1/transactions', 'peer/v1/transaction_views']) {
+      rmSync(join(dir, PACKAGE, `proto/${name}.proto`));
+    }
 
     const { code, output } = await protocolStep({ root: dir, run })[1]();
     const reports = output.split('Compared with release').slice(1);

@@ -209,7 +209,7 @@ describe('keys over HTTP', () => {
     ['PUT', '/kv/.', /The keys \. and \.\. are removed from URLs/],
     ['GET', `/kv/${'k'.repeat(1025)}`, /key has 1025 bytes/],
     ['GET', '/kv/a?consistency=strong', /consistency is 'strong': allowed are lease, linearizable, stale_ok/],
-    ['GET', '/kv/a?ttl_ms=1', /Unknown parameter 'ttl_ms': allowed are consistency, max_staleness_ms/],
+    ['GET', '/kv/a?ttl_ms=1', /Unknown parameter 'ttl_ms': allowed are view, consistency, max_staleness_ms/],
     ['GET', '/kv/a?max_staleness_ms=soon', /max_staleness_ms is 'soon': must be an integer/],
     ['GET', '/kv/a%4', /two hex digits/],
     ['GET', '/kv/%zz', /two hex digits/],

@@ -42,6 +42,7 @@ export interface History {
 interface ViewInput {
   readonly request: 'snapshot' | 'transact';
   readonly sees: readonly Sight[];
+  readonly checked?: readonly string[];
   readonly txn: TextTxn;
 }
 
@@ -308,7 +309,11 @@ export class TxnHistories {
   #holdersOf(key: string, untilAt: number): Operation<Input, Output>[] {
     if (!this.#sim.profile.spansGroups) return [];
     return this.#operations.filter(({ input, callAt }) => {
-      if (!('txn' in input) || input.request !== 'txn' || callAt > untilAt) return false;
+      if (!('txn' in input) || callAt > untilAt) return false;
+      // The commit of a callback is a `txn` with a check for each get. Its ranges postpone nothing.
+      const isCommit = input.request === 'transact' && input.txn.writes !== undefined;
+      if (input.request !== 'txn' && !isCommit) return false;
+      if (input.checked?.includes(key)) return true;
       const { checks = [], reads = [], writes = [] } = input.txn;
       return reads.includes(key) || [...checks, ...writes].some((named) => named.key === key);
     });

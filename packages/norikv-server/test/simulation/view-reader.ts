@@ -21,6 +21,8 @@ const sightOf = (key: string, entry): Sight =>
 
 export class ViewReader {
   readonly sees: Sight[] = [];
+  /** The keys of its gets, which a commit checks. */
+  readonly checked: string[] = [];
   /** When the last result arrived. */
   readAt: number;
   hasScanned = false;
@@ -43,6 +45,7 @@ export class ViewReader {
 
   async get(...keys: readonly string[]): Promise<void> {
     const entries = keys.length === 1 ? [await this.#view.get(keys[0])] : await this.#view.getMany(keys);
+    this.checked.push(...keys);
     for (const [at, key] of keys.entries()) this.#see(sightOf(key, entries[at]));
   }
 

@@ -205,7 +205,7 @@ export class Views {
     sim.count('callback rerun', runs.length - 1);
     for (const [at, { callAt, reader, writes }] of runs.entries()) {
       const add = (txn, output, returnAt: number): void => {
-        const input = { request: 'transact', sees: reader.sees, txn } as const;
+        const input = { request: 'transact', sees: reader.sees, checked: reader.checked, txn } as const;
         this.#histories.addView(history, { process: caller.number, input, output, callAt, returnAt });
       };
       const outcome = at === runs.length - 1 ? code : 'RERUN';

@@ -61,7 +61,8 @@ for (const [runtime, [command, ...flags], isMissing] of RUNTIMES) {
             readText('docs/recipes.md'),
           );
         const program = frame.replace('127.0.0.1:7447', node.rpc).replace('// The recipe goes here.', watch);
-        expect(await runBlock('watch', program)).toBe(printed);
+        // Bun prints an object on several lines.
+        expect((await runBlock('watch', program)).replace(/\n {2}(.*),\n/g, ' $1 ')).toBe(printed);
       } finally {
         await node.stop();
       }

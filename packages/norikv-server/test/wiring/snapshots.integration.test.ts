@@ -4,6 +4,7 @@ import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
+import { CommitHolds } from '../../src/core/snapshots/commit-holds.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
@@ -410,4 +411,21 @@ describe('limits', () => {
       expect(c.gauge('n1', 'snapshot_pinned_bytes')).toBe(0);
     },
   );
+});
+
+test('leaders whose rests are out of step do not take turns at refusing a cut', async () => {
+  c = await SnapshotCluster.launch('spread');
+  const { release } = CommitHolds.prototype;
+  // A busy member receives the end of an attempt late.
+  vi.spyOn(CommitHolds.prototype, 'release').mockImplementation(async function (request) {
+    await new Promise((resolve) => c.clock.setTimer(100, resolve));
+    return release.call(this, request);
+  });
+  const member = c.memberOf(c.leaderOf(2));
+  await c.settle(member.hold({ cut: 'earlier' }));
+  await c.settle(member.release({ cut: 'earlier', positions: [], committed: [], tickets: [] }));
+  const { mock } = vi.spyOn(CommitHolds.prototype, 'hold');
+  await c.open();
+  const refusers = mock.contexts.filter((_, at) => mock.settledResults[at].type === 'rejected');
+  expect(new Set(refusers).size).toBe(1);
 });

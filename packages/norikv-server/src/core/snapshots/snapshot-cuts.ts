@@ -6,7 +6,7 @@ import type { HoldReport, SnapshotMember, SnapshotMembers, SnapshotView, Ticket 
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
 import type { Store } from '../store/store.js';
-import { sleepUnref } from '../time/waiting.js';
+import { sleepUnref, within } from '../time/waiting.js';
 import { type CommitHolds, REST_FACTOR, STEP_MS_MAX } from './commit-holds.js';
 import type { HeldCuts } from './held-cuts.js';
 
@@ -136,29 +136,27 @@ export class SnapshotCuts {
     const leaders = await this.#leaders();
     const startMs = clock.monotonic();
     this.#last = undefined;
+    let holdMs: number | undefined;
+    let preparedMs = 0;
     try {
       if (this.#preparesFirst) await Promise.all(leaders.map((id) => this.#member(id).prepare({ cut })));
       // Range validations get at least as much time as they have waited.
-      const preparedMs = this.#preparesFirst ? clock.monotonic() - startMs : 0;
-      const holdMs = clock.monotonic();
-      const holders = await this.#hold(cut, leaders, tickets).finally(() => {
-        const heldMs = leaders.length === 1 ? 0 : Math.min(PAUSE_MS_MAX, clock.monotonic() - holdMs);
-        this.#restUntilMs = Math.max(
-          this.#restUntilMs,
-          holdMs + (1 + REST_FACTOR) * heldMs,
-          clock.monotonic() + preparedMs,
-        );
-      });
+      if (this.#preparesFirst) preparedMs = clock.monotonic() - startMs;
+      holdMs = clock.monotonic();
+      const holders = await this.#hold(cut, leaders, tickets);
       this.#last = { leaders: holders.holders, atMs: clock.monotonic() };
       return holders;
     } catch (error) {
       this.#preparesFirst = true;
-      for (const id of leaders) {
-        this.#member(id)
-          .release({ cut, positions: [], committed: [], tickets: [] })
-          .catch(() => {});
-      }
+      const abort = { cut, positions: [], committed: [], tickets: [] };
+      await within(clock, PAUSE_MS_MAX, Promise.allSettled(leaders.map((id) => this.#member(id).release(abort))));
       throw error;
+    } finally {
+      // This rest outlasts every leader's own. Otherwise one would refuse the next cut while the others hold for it,
+      // and those would refuse the cut after that.
+      const endMs = clock.monotonic();
+      const heldMs = leaders.length === 1 ? 0 : Math.min(PAUSE_MS_MAX, endMs - (holdMs ?? endMs));
+      this.#restUntilMs = Math.max(this.#restUntilMs, endMs + REST_FACTOR * heldMs, endMs + preparedMs);
     }
   }
 

@@ -33,7 +33,7 @@ spec:
       containers:
         - name: restore
           # Name the same image as in kustomization.yaml.
-          image: norikv:0.2.0
+          image: norikv:0.3.0
           args: [restore, $(DESTINATION), --at, $(BACKUP), --node-id, norikv-0, --data-dir, /data, --replace]
           envFrom:
             - configMapRef: { name: norikv-data-key, optional: true }

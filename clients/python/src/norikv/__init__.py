@@ -29,7 +29,7 @@ from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteR
 from ._types import DELETE, KEEP, Consistency, CounterEntry, Deletion, Entry, KeyEntry, Page, UpdateAction, Version
 from ._watch import AsyncWatch, Watch
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 __all__ = [
     "DELETE",

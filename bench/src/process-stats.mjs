@@ -1,4 +1,4 @@
-// Reads CPU time and memory usage of a process from /proc. Without /proc, the values are NaN.
+// Reads the CPU time, memory usage and traffic of processes from /proc. Without /proc, the values are NaN.
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** USER_HZ, the unit of CPU time in /proc. It is 100 on every Linux that Node supports. */
@@ -28,6 +28,9 @@ export const childrenOf = (pid) =>
   readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name) && read(`/proc/${name}/status`).includes(`\nPPid:\t${pid}\n`))
     .map(Number);
+
+/** @type {() => number} Cumulative bytes that all processes have sent over loopback, with packet headers. */
+export const loopbackBytes = () => Number(/^\s*lo:\s*(\d+)/m.exec(read('/proc/net/dev'))?.[1] ?? Number.NaN);
 
 /** Peak resident memory, in MiB. */
 export const peakResidentMibOf = (pid) =>

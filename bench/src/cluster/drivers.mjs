@@ -25,6 +25,11 @@ const connectNori = async ({ endpoints, tls, token }) => {
     'get-linearizable': (key) => client.get(key, { consistency: 'linearizable' }),
     'get-stale': (key) => client.get(key, { consistency: 'stale_ok' }),
     scan: (key) => first(client.scan({ gte: key, limit: 1 })),
+    'scan-50': async (key) => {
+      let last;
+      for await (const entry of client.scan({ gte: key, limit: 50 })) last = entry;
+      return last;
+    },
     // Ten keys share this prefix.
     'scan-prefix': (key) => first(client.scan({ prefix: key.subarray(0, -1) })),
     'sell-one': () => sell('all'),

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { cpuSecondsOf } from '../process-stats.mjs';
+import { cpuSecondsOf, loopbackBytes } from '../process-stats.mjs';
 import { goClient } from './go-programs.mjs';
 import { assertAlive, startProcess } from './servers.mjs';
 
@@ -12,13 +12,15 @@ const FAILED_SHARE_MAX = 1e-3;
 
 const cpuOf = (processes) => processes.map(({ pid }) => cpuSecondsOf(pid));
 
-/** Starts measuring. The returned function yields each process's CPU usage so far, in percent of a core. */
-const watchCpu = (processes) => {
+/** Starts measuring. The returned function yields each process's CPU usage in percent of a core, and the traffic. */
+const watchUsage = (processes) => {
   const startMs = performance.now();
   const before = cpuOf(processes);
+  const bytesBefore = loopbackBytes();
   return () => {
     const seconds = (performance.now() - startMs) / 1000;
-    return cpuOf(processes).map((after, i) => ((after - before[i]) / seconds) * 100);
+    const cpu = cpuOf(processes).map((after, i) => ((after - before[i]) / seconds) * 100);
+    return { cpu, loopbackBytesPerS: (loopbackBytes() - bytesBefore) / seconds };
   };
 };
 
@@ -31,27 +33,29 @@ const startGenerator = ([command, ...args]) => startProcess('the load generator'
 
 const collect = async (generator, servers, onMeasuring) => {
   const processes = [...servers, generator];
-  let readCpu;
-  let cpu = [];
+  let readUsage;
+  let usage = { cpu: [] };
   let result;
   createInterface({ input: generator.child.stdout }).on('line', (line) => {
     const message = JSON.parse(line);
     if (message.event === 'measuring') {
-      readCpu = watchCpu(processes);
+      readUsage = watchUsage(processes);
       onMeasuring?.(generator);
-    } else if (message.event === 'measured') cpu = readCpu();
+    } else if (message.event === 'measured') usage = readUsage();
     else result = message.result;
   });
   await generator.over;
   if (result === undefined) throw new Error(`the load generator failed: ${generator.lastWords()}`);
-  return { ...result, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
+  const { cpu, loopbackBytesPerS } = usage;
+  return { ...result, loopbackBytesPerS, serverCpu: cpu.slice(0, servers.length), generatorCpu: cpu.at(-1) };
 };
 
 /**
  * Runs a generator to its end. Rejects as soon as a server exits.
  * @param command the program and its arguments
  * @param onMeasuring called with the generator's process when the measurement window begins
- * @returns the generator's result, with `serverCpu` (a percentage for each server) and `generatorCpu`
+ * @returns the generator's result, with `serverCpu` (a percentage for each server), `generatorCpu` and
+ * `loopbackBytesPerS`
  */
 export const runGenerator = async (command, servers, onMeasuring) => {
   const generator = startGenerator(command);

@@ -66,13 +66,15 @@ const measured = async (store, job, cluster, plan) => {
 /**
  * Closed-loop load: each of `callers` waits for a response before it sends its next request.
  * @param client replaces norikv-client as the driver for NoriKV; see generate.mjs
+ * @param perSecond offers this rate in an open loop instead
  */
 export const load =
-  ({ nodes, operation, callers, client }) =>
+  ({ nodes, operation, callers, client, perSecond }) =>
   (store, plan) =>
     withReusableCluster(store, nodes, plan, async (cluster) => {
       const driver = storeOf(store) === 'nori' ? (client ?? 'nori') : store;
-      const job = { ...dataOf(plan), ...timesOf(plan), task: 'closed', operation, callers };
+      const task = perSecond === undefined ? 'closed' : 'open';
+      const job = { ...dataOf(plan), ...timesOf(plan), task, operation, callers, perSecond };
       return measured(driver, { ...job, ...(await connectionsOf(driver, cluster, job, plan)) }, cluster, plan);
     });
 
@@ -81,13 +83,8 @@ export const halfLoad =
   ({ nodes, operation, callers }) =>
   async (plan) => {
     const peak = await load({ nodes, operation, callers })(plan.variants.at(-1), plan);
-    const job = { ...dataOf(plan), ...timesOf(plan), operation, callers, task: 'open', perSecond: peak.perSecond / 2 };
-    return inRounds(plan, (variant) =>
-      withReusableCluster(variant, nodes, plan, async (cluster) => {
-        const store = storeOf(variant);
-        return measured(store, { ...job, ...(await connectionsOf(store, cluster, job, plan)) }, cluster, plan);
-      }),
-    );
+    const half = load({ nodes, operation, callers, perSecond: peak.perSecond / 2 });
+    return inRounds(plan, (variant) => half(variant, plan));
   };
 
 const idleUsage = async ({ servers }, { durationS }) => {

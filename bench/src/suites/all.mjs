@@ -17,6 +17,7 @@ import { sdks } from './sdks.mjs';
 import { security } from './security.mjs';
 import { snapshots } from './snapshots.mjs';
 import { storage } from './storage.mjs';
+import { targets } from './targets.mjs';
 import { transact } from './transact.mjs';
 import { transactions } from './transactions.mjs';
 import { workers } from './workers.mjs';
@@ -27,6 +28,7 @@ import { ycsb } from './ycsb.mjs';
 export const SUITES = {
   everyday,
   cluster,
+  targets,
   ycsb,
   placement,
   writes,

@@ -154,7 +154,7 @@ describe('transact', () => {
   });
 
   test.each(['DEADLINE_EXCEEDED', 'CANCELLED', 'CLIENT_CLOSED'])(
-    '%s ends a stalled function for good',
+    '%s permanently ends a stalled function',
     async (code) => {
       const { db, runtime, settled, sent } = start();
       const [controller, stall] = [new AbortController(), deferred<void>()];

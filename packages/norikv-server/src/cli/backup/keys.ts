@@ -76,7 +76,7 @@ export const checkKeysToWrite = async (given: BackupKeys, store: ObjectStore, la
   );
 };
 
-/** Whoever can write to the destination can put a plaintext backup in place of an authenticated one. */
+/** Anyone with write access to the destination can put a plaintext backup in place of an authenticated one. */
 export const refusePlaintext = ({ keys, allowsPlaintext }: BackupKeys, { id, keyId }: BackupSummary): void => {
   if (keyId !== undefined || keys.length === 0 || allowsPlaintext) return;
   throw new BackupError(

@@ -61,7 +61,7 @@ interface Attempt {
  *  - A pin has everything that its groups have committed, and no range validation is undecided at that moment.
  *  - `release` confirms a group only if nothing was committed or validated since the pin, under the same leader. The
  *    hold only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
- *  - A hold ends after {@link PAUSE_MS_MAX}, and no other begins before its rest is over, whoever coordinates.
+ *  - A hold ends after {@link PAUSE_MS_MAX}, and no coordinator can begin another before its rest is over.
  */
 export class CommitHolds {
   readonly #deps: CommitHoldsDependencies;

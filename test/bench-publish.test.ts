@@ -1,8 +1,10 @@
 // What the benchmark page may show, and how it computes its ratios.
 import { expect, test } from 'vitest';
 import { collect } from '../bench/src/publish/collect.mjs';
-import { readmeBlocks, resultOf } from '../bench/src/publish/pages.mjs';
+import { benchmarkBlocks, readmeBlocks, resultOf } from '../bench/src/publish/pages.mjs';
 import { ROWS } from '../bench/src/publish/rows.mjs';
+import { TARGETS } from '../bench/src/suites/targets.mjs';
+import { TARGETS as CHECKED } from '../packages/norikv-server/src/cli/bench/targets.js';
 import { readText } from './workspace.js';
 
 const published = JSON.parse(readText('bench/published.json'));
@@ -23,7 +25,7 @@ test('the last fit result replaces only its own row, which then names its commit
   const better = { ...record, runs: { ...runs, nori: [{ perSecond: 999 }] } };
   const next = collect(published, [better, record, { ...record, failure: 'a node exited' }]).published;
   const [before, after] = [published, next].map((each) => readmeBlocks(each).headline.split('\n'));
-  expect(after.filter((line) => !before.includes(line))).toEqual([
+  expect(after.filter((line, at) => !line.startsWith(before[at]))).toEqual([
     `| puts, 16 callers | 900/s | etcd ${published.versions.etcd}: 300/s | abc1234 |`,
   ]);
 });
@@ -45,7 +47,7 @@ test.each([
   ['etcd 9', { versions: { etcd: '9' } }],
 ])('%s needs results for all rows', (setup, change) => {
   expect(() => collect(published, [{ ...record, ...change }])).toThrow(`put-16 ran with ${setup}, unlike`);
-  const results = [Object.fromEntries(ROWS.map(({ figure }) => [figure, 1]))];
+  const results = [{ ...Object.fromEntries(ROWS.map(({ figure }) => [figure, 1])), fresh: { perSecond: 1 } }];
   const all = ROWS.map(({ suite, workload }) => ({
     ...record,
     ...change,
@@ -81,4 +83,14 @@ test('the README names a workload once a peer wins it', () => {
   const lossesWith = (lock) => readmeBlocks({ ...published, samples: { ...published.samples, lock } }).losses;
   expect(lossesWith({ nori: [99], etcd: [100] })).toContain(`| ${what} (measured once) | 99/s | etcd: 100/s |`);
   expect(lossesWith({ nori: [101], etcd: [100] })).not.toContain(what);
+});
+
+test('the page has the targets that `norikv bench --targets` checks', () => {
+  expect(TARGETS).toMatchObject(CHECKED.map(({ perNodePerS, p95Ms }) => ({ perNodePerS, p95Ms })));
+});
+
+test('a projection multiplies the measured costs by the rate of three nodes', () => {
+  const costs = { 'target-put-cpuMicros': { nori: [20, 80] }, 'target-put-networkKib': { nori: [3] } };
+  const { needs } = benchmarkBlocks({ ...published, samples: { ...published.samples, ...costs } });
+  expect(needs).toContain('| puts: 50,000/s, p95 20 ms | 150k/s | 6.0 | 3.7 Gbit/s |');
 });

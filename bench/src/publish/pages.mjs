@@ -1,10 +1,11 @@
 // Renders the saved result as the generated blocks of bench/README.md and of the root README, and as charts.
-import { rate } from '../figures.mjs';
+import { kibibytes, microseconds, milliseconds, rate } from '../figures.mjs';
 import { median } from '../median.mjs';
 import { geometricMean, pairedRatio } from '../runner/compare.mjs';
 import { grid } from '../runner/report.mjs';
+import { NODES, TARGETS } from '../suites/targets.mjs';
 import { ratioChart } from './chart.mjs';
-import { ROWS, TABLES } from './rows.mjs';
+import { ROWS, TABLES, TARGET_ROWS } from './rows.mjs';
 
 /**
  * @typedef {import('./collect.mjs').Published} Published
@@ -23,6 +24,14 @@ const LINE_MAX = 120;
 
 /** @type {(published: Published, row: Row) => Record<string, any>} When and where a row was measured. */
 const sourceOf = ({ machine, syncMs, sources }, { id }) => ({ ...machine, syncMs, ...sources?.[id] });
+
+/** @type {(published: Published, head: string[], rows: string[][]) => string} Each row ends with its commit. */
+const gridOf = (published, head, rows) => {
+  const commits = new Set(ROWS.map((row) => sourceOf(published, row).commit));
+  if (commits.size > 1) return grid([...head, 'Commit'], rows);
+  const withoutCommit = rows.map((cells) => cells.slice(0, -1));
+  return grid(head, withoutCommit);
+};
 
 /** @type {(row: Row, published: Published) => Result} Above 1, `ratio` favours NoriKV. */
 export const resultOf = (row, { samples: { [row.id]: samples } }) => {
@@ -62,10 +71,8 @@ const tableOf = (published, name) => {
       sourceOf(published, result).commit,
     ];
   });
-  return grid(
-    ['Workload', OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer]), 'Advantage', 'Commit'],
-    rows,
-  );
+  const stores = [OWN_NAMES[name] ?? 'NoriKV', ...peers.map((peer) => NAMES[peer])];
+  return gridOf(published, ['Workload', ...stores, 'Advantage'], rows);
 };
 
 /** @type {(published: Published) => string} */
@@ -80,8 +87,7 @@ const setupOf = (published) => {
   const rows = [...runs].map(([run, syncs]) => [...run.split('\n'), `${median(syncs).toPrecision(2)} ms`]);
   const text =
     `The machine had ${machine.cores} cores (${machine.processor}) and ${machine.memoryGiB} GiB. The peers were ` +
-    `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}. ` +
-    'Each row names the commit at which all its stores were measured.';
+    `${PROGRAMS.map((name) => `${name} ${versions[name]}`).join(', ')}.`;
   return `${wrapped(text)}\n\n${grid(['Commit', 'Date', 'Kernel', 'Node.js', 'Synced 1 KiB append'], rows)}`;
 };
 
@@ -94,15 +100,46 @@ const projectionOf = (published) => {
 };
 
 /** @type {(published: Published) => Record<string, string>} */
+const targetBlocks = (published) => {
+  const [measured, projected] = [[], []];
+  for (const { id, what, perNodePerS, p95Ms } of TARGETS) {
+    const rows = TARGET_ROWS.filter(({ workload }) => workload === id);
+    const { perSecond, cpuMicros, networkKib, offeredPerS, pacedP95Ms } = Object.fromEntries(
+      rows.map((row) => [row.figure, geometricMean(published.samples[row.id].nori)]),
+    );
+    const clusterPerS = NODES * perNodePerS;
+    measured.push([
+      what,
+      rate(perSecond),
+      `${milliseconds(pacedP95Ms)} at ${rate(offeredPerS)}`,
+      microseconds(cpuMicros),
+      kibibytes(networkKib),
+      sourceOf(published, rows[0]).commit,
+    ]);
+    projected.push([
+      `${what}: ${perNodePerS.toLocaleString('en')}/s, p95 ${p95Ms} ms`,
+      rate(clusterPerS),
+      ((clusterPerS * cpuMicros) / 1e6).toFixed(1),
+      `${((clusterPerS * networkKib * 1024 * 8) / 1e9).toFixed(1)} Gbit/s`,
+    ]);
+  }
+  return {
+    targets: gridOf(published, ['Measured', 'Peak rate', 'p95', 'CPU of each', 'Traffic of each'], measured),
+    needs: grid(['Target per node', 'Rate of the cluster', 'Projected cores', 'Projected traffic'], projected),
+  };
+};
+
+/** @type {(published: Published) => Record<string, string>} */
 export const benchmarkBlocks = (published) => ({
   setup: setupOf(published),
   ...Object.fromEntries(Object.keys(TABLES).map((name) => [name, tableOf(published, name)])),
   projection: projectionOf(published),
+  ...targetBlocks(published),
 });
 
 /** @type {(published: Published) => Record<string, string>} */
 export const readmeBlocks = (published) => {
-  const results = ROWS.map((row) => resultOf(row, published));
+  const results = resultsOf(published, ...Object.keys(TABLES));
   const versions = { etcd: published.versions.etcd, redis: published.versions.valkey };
   const headline = HEADLINE.map((id) => results.find((result) => result.id === id))
     .filter(({ rounds }) => rounds >= HEADLINE_ROUNDS_MIN)
@@ -123,8 +160,8 @@ export const readmeBlocks = (published) => {
       sourceOf(published, result).commit,
     ]);
   return {
-    headline: grid(['Workload', 'NoriKV', 'Peer', 'Commit'], headline),
-    losses: grid(['Where a peer wins', 'NoriKV', 'Peer', 'Commit'], losses),
+    headline: gridOf(published, ['Workload', 'NoriKV', 'Peer'], headline),
+    losses: gridOf(published, ['Where a peer wins', 'NoriKV', 'Peer'], losses),
   };
 };
 

@@ -1,10 +1,12 @@
 // The rows of bench/README.md: their text, and the workloads that measure them.
 import { fineMilliseconds, mebibytes, microseconds, milliseconds, percent, rate, seconds } from '../figures.mjs';
+import { TARGETS } from '../suites/targets.mjs';
+import { scanRateWhen } from '../suites/ycsb.mjs';
 
 /**
  * @typedef {Record<string, number[]>} Samples By store. Samples with the same index were measured in one round.
  * @typedef {{ format(figure: number): string, smallerIsBetter?: boolean }} Unit
- * @typedef {{ suite: string, workload: string, figure: string }} Source
+ * @typedef {{ suite: string, workload: string, figure: string | ((result: any) => number) }} Source
  * @typedef {Unit & Source & { id: string, what: string }} Row
  */
 
@@ -13,7 +15,7 @@ const RATE = { format: rate };
 /** @type {(format: Unit['format']) => Unit} */
 const cost = (format) => ({ format, smallerIsBetter: true });
 
-/** @type {(suite: string, workload: string, figure?: string) => Source} */
+/** @type {(suite: string, workload: string, figure?: Source['figure']) => Source} */
 const from = (suite, workload, figure = 'perSecond') => ({ suite, workload, figure });
 
 /** @type {(id: string, what: string, source: Source, unit?: Unit) => Row} */
@@ -43,6 +45,8 @@ export const TABLES = {
       row('txn-64', 'transactions in one shard, 64 callers', from('everyday', 'txn-64')),
       row('transfer-64', 'transfers between any keys, 64 callers', from('everyday', 'transfer-64')),
       row('transfer-512', 'transfers between any keys, 512 callers', from('everyday', 'transfer-512')),
+      row('transact', 'callback transfers, 64 callers', from('transact', 'transfer')),
+      row('transact-hot', 'callback transfers among 5 keys, 16 callers', from('transact', 'hot-transfer')),
       row('increment', 'increments of one key, 64 callers', from('everyday', 'increment')),
       row('key-event', 'watch of a key: latency', from('everyday', 'key-latency', 'p50Ms'), cost(fineMilliseconds)),
       row('event', 'watch of a prefix: latency', from('everyday', 'prefix-latency', 'p50Ms'), cost(fineMilliseconds)),
@@ -58,6 +62,11 @@ export const TABLES = {
       row('b', 'YCSB B: 95 % gets', from('ycsb', 'b')),
       row('scan-small', 'scans of 50 keys in 200 MB', from('ycsb', 'scan-small')),
       row('scan', 'scans of 50 keys in 2 GB', from('ycsb', 'scan')),
+      row(
+        'scan-fresh',
+        'scans right after a load',
+        from('ycsb', 'load', scanRateWhen('fresh')),
+      ),
       row('scan-p95', 'scans in 2 GB at a fixed rate: p95', from('ycsb', 'scan-rate', 'p95Ms'), cost(milliseconds)),
       row('e', 'YCSB E: scans beside inserts', from('ycsb', 'e')),
     ],
@@ -99,5 +108,13 @@ export const TABLES = {
   },
 };
 
-/** @type {Row[]} */
-export const ROWS = Object.values(TABLES).flatMap(({ rows }) => rows);
+/** @type {(Source & { id: string })[]} The cells of the design targets' tables, which have no peer. */
+export const TARGET_ROWS = TARGETS.flatMap(({ id }) =>
+  ['perSecond', 'cpuMicros', 'networkKib', 'offeredPerS', 'pacedP95Ms'].map((figure) => ({
+    id: `target-${id}-${figure}`,
+    ...from('targets', id, figure),
+  })),
+);
+
+/** @type {(Source & { id: string })[]} Everything that published.json holds. */
+export const ROWS = [...Object.values(TABLES).flatMap(({ rows }) => rows), ...TARGET_ROWS];

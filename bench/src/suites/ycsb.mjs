@@ -65,6 +65,9 @@ const mixed = (id, what, floor, goal) => ({
   rows: [rateRow(what, versus('etcd', floor, goal))],
 });
 
+/** @type {(state: string) => (result: any) => number} A figure of `load`. */
+export const scanRateWhen = (state) => (result) => result[state].perSecond;
+
 /** @type {Workload} Each round loads an equal part of the records, and scans before and after its compactions. */
 const load = {
   id: 'load',
@@ -88,7 +91,7 @@ const load = {
     zeroRow('… failed puts'),
     ...Object.entries({ fresh: 'right after a load', settled: 'once its compactions have ended' }).flatMap(
       ([state, when]) => [
-        rateRow(`50-key scans ${when}`, {}, (result) => result[state].perSecond),
+        rateRow(`50-key scans ${when}`, {}, scanRateWhen(state)),
         costRow('… p95', (result) => result[state].p95Ms, milliseconds),
       ],
     ),

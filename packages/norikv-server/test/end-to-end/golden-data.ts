@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { freePorts } from 'nori-testkit';
+import { KEY_A } from '../encryption-keys.js';
 import type { NodeProcess } from '../node-process.js';
 import { writeExpiries } from './golden-expiries.js';
 import { writeSideFiles } from './golden-side-files.js';
@@ -123,15 +124,16 @@ export const send = async (
   throw new Error(`No node took ${JSON.stringify(rows)}`);
 };
 
-/** Starts the nodes whose directories are in `dir`: n1, n2, … Only a single node may have several workers. */
-export const launchAll = async (dir: string, count: number, workers = 1): Promise<NodeProcess[]> => {
+/** Starts the nodes whose directories are in `dir`: n1, n2, … Only a single node may have workers, and then a key. */
+export const launchAll = async (dir: string, count: number, workers = 1, key?: string): Promise<NodeProcess[]> => {
   if (workers > 1) {
     const [peer, gossip, ...ports] = await freePorts(2 + 3 * workers, { consecutive: true });
     const flags = [
       ...['--peer-addr', `127.0.0.1:${peer}`, '--gossip-addr', `127.0.0.1:${gossip}`, '--memory-budget', '1GiB'],
       ...['--workers', String(workers), '--worker-ports', `${ports[0]}-${ports.at(-1)}`],
+      ...(key === undefined ? [] : ['--encryption-key-command', 'printenv GOLDEN_KEY']),
     ];
-    return [await launchNode(join(dir, 'n1'), flags)];
+    return [await launchNode(join(dir, 'n1'), flags, { GOLDEN_KEY: key ?? '' })];
   }
   const plan = await planCluster(dir, count);
   return Promise.all(
@@ -159,15 +161,16 @@ const writeAll = async (
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
   const [withTxns, withSideFiles, withExpiries] = [level >= 6, level >= 7, level >= 8];
   const workers = level >= 9 ? 2 : 1;
-  let nodes = await launchAll(dir, count, workers);
+  const key = level >= 11 ? KEY_A : undefined;
+  let nodes = await launchAll(dir, count, workers, key);
   if (workers > 1) await untilWorkersLead(nodes[0]);
   const writes = await writeAll(nodes, 1, withSideFiles ? [...FIRST, ...LARGE] : FIRST);
-  const transfers = level >= 10 ? await writeTransfers(nodes[0]) : undefined;
+  const transfers = level >= 10 ? await writeTransfers(nodes[0], level) : undefined;
   const sideFiles = withSideFiles ? await writeSideFiles(nodes[0]) : undefined;
   let txns = withTxns ? await writeTxns(nodes[0]!) : undefined;
   const expiries = withExpiries ? await writeExpiries(nodes[0]) : undefined;
   await Promise.all(nodes.map((node) => node.stop()));
-  nodes = await launchAll(dir, count, workers);
+  nodes = await launchAll(dir, count, workers, key);
   writes.push(...(await writeAll(nodes, 2, SECOND)));
   txns &&= await writeTxns(nodes[0]!, txns);
   if (withExpiries) await writeExpiries(nodes[0], expiries);
@@ -184,7 +187,7 @@ export const makeGolden = async (dir: string, count: number, path: string, level
     contents.push(bytes);
   }
   const head = Buffer.from(
-    `${JSON.stringify({ count, workers, writes, txns, expiries, sideFiles, transfers, files })}\n`,
+    `${JSON.stringify({ count, workers, key, writes, txns, expiries, sideFiles, transfers, files })}\n`,
   );
   await mkdir(dirname(path), { recursive: true });
   await writeFile(path, brotliCompressSync(Buffer.concat([head, ...contents])));
@@ -197,6 +200,8 @@ interface Golden {
   /** A cursor from before the keys that expire. */
   readonly expiries?: string;
   readonly workers?: number;
+  /** The encryption key. */
+  readonly key?: string;
   readonly sideFiles?: readonly number[];
   readonly transfers?: GoldenTransfers;
 }

@@ -1,4 +1,4 @@
-// The part of a golden data directory that needs feature levels 9 and 10: two workers, and transactions between them.
+// The part of a golden data directory that needs feature levels 9 to 11: two workers, and transactions between them.
 // The node is killed while two of those are prepared. One was acknowledged and must commit; the other must abort.
 import { execFileSync } from 'node:child_process';
 import { sleep } from 'nori-testkit';
@@ -19,10 +19,13 @@ export interface GoldenTransfers {
   readonly committed: readonly string[];
   /** Keys of workers 0, 1 and 0, in three groups. */
   readonly undecided: readonly string[];
+  /** From level 11 on: an absent key of worker 0, on which the undecided transaction holds a shared lock. */
+  readonly checked?: string;
 }
 
 const connect = (node) => NoriClient.connect({ endpoints: node.rpc, timeoutMs: 60_000 });
-const increment = (client, keys) => client.txn({ writes: keys.map((key) => ({ type: 'increment', key, by: 1 })) });
+const increment = (client, keys, checks = []) =>
+  client.txn({ checks, writes: keys.map((key) => ({ type: 'increment', key, by: 1 })) });
 
 /** For each shard, the number of the worker that leads it, or -1. */
 const leadersOf = async (node) => {
@@ -57,7 +60,7 @@ export const killWorkers = (node) => {
 };
 
 /** Chooses the keys, and commits one transaction on each set. */
-export const writeTransfers = async (node): Promise<GoldenTransfers> => {
+export const writeTransfers = async (node, level): Promise<GoldenTransfers> => {
   const [leaders, hasher] = [await leadersOf(node), await loadKeyHasher()];
   const home = leaders.lastIndexOf(0);
   const other = leaders.lastIndexOf(1, home);
@@ -73,11 +76,11 @@ export const writeTransfers = async (node): Promise<GoldenTransfers> => {
   await using client = await connect(node);
   const { cursor } = (await client.watch({ prefix: TRANSFER_PREFIX }).next()).value;
   for (const keys of [committed, undecided]) expect((await increment(client, keys)).ok).toBe(true);
-  return { cursor, committed, undecided };
+  return { cursor, committed, undecided, checked: level >= 11 ? keyIn(lowest) : undefined };
 };
 
 /** Lets the workers run in turns, and leaves worker 1 paused. */
-export const leavePrepared = async (node, { committed, undecided }) => {
+export const leavePrepared = async (node, { committed, undecided, checked }) => {
   await using client = await connect(node);
   const expectLocked = async (key, free) => {
     await expect(client.get(key, { timeoutMs: STEP_MS })).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
@@ -97,13 +100,13 @@ export const leavePrepared = async (node, { committed, undecided }) => {
   await sleep(STEP_MS);
   runOnly(0);
   expect((await committing).ok).toBe(true);
-  increment(client, undecided).catch(() => {});
+  increment(client, undecided, checked && [{ key: checked, absent: true }]).catch(() => {});
   await sleep(STEP_MS);
   await expectLocked(undecided[2], committed[0]);
 };
 
 /** Both prepared transactions are resolved, their keys accept another, and a watch has exactly the committed writes. */
-export const checkTransfers = async (node, { cursor, committed, undecided }) => {
+export const checkTransfers = async (node, { cursor, committed, undecided, checked }) => {
   await using client = await connect(node);
   const keys = [...committed, ...undecided];
   expect(await Promise.all(keys.map((key) => client.getString(key)))).toEqual(['2', '2', '1', '1', '1']);
@@ -115,4 +118,5 @@ export const checkTransfers = async (node, { cursor, committed, undecided }) => 
     if (seen.flat().length >= expected.flat().length) break;
   }
   expect(seen).toEqual(expected);
+  if (checked !== undefined) expect(await client.increment(checked)).toBe(1);
 };

@@ -56,8 +56,8 @@ const entriesOf = async (nodes: readonly NodeProcess[]): Promise<[string, string
 };
 
 /** The expiry times of the keys in a stopped node's tables. */
-const expiriesOf = async (dataDir: string): Promise<Map<string, number>> => {
-  const tables = await Lsm.open({ dir: join(dataDir, 'store-0/tables'), readOnly: true, wal: false });
+const expiriesOf = async (dataDir: string, encryptionKeys): Promise<Map<string, number>> => {
+  const tables = await Lsm.open({ dir: join(dataDir, 'store-0/tables'), readOnly: true, wal: false, encryptionKeys });
   const found = Array.from(tables.scanSync(), ([stored]) => {
     return [Buffer.from(stored.subarray(2)).toString(), tables.getEntry(stored)!.expiresAtMs] as const;
   });
@@ -65,9 +65,9 @@ const expiriesOf = async (dataDir: string): Promise<Map<string, number>> => {
   return new Map(found.filter(([key, expiresAtMs]) => expiresAtMs > 0 && isPlain(key)));
 };
 
-const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[]): Promise<void> => {
+const checkExpiries = async (dataDir: string, writes: readonly GoldenWrite[], key): Promise<void> => {
   const folders = ['.', ...readdirSync(dataDir).filter((name) => name.startsWith('worker-'))];
-  const ofEach = await Promise.all(folders.map((folder) => expiriesOf(join(dataDir, folder))));
+  const ofEach = await Promise.all(folders.map((folder) => expiriesOf(join(dataDir, folder), key)));
   const found = new Map(ofEach.flatMap((expiries) => [...expiries]));
   expect([...found.keys()].sort()).toEqual(['for long', 'later']);
   for (const { rows, fromMs, toMs } of writes) {
@@ -87,12 +87,12 @@ test.each(golden)(
   { timeout: 120_000 },
   async (name) => {
     const dir = await temporaryDir();
-    const { count, workers, writes, txns, expiries, sideFiles, transfers } = await unpackGolden(
+    const { count, workers, key, writes, txns, expiries, sideFiles, transfers } = await unpackGolden(
       join(FOLDER, name),
       dir.path,
     );
     const expected = expectedEntries(writes);
-    let nodes = await launchAll(dir.path, count, workers);
+    let nodes = await launchAll(dir.path, count, workers, key);
     expect(await entriesOf(nodes)).toEqual(expected);
     if (sideFiles !== undefined) await checkSideFiles(nodes[0], sideFiles);
     for (const write of writes) expect(await send(nodes, write, 5), JSON.stringify(write.rows)).toEqual(write.answer);
@@ -104,8 +104,8 @@ test.each(golden)(
     const rows = [{ put: '~now', value: 'written now' }];
     const answer = await send(nodes, { client: 3, sequence: 1, rows }, 0);
     await Promise.all(nodes.map((node) => node.stop()));
-    for (let i = 1; i <= count; i++) await checkExpiries(join(dir.path, `n${i}`), writes);
-    nodes = await launchAll(dir.path, count, workers);
+    for (let i = 1; i <= count; i++) await checkExpiries(join(dir.path, `n${i}`), writes, key);
+    nodes = await launchAll(dir.path, count, workers, key);
     expect(await entriesOf(nodes)).toEqual([...expected, ['~now', 'written now', answer.versions[0]!.join()]]);
     await Promise.all(nodes.map((node) => node.kill()));
     await dir.remove();

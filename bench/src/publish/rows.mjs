@@ -62,11 +62,7 @@ export const TABLES = {
       row('b', 'YCSB B: 95 % gets', from('ycsb', 'b')),
       row('scan-small', 'scans of 50 keys in 200 MB', from('ycsb', 'scan-small')),
       row('scan', 'scans of 50 keys in 2 GB', from('ycsb', 'scan')),
-      row(
-        'scan-fresh',
-        'scans right after a load',
-        from('ycsb', 'load', scanRateWhen('fresh')),
-      ),
+      row('scan-fresh', 'scans right after a load', from('ycsb', 'load', scanRateWhen('fresh'))),
       row('scan-p95', 'scans in 2 GB at a fixed rate: p95', from('ycsb', 'scan-rate', 'p95Ms'), cost(milliseconds)),
       row('e', 'YCSB E: scans beside inserts', from('ycsb', 'e')),
     ],

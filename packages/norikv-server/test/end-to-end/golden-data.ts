@@ -1,10 +1,10 @@
 // Creates, packs and unpacks golden data directories. Each cluster wrote every kind of operation, was restarted, wrote
 // more and was killed, so some of its data is in tables and some only in the log.
+import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { freePorts } from 'nori-testkit';
-import { KEY_A } from '../encryption-keys.js';
 import type { NodeProcess } from '../node-process.js';
 import { writeExpiries } from './golden-expiries.js';
 import { writeSideFiles } from './golden-side-files.js';
@@ -161,7 +161,7 @@ const writeAll = async (
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
   const [withTxns, withSideFiles, withExpiries] = [level >= 6, level >= 7, level >= 8];
   const workers = level >= 9 ? 2 : 1;
-  const key = level >= 11 ? KEY_A : undefined;
+  const key = level >= 11 ? randomBytes(32).toString('base64') : undefined;
   let nodes = await launchAll(dir, count, workers, key);
   if (workers > 1) await untilWorkersLead(nodes[0]);
   const writes = await writeAll(nodes, 1, withSideFiles ? [...FIRST, ...LARGE] : FIRST);

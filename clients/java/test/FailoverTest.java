@@ -43,6 +43,21 @@ final class FailoverTest {
     return one.next();
   }
 
+  static void nodesTakeTurnsHoweverOftenTheClientWakes(ScriptedNode one, ScriptedNode two) {
+    try (NoriClient db = connect(builder(one, two), one, two)) {
+      ScriptedNode previous = null;
+      for (int i = 0; i < 12; i++) {
+        var put = db.putAsync("key", "value");
+        Row row = one.next();
+        check(row.node() != previous, "the nodes alternate");
+        previous = row.node();
+        row.succeed();
+        put.join();
+        for (int wakes = 0; wakes < i % 3; wakes++) HealthClock.pass(db, 0);
+      }
+    }
+  }
+
   static void aFrozenNodeIsBypassedAndItsLateResultCounts(ScriptedNode one, ScriptedNode two) {
     try (NoriClient db = connect(builder(one, two), one, two)) {
       var put = db.putAsync("key", "value");

@@ -73,6 +73,8 @@ final class Dispatcher {
   private final Set<Operation<?>> retries = new LinkedHashSet<>();
   /** When the next tick is due, or 0 if the timer has stopped. */
   private long tickAt;
+  /** Whether the current flush has given an operation to the endpoint whose turn it is. */
+  private boolean isTurnUsed;
   private boolean closesWhenIdle;
 
   Dispatcher(List<String> endpoints, Security security, @Nullable ClusterId clusterId, Admission admission,
@@ -197,7 +199,9 @@ final class Dispatcher {
     for (Connection connection : nodes.connections) {
       if (connection.isReady()) connection.pipeline.flush();
     }
-    nodes.rotate();
+    // If empty flushes counted too, calls at a regular pace could all get the same node.
+    if (isTurnUsed) nodes.rotate();
+    isTurnUsed = false;
   }
 
   /** Returns false if the operation must stay queued. */
@@ -205,7 +209,8 @@ final class Dispatcher {
     // The next tick fails it.
     if (now >= operation.deadline) return true;
     for (Connection next = nodes.choose(operation); next != null; next = nodes.choose(operation)) {
-      if (next.pipeline.add(operation, now)) return true;
+      isTurnUsed = next.pipeline.add(operation, now);
+      if (isTurnUsed) return true;
       nodes.rotate();
     }
     return false;

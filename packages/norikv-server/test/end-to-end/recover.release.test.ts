@@ -102,7 +102,7 @@ test('two of three nodes are lost, and a running client follows to the restored 
 
   const recovered = await run('recover', dest, '--lost', 'db2', '--lost', 'db3', '--yes');
   expect(recovered).toMatchObject({ code: 0, text: expect.stringContaining('acknowledged writes may be missing') });
-  expect(recovered.text).toContain(`norikv restore '${dest}' --at b1 --replace --node-id db1 --data-dir NEW_DIR`);
+  expect(recovered.text).toContain(`norikv restore '${dest}' --at b1 --replace --node-id db1 --data-dir NEW_DIR\n`);
   await stop('db1');
   const newDir = join(dir, 'new-db1');
   const restored = await run('restore', dest, '--at', 'b1', '--replace', '--node-id', 'db1', '--data-dir', newDir);
@@ -133,8 +133,9 @@ test('two of three nodes are lost, and a running client follows to the restored 
 });
 
 test('a recovery builds on an encrypted backup that is ahead of the survivor', { timeout: TIMEOUT_MS }, async () => {
-  const { dir, endpoints, start, stop } = await planNodes(3);
   const keysDir = directoryWith({ a: KEY_A, b: KEY_B, ba: `${KEY_B}\n${KEY_A}` });
+  const dataKeyFile = join(keysDir, 'b');
+  const { dir, endpoints, start, stop } = await planNodes(3, () => ({ 'encryption-key-file': dataKeyFile }));
   const key = (name) => ['--encryption-key-file', join(keysDir, name)];
   const dest = join(dir, 'backups');
   const run = (...args) => norikv(args, { env: { NORIKV_ENDPOINTS: endpoints.join() } });
@@ -153,8 +154,16 @@ test('a recovery builds on an encrypted backup that is ahead of the survivor', {
   }
   expect(existsSync(join(dir, 'db1/store-0/fence'))).toBe(false);
   expect((await run(...recovery, ...key('a'))).text).toContain(`${key('a').join(' ')} --yes`);
-  expect((await run(...recovery, '--yes', ...key('a'))).text).toContain(`${key('a').join(' ')} --at b2`);
+  const { text } = await run(...recovery, '--yes', ...key('a'));
+  expect(text).toContain(`${key('a').join(' ')} --at b2`);
   expect((await run('export', '--from', dest, '--at', 'b2', ...key('a'))).text.match(/after/g)).toHaveLength(100);
+
+  // The printed command keeps the data encrypted.
+  const values = { NEW_DIR: join(dir, 'new-db1'), DATA_KEY_FILE: dataKeyFile };
+  const words = /^ +norikv (restore .*)$/m.exec(text)[1].split(' ');
+  const restored = await run(...words.map((word) => values[word] ?? word));
+  expect(restored).toMatchObject({ code: 0, stderr: expect.not.stringContaining('The backup is encrypted, but') });
+  expect(readFileSync(join(values.NEW_DIR, 'NORIKV'), 'utf8')).toContain(idOf(KEY_B));
 });
 
 test('two of five nodes are lost, and the survivors stay fenced until the cancellation', {

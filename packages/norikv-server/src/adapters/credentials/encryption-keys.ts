@@ -15,7 +15,7 @@ const COMMAND_TIMEOUT_MS = 30_000;
 const READABLE_BY_OTHERS = 0o004;
 
 const READ_PROBLEMS: Readonly<Record<string, string>> = {
-  ENOENT: 'does not exist; give the path of a file, not a key',
+  ENOENT: 'does not exist; check the path of the key file',
   EACCES: 'cannot be read; give the user that runs norikv access to the file and its directory',
   EISDIR: 'is a directory; Docker creates one if the source of a mount does not exist',
 };

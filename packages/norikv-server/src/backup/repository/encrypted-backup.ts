@@ -26,7 +26,7 @@ export const keyMissing = ({ id, keyId }: BackupSummary, keys: readonly Encrypti
     `Backup ${id} is encrypted with key ${keyId}, but the command has ` +
       (keys.length === 0
         ? 'no key. Give it with --encryption-key-file or --encryption-key-command.'
-        : `only ${keys.map((key) => key.id).join(', ')}. Add that key to the encryption key file.`),
+        : `only ${keys.map((key) => key.id).join(', ')}. Use the key file for backups, or add that key to it.`),
   );
 
 /** Adds the stored forms of the secret fields, and the digests of new groups. The caller adds the MAC. */

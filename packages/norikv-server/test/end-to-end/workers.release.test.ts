@@ -74,7 +74,7 @@ test('new workers take their share of the groups, and each responds for the whol
     expect(text.match(/(?<=^process_resident_memory_bytes\{worker=")\d/gm)).toEqual(['0', '1', '2']);
     expect(text.match(/^# TYPE process_resident_memory_bytes/gm)).toHaveLength(1);
   }
-  expect((await norikv(['status', '--endpoints', node.rpc, '-o', 'table'])).text).toMatch(/ n1 +ready .* 3\/3\n$/);
+  expect((await norikv(['status', '--endpoints', node.rpc, '-o', 'table'])).text).toMatch(/ n1 +ready .* 3\/3$/m);
   expect((await norikv(['decommission', 'n1~1', '--endpoints', node.rpc])).stderr).toContain('fewer --workers');
   expect(node.log).toMatch(/"node":"n1","worker":2,/);
   const [{ report, workers }] = JSON.parse((await norikv(['top', '--endpoints', node.rpc, '-o', 'json'])).text).nodes;

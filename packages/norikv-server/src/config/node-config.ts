@@ -82,6 +82,8 @@ export interface NodeConfig {
   readonly encryptionKeyFile?: string;
   /** A command that prints the text of such a file instead. Default, or empty: none. */
   readonly encryptionKeyCommand?: string;
+  /** The key source works only once for each start, so the node does not read it again. Default: false. */
+  readonly encryptionKeyOnce?: boolean;
   /** Allows listening on non-loopback addresses without requiring TLS and authentication. It disables neither. */
   readonly insecure: boolean;
   /** Operations that take at least this long are logged. Default: 0, which disables the slow log. */

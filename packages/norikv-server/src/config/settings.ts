@@ -270,7 +270,15 @@ export const SETTINGS: readonly Setting[] = [
     kind: { type: 'key-source', isCommand: true },
     default: '',
     placeholder: 'COMMAND',
-    description: 'Command that prints the text of an encryption key file, as from a KMS; runs once, without a shell',
+    description: 'Command that prints the text of an encryption key file, as from a KMS; runs without a shell',
+  },
+  {
+    key: 'encryption-key-once',
+    field: 'encryptionKeyOnce',
+    kind: { type: 'switch' },
+    default: false,
+    description:
+      'Read the key source only once, as a pipe or a one-time token requires; a lost key then goes unnoticed',
   },
   {
     key: 'allowed-hosts',

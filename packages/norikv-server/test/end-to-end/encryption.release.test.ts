@@ -41,7 +41,7 @@ test('key new writes a private file, key list shows its ID, and no error repeats
   expect(existsSync(`${dir}/data`)).toBe(false);
 });
 
-test('workers get the keys of one run of the command, also when they restart or retire', {
+test('workers get the keys from the supervisor, also when they restart or retire', {
   timeout: 300_000,
 }, async () => {
   const dir = directoryWith({ kms: 'cd "$(dirname "$0")"; echo >> runs; cat keys' });
@@ -80,7 +80,7 @@ test('workers get the keys of one run of the command, also when they restart or 
     process.kill(pid, 'SIGKILL');
   }
   await expect.poll(released, WAIT).toHaveLength(2);
-  expect(readFileSync(`${dir}/runs`, 'utf8')).toBe('\n');
+  expect(readFileSync(`${dir}/runs`, 'utf8')).toBe('\n\n');
   expect(await node.stop()).toBe(0);
 
   const digests = async () =>

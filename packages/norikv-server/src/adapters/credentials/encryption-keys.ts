@@ -1,17 +1,15 @@
 // Loads encryption keys from a file or a command. No message quotes their text, or a value that may be a key.
-import { spawn } from 'node:child_process';
 import { realpath, stat } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
 import { Keyring } from 'nori-io';
 import { ConfigError } from '../../config/config-error.js';
-import { commandWords, keyCommandProblem, keyPathProblem, shownKeySource } from '../../config/key-source.js';
+import { keyCommandProblem, keyPathProblem, shownKeySource } from '../../config/key-source.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import { trimmed } from '../../config/text.js';
 import { StartupError } from '../../domain/startup-error.js';
-import { readBounded, readBoundedFile } from '../process/bounded-input.js';
+import { isReadableAgain, readBoundedFile } from '../process/bounded-input.js';
+import { KEY_TEXT_BYTES_MAX, type KeyCommandOptions, runKeyCommand } from './key-command.js';
 
-const TEXT_BYTES_MAX = 64 * 1024;
-const COMMAND_TIMEOUT_MS = 30_000;
 const READABLE_BY_OTHERS = 0o004;
 
 const READ_PROBLEMS: Readonly<Record<string, string>> = {
@@ -23,18 +21,16 @@ const READ_PROBLEMS: Readonly<Record<string, string>> = {
 export interface KeySource {
   readonly file?: string | undefined;
   readonly command?: string | undefined;
+  /** The operator has declared that it can be read only once, and vouches for a stored copy of its keys. */
+  readonly once?: boolean | undefined;
 }
 
-export interface LoadKeysOptions {
-  /** The name of the two options, without `-file` and `-command`. Default: `encryption-key`. */
+export interface LoadKeysOptions extends KeyCommandOptions {
+  /** The name of the options, without `-file`, `-command` and `-once`. Default: `encryption-key`. */
   readonly option?: string;
   /** The directory that the keys protect, in which their file must not be. */
   readonly outside?: string | undefined;
   readonly warn?: (message: string) => void;
-  /** Kills the command, and rejects with its reason. */
-  readonly signal?: AbortSignal | undefined;
-  /** Default: 30 s. */
-  readonly timeoutMs?: number;
 }
 
 /**
@@ -53,10 +49,49 @@ export const loadEncryptionKeys = async (
   return command === undefined ? undefined : fromCommand(command.trim(), `${option}-command`, options);
 };
 
+/**
+ * Reads `source` a second time, to show that it stores the current key of `keys` and has not just generated it. Call it
+ * before the first write under a key, unless the destination already needs that key.
+ * @param keys what {@link loadEncryptionKeys} gave for `source`
+ * @throws ConfigError, or StartupError `KEY_COMMAND_FAILED`
+ */
+export const assertKeyRetrievable = async (
+  source: KeySource,
+  keys: Pick<Keyring, 'current'> | undefined,
+  options: Pick<LoadKeysOptions, 'option' | 'signal' | 'timeoutMs'> = {},
+): Promise<void> => {
+  const id = keys?.current?.id;
+  if (id === undefined || source.once) return;
+  const { option = 'encryption-key', signal, timeoutMs } = options;
+  const name = `${option}-${source.file === undefined ? 'command' : 'file'}`;
+  const optOut = `If the source works only once and its key is stored elsewhere, add --${option}-once`;
+  if (source.file !== undefined && !(await isReadableAgain(trimmed(source.file)))) {
+    throw invalid(
+      name,
+      `${shownKeySource(source.file)} is a pipe or a temporary file, so nothing shows that key ${id} can be read ` +
+        `again. Nothing was written. Use a regular file or --${option}-command. ${optOut}`,
+    );
+  }
+  const again = await loadEncryptionKeys(source, { option, signal, ...(timeoutMs && { timeoutMs }) }).catch((error) => {
+    if (!(error instanceof StartupError)) throw error;
+    const context = `That was its second run, which must confirm the new key ${id}`;
+    throw new StartupError(error.code, `${error.message} ${context}. ${optOut}.`);
+  });
+  if (again?.find(id) !== undefined) return;
+  throw invalid(
+    name,
+    `it gave the key ${id} and then ${again?.currentId}, so data under the first could never be read again. ` +
+      'Nothing was written. The source must return a stored key, not generate one',
+  );
+};
+
 /** The source in a node's settings, where an empty value means none. */
-export const keySourceOf = (config: Pick<NodeConfig, 'encryptionKeyFile' | 'encryptionKeyCommand'>): KeySource => ({
+export const keySourceOf = (
+  config: Pick<NodeConfig, 'encryptionKeyFile' | 'encryptionKeyCommand' | 'encryptionKeyOnce'>,
+): KeySource => ({
   file: config.encryptionKeyFile || undefined,
   command: config.encryptionKeyCommand || undefined,
+  once: config.encryptionKeyOnce,
 });
 
 const invalid = (name: string, problem: string): ConfigError =>
@@ -66,7 +101,7 @@ const fromFile = async (path: string, name: string, { outside, warn }: LoadKeysO
   const problem = path === '' ? 'it is empty' : keyPathProblem(path);
   if (problem !== undefined) throw invalid(name, `the value is not allowed: ${problem}`);
   // The error of the system quotes the path, so it is not kept as a cause.
-  const bytes = await readBoundedFile(path, TEXT_BYTES_MAX).catch(({ code = '' }: NodeJS.ErrnoException) => {
+  const bytes = await readBoundedFile(path, KEY_TEXT_BYTES_MAX).catch(({ code = '' }: NodeJS.ErrnoException) => {
     throw invalid(name, `${shownKeySource(path)} ${READ_PROBLEMS[code] ?? `cannot be read (${code})`}`);
   });
   if (bytes === undefined) throw invalid(name, `${path} is larger than 64 KiB; check that it is the right file`);
@@ -86,55 +121,8 @@ const fromFile = async (path: string, name: string, { outside, warn }: LoadKeysO
 
 const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
-const fromCommand = async (command: string, name: string, options: LoadKeysOptions): Promise<Keyring> => {
-  const { signal, timeoutMs = COMMAND_TIMEOUT_MS } = options;
+const fromCommand = (command: string, name: string, options: LoadKeysOptions): Promise<Keyring> => {
   const problem = command === '' ? 'it is empty' : keyCommandProblem(command);
   if (problem !== undefined) throw invalid(name, `the value is not allowed: ${problem}`);
-  signal?.throwIfAborted();
-  const [program = '', ...args] = commandWords(command);
-  const shown = shownKeySource(program);
-  const failure = (what: string): StartupError =>
-    new StartupError(
-      'KEY_COMMAND_FAILED',
-      `${name}: ${what}. Nothing was changed. Its output may hold keys and is not shown; run it by hand to see why.`,
-    );
-  // In a process group of its own, so that a script's children end with it.
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'ignore'], detached: process.platform !== 'win32' });
-  let timer: NodeJS.Timeout | undefined;
-  let onAbort = (): void => {};
-  let bytes: Uint8Array;
-  try {
-    bytes = await new Promise<Uint8Array>((done, fail) => {
-      timer = setTimeout(() => fail(failure(`${shown} did not finish within ${timeoutMs / 1000} s`)), timeoutMs);
-      onAbort = () => fail(signal!.reason);
-      signal?.addEventListener('abort', onAbort);
-      child.on('error', ({ code }: NodeJS.ErrnoException) =>
-        fail(invalid(name, `${shown} cannot be run (${code}); check its path and permissions`)),
-      );
-      const exited = new Promise<number | string | null>((end) => child.once('exit', (code, by) => end(code ?? by)));
-      readBounded(child.stdout, TEXT_BYTES_MAX).then(async (output) => {
-        if (output === undefined) return fail(failure(`${shown} printed more than 64 KiB`));
-        const status = await exited;
-        if (status === 0) return done(output);
-        fail(failure(`${shown} ended with ${typeof status === 'number' ? 'exit code ' : ''}${status}`));
-      }, fail);
-    });
-  } catch (error) {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
-    } catch {
-      child.kill('SIGKILL');
-    }
-    child.stdout?.destroy();
-    throw error;
-  } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', onAbort);
-  }
-  try {
-    return Keyring.from(bytes, `the output of ${shown}`);
-  } catch (error) {
-    // A pipeline whose first program fails still exits with 0.
-    throw failure((error as Error).message);
-  }
+  return runKeyCommand(command, name, options);
 };

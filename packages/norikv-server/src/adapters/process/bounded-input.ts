@@ -1,5 +1,8 @@
 // Reads a small input whole: a file, a pipe, a device or stdin. A wrong path must not exhaust the memory.
-import { open } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
+
+/** Some network file systems report no links for any file, so only these paths are judged by that count. */
+const DESCRIPTOR = /^\/(dev|proc)\//;
 
 /** Resolves with undefined as soon as the input exceeds `bytesMax`, because it may be endless. */
 export const readBounded = async (
@@ -26,4 +29,10 @@ export const readBoundedFile = async (path: string, bytesMax: number): Promise<U
   } finally {
     await file.close();
   }
+};
+
+/** False for a pipe, a device, and the unlinked file of a here-document. The reader reports any other fault. */
+export const isReadableAgain = async (path: string): Promise<boolean> => {
+  const stats = await stat(path).catch(() => undefined);
+  return stats === undefined || stats.isDirectory() || (stats.isFile() && (stats.nlink > 0 || !DESCRIPTOR.test(path)));
 };

@@ -4,7 +4,12 @@ import { ConfigError } from '../../config/config-error.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import { asSentence } from '../../domain/punctuation.js';
 import { StartupError } from '../../domain/startup-error.js';
-import { keySourceOf, type LoadKeysOptions, loadEncryptionKeys } from '../credentials/encryption-keys.js';
+import {
+  assertKeyRetrievable,
+  keySourceOf,
+  type LoadKeysOptions,
+  loadEncryptionKeys,
+} from '../credentials/encryption-keys.js';
 import { readIdentity, workerKeyIds } from './data-dir.js';
 
 /** The keys without which the node of this directory cannot start. @throws StartupError */
@@ -26,12 +31,14 @@ export const loadNodeKeys = async (
     throw error instanceof ConfigError ? new ConfigError(error.code, [message]) : new StartupError(error.code, message);
   });
   if (keys?.current === undefined) return keys;
-  if (config.holdFeatureLevel && (await neededKeyIds(fs, dir)).length === 0) {
+  const needed = await neededKeyIds(fs, dir);
+  if (config.holdFeatureLevel && needed.length === 0) {
     throw new ConfigError('INVALID_CONFIG', [
       'hold-feature-level: earlier releases cannot read an encrypted data directory, so encryption would prevent a ' +
         'rollback; remove the hold, or start without encryption keys',
     ]);
   }
+  if (!needed.includes(keys.current.id)) await assertKeyRetrievable(keySourceOf(config), keys, options);
   if ((config.tls ?? 'off') === 'off' && config.insecure) {
     options.warn?.('The data is encrypted at rest, but crosses the network in plaintext. Set --certs-dir for TLS');
   }

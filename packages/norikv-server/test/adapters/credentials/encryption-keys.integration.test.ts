@@ -1,8 +1,13 @@
+import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
-import { expect, test } from 'vitest';
+import { nodeFileSystem } from 'nori-io';
+import { expect, onTestFinished, test } from 'vitest';
 import { keySourceOf, loadEncryptionKeys } from '../../../src/adapters/credentials/encryption-keys.js';
+import { encodeIdentity, identityOf } from '../../../src/adapters/storage/data-dir.js';
+import { loadNodeKeys } from '../../../src/adapters/storage/node-keys.js';
 import { commandWords, refuseStrayKeyVariable } from '../../../src/config/key-source.js';
 import { loadConfig } from '../../../src/config/load.js';
 import { configRows } from '../../../src/config/print.js';
@@ -138,4 +143,66 @@ test('a command that hangs times out, and an abort ends its children too', async
   stop.abort(new Error('stopped'));
   await expect(loading).rejects.toThrow('stopped');
   await expect.poll(() => isRunning(pid()), { timeout: 20_000 }).toBe(false);
+});
+
+test('a failure shows the end of stderr on one line, without keys, passphrases and control characters', async () => {
+  const hex = Buffer.from(KEY_A, 'base64').toString('hex');
+  const script = `yes ${KEY_B} | head -n 999 >&2; printf 'denied:\\n\\033[2J %s\\n' "$*" ${hex} >&2; exit 1`;
+  const command = `sh "${fileWith(script)}" /etc/wrapped --pass=swordfish`;
+  const { message } = await loadEncryptionKeys({ command }).catch((thrown) => thrown);
+  expect(message).toContain('(hidden) denied: \\u001b[2J /etc/wrapped --pass=(hidden) denied: \\u001b[2J (hidden).');
+  expect(message).not.toContain(KEY_B.slice(-8));
+  expect(message.length).toBeLessThan(800);
+});
+
+test('a command may leave an agent that holds its output open', async () => {
+  const pidFile = fileWith('');
+  const keys = await loadEncryptionKeys({
+    command: `sh "${fileWith(`sleep 60 & echo $! > "$1"; echo ${KEY_A}`)}" "${pidFile}"`,
+  });
+  const pid = Number(readFileSync(pidFile, 'utf8'));
+  onTestFinished(() => void process.kill(pid));
+  expect([keys.currentId, isRunning(pid)]).toEqual([idOf(KEY_A), true]);
+});
+
+/** A command that runs one of `steps` each time. */
+const commandWith = (...steps) => {
+  const log = fileWith('');
+  const cases = steps.map((step, at) => `${at + 1}) ${step};;`).join(' ');
+  const script = fileWith(`echo >> "$1"; case $(($(wc -l < "$1"))) in ${cases} esac`);
+  return { encryptionKeyCommand: `sh "${script}" "${log}"`, runs: () => readFileSync(log).length };
+};
+const dirThatNeeds = (...keys) => {
+  const fields = { clusterId: '0'.repeat(32), createdAtMs: 0, encryptionKeyIds: keys.map(idOf) };
+  return directoryWith({ NORIKV: Buffer.from(encodeIdentity(identityOf('n1', fields))).toString() });
+};
+
+test.each([
+  ['a first key that differs', [], [`echo ${KEY_A}`, `echo ${KEY_B}`], 'must return a stored key'],
+  ['a generated key above the old one', [KEY_A], [`echo ${KEY_B}; echo ${KEY_A}`, `echo ${KEY_A}`], 'a stored key'],
+  ['a source that works once', [], [`echo ${KEY_A}`, 'exit 1'], 'add --encryption-key-once'],
+])('a node refuses %s', async (_, needed, steps, message) => {
+  await expect(loadNodeKeys(commandWith(...steps), nodeFileSystem, dirThatNeeds(...needed))).rejects.toThrow(message);
+});
+
+test.each([
+  ['a new key twice', [], false, 2],
+  ['a key that its directory needs once', [KEY_A], false, 1],
+  ['a one-shot source once', [], true, 1],
+])('a node fetches %s', async (_, needed, encryptionKeyOnce, runs) => {
+  const source = commandWith(`echo ${KEY_A}`, `echo ${KEY_A}`);
+  const keys = await loadNodeKeys({ ...source, encryptionKeyOnce }, nodeFileSystem, dirThatNeeds(...needed));
+  expect([keys.currentId, source.runs()]).toEqual([idOf(KEY_A), runs]);
+});
+
+test('a new key from a pipe needs encryption-key-once', async () => {
+  const encryptionKeyFile = `${directoryWith({})}/pipe`;
+  execFileSync('mkfifo', [encryptionKeyFile]);
+  const start = async (config, dir) => {
+    const loading = loadNodeKeys({ encryptionKeyFile, ...config }, nodeFileSystem, dir);
+    return (await Promise.all([loading, writeFile(encryptionKeyFile, KEY_A)]))[0].currentId;
+  };
+  await expect(start({}, dirThatNeeds())).rejects.toThrow('is a pipe');
+  expect(await start({ encryptionKeyOnce: true }, dirThatNeeds())).toBe(idOf(KEY_A));
+  expect(await start({}, dirThatNeeds(KEY_A))).toBe(idOf(KEY_A));
 });

@@ -687,7 +687,9 @@ type SurveyNodeResponse struct {
 	// The voters of the meta group, in the configuration that the member has applied. Empty for a removed node.
 	MetaVoters []string `protobuf:"bytes,7,rep,name=meta_voters,json=metaVoters,proto3" json:"meta_voters,omitempty"`
 	// The highest p99 latency of the member's gets, puts and scans in the last seconds. 0 if it served none.
-	ClientP99Ms   float64 `protobuf:"fixed64,8,opt,name=client_p99_ms,json=clientP99Ms,proto3" json:"client_p99_ms,omitempty"`
+	ClientP99Ms float64 `protobuf:"fixed64,8,opt,name=client_p99_ms,json=clientP99Ms,proto3" json:"client_p99_ms,omitempty"`
+	// Whether the member encrypts its data directory. False from older nodes.
+	IsEncrypted   bool `protobuf:"varint,9,opt,name=is_encrypted,json=isEncrypted,proto3" json:"is_encrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -776,6 +778,13 @@ func (x *SurveyNodeResponse) GetClientP99Ms() float64 {
 		return x.ClientP99Ms
 	}
 	return 0
+}
+
+func (x *SurveyNodeResponse) GetIsEncrypted() bool {
+	if x != nil {
+		return x.IsEncrypted
+	}
+	return false
 }
 
 type SetFenceRequest struct {
@@ -2244,7 +2253,7 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\atime_ms\x18\x02 \x01(\x04R\x06timeMs\"\x16\n" +
 	"\x14RecordBackupResponse\"D\n" +
 	"\x11SurveyNodeRequest\x12/\n" +
-	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\xf5\x04\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.norikv.v1.BackupTargetR\x06target\"\x98\x05\n" +
 	"\x12SurveyNodeResponse\x12A\n" +
 	"\breplicas\x18\x01 \x03(\v2%.norikv.v1.SurveyNodeResponse.ReplicaR\breplicas\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12E\n" +
@@ -2254,7 +2263,8 @@ const file_norikv_v1_backup_proto_rawDesc = "" +
 	"\x06fenced\x18\x06 \x01(\bR\x06fenced\x12\x1f\n" +
 	"\vmeta_voters\x18\a \x03(\tR\n" +
 	"metaVoters\x12\"\n" +
-	"\rclient_p99_ms\x18\b \x01(\x01R\vclientP99Ms\x1a\xc5\x01\n" +
+	"\rclient_p99_ms\x18\b \x01(\x01R\vclientP99Ms\x12!\n" +
+	"\fis_encrypted\x18\t \x01(\bR\visEncrypted\x1a\xc5\x01\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x14\n" +

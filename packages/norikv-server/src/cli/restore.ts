@@ -4,13 +4,14 @@ import { Command } from 'commander';
 import type { Keyring } from 'nori-io';
 import type { Backup, BackupReader } from '../backup/repository/backup.js';
 import type { DoubtfulTxn } from '../backup/restore/prepared-txns.js';
+import { checkRestoreKeys } from '../backup/source-encryption.js';
 import { refuseStrayKeyVariable } from '../config/key-source.js';
 import type { LoadedConfig, SettingSource } from '../config/load.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { toHex } from '../domain/codec/hex.js';
 import { displayKey } from '../domain/display-text.js';
 import { addKeyOptions, type BackupKeyFlags } from './backup/keys.js';
-import { CommandFailure } from './failure.js';
+import { CommandFailure, usageFailure } from './failure.js';
 import { addSettingOptions, loadNodeConfig } from './node-options.js';
 import { writeResult } from './output.js';
 import { outputFormatOf } from './session.js';
@@ -21,6 +22,7 @@ interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, unknown>>
   readonly at?: string;
   readonly dataEncryptionKeyFile?: string;
   readonly dataEncryptionKeyCommand?: string;
+  readonly dataUnencrypted?: true;
   readonly replace?: boolean;
 }
 
@@ -57,6 +59,7 @@ export const restoreCommand = (): Command =>
     .option('--replace', 'let running clients of the former cluster accept the new one')
     .option('--data-encryption-key-file <FILE>', "encrypts the new directory (default: the node's encryption-key-file)")
     .option('--data-encryption-key-command <COMMAND>', "prints those keys (default: the node's encryption-key-command)")
+    .option('--data-unencrypted', 'write plaintext, although the cluster of the backup was encrypted at rest')
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
       // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
@@ -103,6 +106,7 @@ const restore = async (
   const clusterId = flags.replace ? successorId(backup.clusterId, randomBytes) : toHex(randomBytes(16));
   const dataKeys = await loadDataKeys(flags, loaded);
   if (dataKeys === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  checkRestoreKeys(backup, dataKeys, flags.dataUnencrypted === true);
   const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
   const owner = await planOwnerChange(dataDir);
   process.umask(0o077);
@@ -119,7 +123,7 @@ const restore = async (
         `--replication-groups ${backup.groupCount} would keep it.`,
     );
   }
-  if (backup.keyId !== undefined && dataKeys?.current === undefined) {
+  if (backup.keyId !== undefined && dataKeys?.current === undefined && !flags.dataUnencrypted) {
     line.note(`WARNING: The backup is encrypted, but ${dataDir} will not be. --data-encryption-key-file encrypts it.`);
   }
   const startMs = clock.monotonic();
@@ -159,7 +163,11 @@ const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Prom
   const source = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
   const options = { outside: config.dataDir };
   const given = await loadEncryptionKeys(source, { ...options, option: 'data-encryption-key' });
-  return given ?? loadEncryptionKeys(keySourceOf(config), options);
+  const keys = given ?? (await loadEncryptionKeys(keySourceOf(config), options));
+  if (flags.dataUnencrypted && keys?.current !== undefined) {
+    throw usageFailure("--data-unencrypted contradicts the data key in the options or the node's configuration");
+  }
+  return keys;
 };
 
 const sourceOf = ({ resolved }: LoadedConfig, key: string): SettingSource['kind'] =>

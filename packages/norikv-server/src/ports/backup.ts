@@ -80,6 +80,8 @@ export interface NodeSurvey {
   readonly isFenced: boolean;
   /** The recent p99 latency of the node's clients. 0 if it has none, or is too old to report it. */
   readonly clientP99Ms: number;
+  /** Whether the node encrypts its data directory. Older releases do not report it. */
+  readonly isEncrypted?: boolean;
 }
 
 /** Asks a replica to retain what a backup is going to read. Replaces the session's earlier hold on the group. */

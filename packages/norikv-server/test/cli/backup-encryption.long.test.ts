@@ -59,6 +59,9 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
     await fails(`KEY_MISSING: Backup b3 is encrypted with key ${idOf(KEY_B)}`, 'verify', dest, ...wrongKey);
     await fails(idOf(KEY_B), 'restore', dest, '--data-dir', restored);
     expect(existsSync(restored)).toBe(false);
+    await fails('RESTORE_REFUSED', 'restore', dest, '--data-dir', restored, ...key);
+    await fails('--data-unencrypted', 'restore', dest, '--at', 'b1', '--data-dir', restored);
+    expect(existsSync(restored)).toBe(false);
     const target = ['--data-dir', restored, '--data-encryption-key-file', dataKey[1], '--replication-groups', '5'];
     expect(await succeeds('restore', dest, '--at', 'b2', ...target, ...key)).toContain(dataKey.join(' '));
     await succeeds('backup', 'prune', dest, '--keep-days', '0');

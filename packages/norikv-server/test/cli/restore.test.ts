@@ -1,5 +1,5 @@
 // The choices and the report of `norikv restore`. end-to-end/restore.test.ts runs the restored nodes.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { expect, test } from 'vitest';
@@ -7,10 +7,11 @@ import { allGroups } from '../../src/backup/restore/archived-groups.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../src/cli/backup/writer.js';
 import { SourceGroups } from '../backup/restore/source-groups.js';
+import { KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
 
 /** Writes a repository whose only backup has one key. It is a recovery, which may omit the other groups. */
-const writeRepository = async (dir: string, groupCount: number): Promise<void> => {
+const writeRepository = async (dir: string, groupCount: number, isSourceEncrypted = false): Promise<void> => {
   await using source = await SourceGroups.open(groupCount);
   await source.put('key', 'value');
   const [group] = source.machines.keys();
@@ -21,7 +22,7 @@ const writeRepository = async (dir: string, groupCount: number): Promise<void> =
   for (const each of allGroups(groupCount)) draft.omit(each);
   draft.restart(group!, reader.backup.groups.get(group!)!.snapshotPosition);
   await draft.addSnapshot(group!, reader.snapshot(group!));
-  await draft.commit(reader.backup, { isRecovery: true });
+  await draft.commit({ ...reader.backup, isSourceEncrypted }, { isRecovery: true });
   await writer.close();
 };
 
@@ -43,3 +44,16 @@ test.each([
     expect(text).toContain(`\n  norikv start --data-dir '${data}' --node-id db1\n`);
   }),
 );
+
+test('the backup of an encrypted cluster needs a data key, or an explicit choice of plaintext', () =>
+  withDirectory(async (dir) => {
+    const [backups, data, key, config] = ['backups', 'data', 'data.key', 'norikv.yaml'].map((name) => join(dir, name));
+    await writeRepository(backups, 1, true);
+    writeFileSync(key, KEY_A);
+    writeFileSync(config, `data-dir: ${data}\n`);
+    const restore = (...flags: string[]) => norikv(['restore', backups, '--config', config, ...flags]);
+    expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringMatching(/RESTORE_REFUSED.*credential/) });
+    expect(await restore('--data-unencrypted', '--data-encryption-key-file', key)).toMatchObject({ code: 2 });
+    expect(existsSync(data)).toBe(false);
+    expect(await restore('--data-unencrypted')).toMatchObject({ code: 0 });
+  }));

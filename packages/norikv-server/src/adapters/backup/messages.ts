@@ -195,6 +195,7 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
         users,
         fenced: isFenced,
         clientP99Ms: survey.clientP99Ms,
+        isEncrypted: survey.isEncrypted === true,
       };
     },
     async setFence({ target, fence }) {
@@ -294,6 +295,7 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
       users,
       isFenced: fenced,
       clientP99Ms,
+      ...(survey.isEncrypted && { isEncrypted: true }),
     };
   },
   async setFence(fence) {

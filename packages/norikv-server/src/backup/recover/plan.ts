@@ -4,6 +4,7 @@ import { hostOf } from '../../domain/cluster/hosts.js';
 import { UserTable } from '../../domain/users/user-table.js';
 import type { ClusterLayout, LogPosition, NodeSurvey, ReplicaSurvey } from '../../ports/backup.js';
 import type { Backup, BackupSummary } from '../repository/backup.js';
+import { sourceEncryptionOf } from '../source-encryption.js';
 import { type ClusterSurvey, checkLost, fencedOf, newestOf, refuse } from './survey.js';
 
 /** Where a group's data comes from. */
@@ -31,6 +32,7 @@ export interface RecoveryPlan {
   /** The survivors that are fenced already. */
   readonly fenced: readonly string[];
   readonly hasMetaQuorum: boolean;
+  readonly isSourceEncrypted: boolean;
   /** All data groups, ascending. */
   readonly groups: readonly GroupPlan[];
   /** The copy with the highest revision. `nodeId` is undefined if it is that of the latest backup. */
@@ -84,6 +86,7 @@ export const planRecovery = (
     survivors: [...survivors.keys()],
     fenced: fencedOf(survey),
     hasMetaQuorum,
+    isSourceEncrypted: sourceEncryptionOf(layout, survivors, latest) !== undefined,
     groups,
     users: newestUsers(survivors, latest),
     latest,

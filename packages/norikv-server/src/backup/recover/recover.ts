@@ -211,12 +211,17 @@ const holdLogs = async (
   );
 };
 
-const headerOf = ({ layout, users }: RecoveryPlan, latest: Backup | undefined, nowMs: number): BackupHeader => ({
+const headerOf = (
+  { layout, users, isSourceEncrypted }: RecoveryPlan,
+  latest: Backup | undefined,
+  nowMs: number,
+): BackupHeader => ({
   timeMs: Math.floor(nowMs),
   featureLevel: Math.max(layout.featureLevel, latest?.featureLevel ?? 0, users.table.revision > 0 ? USERS_LEVEL : 0),
   groupOfShard: layout.groupOfShard,
   groupCount: layout.groupCount,
   users: users.table.encode(),
+  isSourceEncrypted,
 });
 
 export interface Cancellation {

@@ -49,6 +49,8 @@ export interface BackupHeader {
   readonly groupCount: number;
   /** `UserTable.encode()`. */
   readonly users: Uint8Array;
+  /** Whether a member of the cluster was encrypted at rest. Releases up to 0.3.0 have not recorded it. */
+  readonly isSourceEncrypted?: boolean | undefined;
 }
 
 /** A moment since which every object of a backup has been written or verified, by two clocks. */

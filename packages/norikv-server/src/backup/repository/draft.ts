@@ -131,7 +131,8 @@ export class Draft implements BackupDraft {
     this.#assertComplete(header.groupCount, isRecovery);
     this.#isEnded = true;
     await this.#packer.flush();
-    const manifest = this.#increment(header) ?? (await this.#base(header));
+    const content = this.#increment(header) ?? (await this.#base(header));
+    const manifest = { ...content, isSourceEncrypted: header.isSourceEncrypted };
     const isFull = this.#inherited.size === 0;
     const kind = isRecovery ? 'recovery' : isFull ? 'full' : 'incremental';
     return this.#target.publish({ timeMs: header.timeMs, kind, addedBytes: this.#addedBytes }, manifest, isFull);

@@ -57,6 +57,7 @@ export type ShardLayout = Pick<BackupHeader, 'groupCount' | 'groupOfShard'>;
 export interface Manifest extends EncryptionFields {
   readonly clusterId: string;
   readonly featureLevel: number;
+  readonly isSourceEncrypted?: boolean | undefined;
   readonly verified?: Verification | undefined;
   readonly parent: ListedBackup | undefined;
   readonly layout: ShardLayout | undefined;
@@ -92,6 +93,7 @@ export const encodeManifest = ({ sequence, timeMs, kind }: Identity, manifest: M
     timeMs,
     kind,
     featureLevel,
+    sourceEncrypted: manifest.isSourceEncrypted || undefined,
     verified: verified && [verified.writerMs, verified.clusterMs],
     parent: parent?.name,
     groupCount: layout?.groupCount,
@@ -119,6 +121,7 @@ export const readManifest = async (store: ObjectStore, listed: ListedBackup): Pr
     return {
       clusterId: asClusterId(fields.clusterId),
       featureLevel,
+      ...(fields.sourceEncrypted === true && { isSourceEncrypted: true }),
       verified: optional(fields.verified, decodeVerification),
       parent: optional(fields.parent, (name) => decodeParent(name, listed)),
       layout: optional(fields.groupCount, (groupCount) => decodeLayout(groupCount, fields.groupOfShard)),

@@ -2,7 +2,7 @@
 import type { Clock } from 'nori-io';
 import { within } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
-import type { BackupSource, ReplicaSurvey } from '../../ports/backup.js';
+import type { BackupSource, NodeSurvey, ReplicaSurvey } from '../../ports/backup.js';
 import { isTransient } from './read-session.js';
 
 /** How long a survey waits for the other members once one has responded. */
@@ -14,12 +14,12 @@ export interface Replica extends ReplicaSurvey {
   readonly nodeId: string;
 }
 
-/** The replicas that have state. Members that are down or slow are left out. */
-export const surveyReplicas = async (
+/** Members that are down or slow are left out. */
+export const surveyMembers = async (
   source: BackupSource,
   members: readonly string[],
   clock: Clock,
-): Promise<readonly Replica[]> => {
+): Promise<ReadonlyMap<string, NodeSurvey>> => {
   const surveys = members.map((nodeId) => source.node(nodeId).survey());
   await Promise.any(surveys).catch(({ errors }: AggregateError) => {
     throw errors.find((error) => !isTransient(error)) ?? errors[0];
@@ -31,10 +31,14 @@ export const surveyReplicas = async (
       }),
     ),
   );
-  return members.flatMap((nodeId, at) =>
-    (responses[at]?.replicas ?? []).filter(({ appliedIndex }) => appliedIndex > 0).map((each) => ({ ...each, nodeId })),
-  );
+  return new Map(responses.flatMap((survey, at) => (survey ? [[members[at]!, survey]] : [])));
 };
+
+/** The replicas that have state. */
+export const replicasOf = (surveys: ReadonlyMap<string, NodeSurvey>): readonly Replica[] =>
+  [...surveys].flatMap(([nodeId, { replicas }]) =>
+    replicas.filter(({ appliedIndex }) => appliedIndex > 0).map((each) => ({ ...each, nodeId })),
+  );
 
 /**
  * Offers each replica of a group once. It prefers nodes that have failed least often, then up-to-date voters, and then

@@ -5,10 +5,11 @@ import { asSentence } from '../../domain/punctuation.js';
 import type { ClusterLayout, Cut } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupWriter } from '../repository/backup.js';
+import { plaintextBackupRefused, sourceEncryptionOf } from '../source-encryption.js';
 import { copyLogs, copySnapshot } from './copy.js';
 import { GroupHolds } from './group-holds.js';
 import { COURTESY_MS, isTransient, ReadSession, type ReadSessionOptions } from './read-session.js';
-import { surveyReplicas } from './replicas.js';
+import { replicasOf, surveyMembers } from './replicas.js';
 import { planSnapshots, type SnapshotReason } from './snapshot-policy.js';
 
 /** A backup fails after it has waited this long for the cluster without completing another snapshot. */
@@ -29,6 +30,8 @@ export interface TakeOptions extends Omit<ReadSessionOptions, 'onBytes'> {
   /** The cluster that the repository belongs to. */
   readonly clusterId: string;
   readonly isFull?: boolean | undefined;
+  /** For a plaintext backup that was not confirmed. Encryption may be turned on while `--follow` runs. */
+  readonly refusesEncryptedSource?: boolean | undefined;
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined;
   readonly onRetry?: ((error: NodeError) => void) | undefined;
 }
@@ -86,6 +89,7 @@ export class BackupRun {
   #totalBytes: number | undefined;
   #copyingMs = 0;
   #clockOffsetMs = 0;
+  #isSourceEncrypted = false;
 
   /** @param snapshotBytesMax see {@link planSnapshots} */
   constructor(options: TakeOptions, snapshotBytesMax = Number.POSITIVE_INFINITY) {
@@ -136,7 +140,8 @@ export class BackupRun {
     const { layout, holds } = this.#plan!;
     const { groupOfShard, groupCount } = layout;
     const { timeMs, featureLevel, users } = cut;
-    const backup = await this.#draft.commit({ timeMs, featureLevel, groupOfShard, groupCount, users });
+    const header = { timeMs, featureLevel, groupOfShard, groupCount, users };
+    const backup = await this.#draft.commit({ ...header, isSourceEncrypted: this.#isSourceEncrypted });
     await this.record(cut);
     return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: holds.reasons };
   }
@@ -153,12 +158,15 @@ export class BackupRun {
   }
 
   async #round(): Promise<Cut> {
-    const { source, clock, signal } = this.#options;
+    const { source, clock, signal, writer, refusesEncryptedSource } = this.#options;
     const layout = await this.#readLayout();
     const { holds } = (this.#plan ??= this.#makePlan(layout));
     await abortable(source.startGroups(), signal);
-    const replicas = await abortable(surveyReplicas(source, layout.members, clock), signal);
-    await holds.acquire(replicas);
+    const surveys = await abortable(surveyMembers(source, layout.members, clock), signal);
+    const encryption = sourceEncryptionOf(layout, surveys, writer.latest);
+    if (encryption !== undefined && refusesEncryptedSource) throw plaintextBackupRefused(encryption);
+    this.#isSourceEncrypted ||= encryption !== undefined;
+    await holds.acquire(replicasOf(surveys));
     const cut = await abortable(source.cut(), signal);
     this.#clockOffsetMs = cut.timeMs - clock.now();
     await holds.check(cut);

@@ -3,9 +3,10 @@ import type { Command } from 'commander';
 import type { Keyring } from 'nori-io';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
+import { plaintextBackupRefused, sourceEncryptionOf } from '../../backup/source-encryption.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { refuseStrayKeyVariable } from '../../config/key-source.js';
-import type { ClusterLayout } from '../../ports/backup.js';
+import type { BackupSource, ClusterLayout } from '../../ports/backup.js';
 import { usageFailure } from '../failure.js';
 import { quoted, writeError } from '../output.js';
 
@@ -20,7 +21,7 @@ export interface BackupKeys extends Pick<Keyring, 'current' | 'keys'> {
 }
 
 const UNENCRYPTED = {
-  write: 'write plaintext, although the node or the previous backup is encrypted',
+  write: 'write plaintext, although a node or the previous backup is encrypted',
   read: 'accept a backup that is not encrypted, although a key is given',
 };
 
@@ -50,24 +51,32 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
 };
 
 /** Keeps a forgotten option from ending the encryption, and warns if the previous backup's key is absent. */
-export const checkKeysToWrite = async (given: BackupKeys, store: ObjectStore, layout: ClusterLayout): Promise<void> => {
+export const checkKeysToWrite = async (
+  given: BackupKeys,
+  store: ObjectStore,
+  source: BackupSource,
+  layout: ClusterLayout,
+): Promise<void> => {
   const { current, keys, allowsPlaintext } = given;
   if (allowsPlaintext && current !== undefined) {
     throw usageFailure('--unencrypted contradicts the encryption key in the options or the environment');
   }
   if (allowsPlaintext) return;
   const { newestManifest } = await import('../../backup/repository/manifest.js');
-  const previousId = (await newestManifest(store))?.keyId;
-  if (current === undefined && (previousId !== undefined || layout.isEncrypted)) {
+  const previous = await newestManifest(store);
+  const previousId = previous?.keyId;
+  if (current === undefined) {
+    const { systemClock } = await import('nori-io');
+    const { isTransient } = await import('../../backup/take/read-session.js');
+    const { surveyMembers } = await import('../../backup/take/replicas.js');
+    const surveys = await surveyMembers(source, layout.members, systemClock).catch((error: unknown) =>
+      isTransient(error) ? new Map() : Promise.reject(error),
+    );
     const reason =
       previousId === undefined
-        ? `Node ${layout.nodeId} encrypts its data`
+        ? sourceEncryptionOf(layout, surveys, previous)
         : `The latest backup in ${store.location} is encrypted with key ${previousId}`;
-    throw new BackupError(
-      'BACKUP_UNENCRYPTED',
-      `${reason}, but this backup would be plaintext. Nothing was written. ` +
-        'Give the key for backups with --encryption-key-file, or confirm with --unencrypted.',
-    );
+    if (reason !== undefined) throw plaintextBackupRefused(reason);
   }
   if (previousId === undefined || keys.some(({ id }) => id === previousId)) return;
   writeError(

@@ -60,7 +60,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
     // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
     const { clusterId, lastBackupMs } = layout;
-    await checkKeysToWrite(keys, store, layout);
+    await abortable(checkKeysToWrite(keys, store, source, layout), signal);
     const writer = await openSystemWriter(store, clusterId, signal, {
       key: keys.current,
       keys: keys.keys,
@@ -70,7 +70,19 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
         if (intervalMs === undefined) line.update(() => `Verified ${formatBytes(bytes)}`);
       },
     });
-    const options = { source, writer, clusterId, clock, randomBytes, isFull, bytesPerSecond, yieldsToClients, signal };
+    const refusesEncryptedSource = keys.current === undefined && !keys.allowsPlaintext;
+    const options = {
+      source,
+      writer,
+      clusterId,
+      clock,
+      randomBytes,
+      isFull,
+      refusesEncryptedSource,
+      bytesPerSecond,
+      yieldsToClients,
+      signal,
+    };
     try {
       if (lastBackupMs !== undefined && writer.latest === undefined && (await listBackups(store)).length === 0) {
         line.note(

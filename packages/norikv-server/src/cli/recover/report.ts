@@ -114,9 +114,13 @@ export const describePlan = (plan: RecoveryPlan, command: string): string => {
 };
 
 /** @param source the destination and the flags for its keys, quoted for the shell */
-export const restoreCommandOf = ({ layout }: RecoveryPlan, { id }: BackupSummary, source: string): string =>
+export const restoreCommandOf = (
+  { layout, isSourceEncrypted }: RecoveryPlan,
+  { id }: BackupSummary,
+  source: string,
+): string =>
   `norikv restore ${source} --at ${id} --replace --node-id ${hostOf(layout.nodeId)} --data-dir NEW_DIR` +
-  (layout.isEncrypted ? ' --data-encryption-key-file DATA_KEY_FILE' : '');
+  (isSourceEncrypted ? ' --data-encryption-key-file DATA_KEY_FILE' : '');
 
 export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, source: string): string => {
   const nodeId = hostOf(plan.layout.nodeId);
@@ -128,7 +132,7 @@ export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, sour
     '   Keep the old data directories until you have checked the restored cluster.',
     `2. On the machine of ${nodeId}, restore into a new, empty directory:`,
     `     ${restoreCommandOf(plan, backup, source)}`,
-    ...(plan.layout.isEncrypted
+    ...(plan.isSourceEncrypted
       ? [`   DATA_KEY_FILE is the encryption-key-file of ${nodeId}. For a command, use --data-encryption-key-command.`]
       : []),
     `3. Start ${nodeId} as usual, but with --data-dir NEW_DIR.`,

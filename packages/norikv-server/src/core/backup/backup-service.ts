@@ -128,7 +128,8 @@ const localMember = (backend: BackupBackend): BackupMember => ({
   recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
 
-const survey = ({ meta, peers, holds, fence, metaConfig, connected, clientP99Ms }: BackupBackend): NodeSurvey => {
+const survey = (backend: BackupBackend): NodeSurvey => {
+  const { meta, peers, holds, fence, metaConfig, connected, clientP99Ms, isEncrypted } = backend;
   const { state } = meta;
   const byGroup = (membersOf: (group: GroupId) => readonly string[]) =>
     new Map(Array.from(state.groupIds(), (group) => [group, membersOf(group)]));
@@ -144,6 +145,7 @@ const survey = ({ meta, peers, holds, fence, metaConfig, connected, clientP99Ms 
     users: meta.users.encode(),
     isFenced: fence.isActive,
     clientP99Ms: clientP99Ms(),
+    ...(isEncrypted && { isEncrypted }),
   };
 };
 

@@ -33,6 +33,7 @@ export class ModelNode {
   readonly sessions = new Map<string, Session>();
   snapshotBytesRead = 0;
   clientP99Ms = 0;
+  isEncrypted = false;
 
   constructor(readonly id: string) {}
 }
@@ -133,6 +134,7 @@ export class ModelCluster implements BackupSource {
             return { group, isLeader: false, isVoter: true, appliedIndex: last.index, last, snapshotBytes };
           }),
           epoch: 1,
+          isEncrypted: node.isEncrypted,
           placement: new Map(),
           initialPlacement: new Map(),
           metaVoters: [],

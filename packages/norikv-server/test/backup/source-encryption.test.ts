@@ -1,0 +1,48 @@
+import { Keyring } from 'nori-io';
+import { expect, test } from 'vitest';
+import { Repository } from '../../src/backup/repository/repository.js';
+import { checkRestoreKeys } from '../../src/backup/source-encryption.js';
+import { takeBackup } from '../../src/backup/take/take-backup.js';
+import { checkKeysToWrite } from '../../src/cli/backup/keys.js';
+import { KEY_A } from '../encryption-keys.js';
+import { setUp } from './take/set-up.js';
+
+const REFUSAL = { code: 'BACKUP_UNENCRYPTED', message: expect.stringContaining('Node n3 encrypts its data') };
+
+test('a backup records whether any member encrypts, or may still do so, and a prune keeps the record', async () => {
+  const { cluster, options, finish, store, writer, list } = await setUp(2);
+  const n3 = cluster.nodes[2]!;
+  for (const change of [{}, { isEncrypted: true }, { state: 'down' }, { state: 'up', isEncrypted: false }]) {
+    Object.assign(n3, change);
+    cluster.write();
+    await finish(takeBackup(options));
+  }
+  const records = async () => {
+    const repository = await Repository.open(store);
+    return Promise.all((await list()).map(async ({ id }) => (await repository.read(id)).backup.isSourceEncrypted));
+  };
+  expect(await records()).toEqual([undefined, true, true, undefined]);
+  await finish(writer.prune(() => 2));
+  expect(await records()).toEqual([true, undefined]);
+});
+
+test('a plaintext backup is refused if a member other than the contacted one encrypts', async () => {
+  const { cluster, options, finish, store, list } = await setUp(2);
+  const keys = { current: undefined, keys: [], allowsPlaintext: false };
+  const layout = await finish(cluster.layout());
+  await finish(checkKeysToWrite(keys, store, cluster, layout));
+  cluster.nodes[2]!.isEncrypted = true;
+  await expect(finish(checkKeysToWrite(keys, store, cluster, layout))).rejects.toMatchObject(REFUSAL);
+  await finish(checkKeysToWrite({ ...keys, allowsPlaintext: true }, store, cluster, layout));
+  await expect(finish(takeBackup({ ...options, refusesEncryptedSource: true }))).rejects.toMatchObject(REFUSAL);
+  expect(await list()).toEqual([]);
+});
+
+test('only the backup of an encrypted source needs data keys, which may begin with plaintext', () => {
+  const backup = { id: 'b1', isSourceEncrypted: true };
+  expect(() => checkRestoreKeys(backup, undefined, false)).toThrow('--data-encryption-key-file');
+  checkRestoreKeys(backup, undefined, true);
+  checkRestoreKeys(backup, Keyring.from(KEY_A), false);
+  checkRestoreKeys(backup, Keyring.from(['plaintext', KEY_A]), false);
+  checkRestoreKeys({ id: 'b1' }, undefined, false);
+});

@@ -22,6 +22,7 @@ interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, unknown>>
   readonly at?: string;
   readonly dataEncryptionKeyFile?: string;
   readonly dataEncryptionKeyCommand?: string;
+  readonly dataEncryptionKeyOnce?: true;
   readonly dataUnencrypted?: true;
   readonly replace?: boolean;
 }
@@ -59,6 +60,7 @@ export const restoreCommand = (): Command =>
     .option('--replace', 'let running clients of the former cluster accept the new one')
     .option('--data-encryption-key-file <FILE>', "encrypts the new directory (default: the node's encryption-key-file)")
     .option('--data-encryption-key-command <COMMAND>', "prints those keys (default: the node's encryption-key-command)")
+    .option('--data-encryption-key-once', 'use that key without fetching it twice; it must be stored elsewhere')
     .option('--data-unencrypted', 'write plaintext, although the cluster of the backup was encrypted at rest')
     .action(async (destination: string, flags: RestoreFlags, command: Command) => {
       const output = outputFormatOf(command);
@@ -159,11 +161,15 @@ const restore = async (
 };
 
 const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Promise<Keyring | undefined> => {
-  const { keySourceOf, loadEncryptionKeys } = await import('../adapters/credentials/encryption-keys.js');
-  const source = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
-  const options = { outside: config.dataDir };
-  const given = await loadEncryptionKeys(source, { ...options, option: 'data-encryption-key' });
-  const keys = given ?? (await loadEncryptionKeys(keySourceOf(config), options));
+  const { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } = await import(
+    '../adapters/credentials/encryption-keys.js'
+  );
+  const given = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
+  const isGiven = (given.file ?? given.command) !== undefined;
+  const source = { ...(isGiven ? given : keySourceOf(config)), ...(flags.dataEncryptionKeyOnce && { once: true }) };
+  const options = { outside: config.dataDir, ...(isGiven && { option: 'data-encryption-key' }) };
+  const keys = await loadEncryptionKeys(source, options);
+  await assertKeyRetrievable(source, keys, options);
   if (flags.dataUnencrypted && keys?.current !== undefined) {
     throw usageFailure("--data-unencrypted contradicts the data key in the options or the node's configuration");
   }

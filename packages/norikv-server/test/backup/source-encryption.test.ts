@@ -28,7 +28,7 @@ test('a backup records whether any member encrypts, or may still do so, and a pr
 
 test('a plaintext backup is refused if a member other than the contacted one encrypts', async () => {
   const { cluster, options, finish, store, list } = await setUp(2);
-  const keys = { current: undefined, keys: [], allowsPlaintext: false };
+  const keys = { current: undefined, keys: [], source: {}, allowsPlaintext: false };
   const layout = await finish(cluster.layout());
   await finish(checkKeysToWrite(keys, store, cluster, layout));
   cluster.nodes[2]!.isEncrypted = true;
@@ -45,4 +45,13 @@ test('only the backup of an encrypted source needs data keys, which may begin wi
   checkRestoreKeys(backup, Keyring.from(KEY_A), false);
   checkRestoreKeys(backup, Keyring.from(['plaintext', KEY_A]), false);
   checkRestoreKeys({ id: 'b1' }, undefined, false);
+});
+
+test('a key that its source does not give again is refused, unless the source is declared to work once', async () => {
+  const { cluster, finish, store } = await setUp(2);
+  const layout = await finish(cluster.layout());
+  const { current, keys } = Keyring.from(KEY_A);
+  const check = (source) => checkKeysToWrite({ current, keys, source, allowsPlaintext: false }, store, cluster, layout);
+  await expect(check({ file: '/dev/null' })).rejects.toThrow('--encryption-key-once');
+  await check({ file: '/dev/null', once: true });
 });

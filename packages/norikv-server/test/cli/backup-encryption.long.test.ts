@@ -49,6 +49,14 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
       await once(follower, 'close');
       expect(String(line)).toMatch(new RegExp(`b3 .* incremental.* ${idOf(KEY_B)}`));
       await fails(idOf(KEY_B), ...backup);
+      const generating = ['--encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"'];
+      for (const command of [
+        [...backup, '--keep-days', '0'],
+        ['recover', dest, '--lost', 'n2', '--endpoints', node.rpc],
+      ]) {
+        const refusal = { code: 2, stderr: expect.stringContaining('not generate one') };
+        expect(await norikv([...command, ...generating])).toMatchObject(refusal);
+      }
     } finally {
       await client.close();
       await node.kill();

@@ -45,7 +45,7 @@ test.each([
   }),
 );
 
-test('the backup of an encrypted cluster needs a data key, or an explicit choice of plaintext', () =>
+test('the backup of an encrypted cluster needs a stored data key, or an explicit choice of plaintext', () =>
   withDirectory(async (dir) => {
     const [backups, data, key, config] = ['backups', 'data', 'data.key', 'norikv.yaml'].map((name) => join(dir, name));
     await writeRepository(backups, 1, true);
@@ -54,6 +54,8 @@ test('the backup of an encrypted cluster needs a data key, or an explicit choice
     const restore = (...flags: string[]) => norikv(['restore', backups, '--config', config, ...flags]);
     expect(await restore()).toMatchObject({ code: 1, stderr: expect.stringMatching(/RESTORE_REFUSED.*credential/) });
     expect(await restore('--data-unencrypted', '--data-encryption-key-file', key)).toMatchObject({ code: 2 });
+    const generated = await restore('--data-encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"');
+    expect(generated).toMatchObject({ code: 2, stderr: expect.stringContaining('not generate one') });
     expect(existsSync(data)).toBe(false);
     expect(await restore('--data-unencrypted')).toMatchObject({ code: 0 });
   }));

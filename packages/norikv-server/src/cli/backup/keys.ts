@@ -1,6 +1,7 @@
 // The encryption keys of the commands that read or write backups.
 import type { Command } from 'commander';
 import type { Keyring } from 'nori-io';
+import type { KeySource } from '../../adapters/credentials/encryption-keys.js';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
 import { plaintextBackupRefused, sourceEncryptionOf } from '../../backup/source-encryption.js';
@@ -13,10 +14,12 @@ import { quoted, writeError } from '../output.js';
 export interface BackupKeyFlags {
   readonly encryptionKeyFile?: string;
   readonly encryptionKeyCommand?: string;
+  readonly encryptionKeyOnce?: true;
   readonly unencrypted?: true;
 }
 
 export interface BackupKeys extends Pick<Keyring, 'current' | 'keys'> {
+  readonly source: KeySource;
   readonly allowsPlaintext: boolean;
 }
 
@@ -25,11 +28,17 @@ const UNENCRYPTED = {
   read: 'accept a backup that is not encrypted, although a key is given',
 };
 
-export const addKeyOptions = (command: Command, use: 'read' | 'write'): Command =>
+export const addKeyOptions = (command: Command, use: 'read' | 'write'): Command => {
   command
     .option('--encryption-key-file <FILE>', 'encryption keys of the backups (env: NORIKV_BACKUP_ENCRYPTION_KEY_FILE)')
     .option('--encryption-key-command <COMMAND>', 'prints those keys (env: NORIKV_BACKUP_ENCRYPTION_KEY_COMMAND)')
     .option('--unencrypted', UNENCRYPTED[use]);
+  if (use === 'read') return command;
+  return command.option(
+    '--encryption-key-once',
+    'use a new key without fetching it twice; it must be stored elsewhere',
+  );
+};
 
 /** The flags that name the keys, for a printed command. A key command may have a secret among its arguments. */
 export const keyFlagsOf = ({ encryptionKeyFile, encryptionKeyCommand }: BackupKeyFlags): string[] => [
@@ -47,10 +56,18 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
   const warn = (message: string): void => writeError(`WARNING: ${message}`);
   const ring = await loadEncryptionKeys(source, { outside: store.location, warn });
   if (ring === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_BACKUP_');
-  return { current: ring?.current, keys: ring?.keys ?? [], allowsPlaintext: flags.unencrypted === true };
+  return {
+    current: ring?.current,
+    keys: ring?.keys ?? [],
+    source: { ...source, once: flags.encryptionKeyOnce },
+    allowsPlaintext: flags.unencrypted === true,
+  };
 };
 
-/** Keeps a forgotten option from ending the encryption, and warns if the previous backup's key is absent. */
+/**
+ * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. Warns if
+ * the previous backup's key is absent. It precedes every write and every prune of the command.
+ */
 export const checkKeysToWrite = async (
   given: BackupKeys,
   store: ObjectStore,
@@ -77,6 +94,9 @@ export const checkKeysToWrite = async (
         ? sourceEncryptionOf(layout, surveys, previous)
         : `The latest backup in ${store.location} is encrypted with key ${previousId}`;
     if (reason !== undefined) throw plaintextBackupRefused(reason);
+  } else if (current.id !== previousId) {
+    const { assertKeyRetrievable } = await import('../../adapters/credentials/encryption-keys.js');
+    await assertKeyRetrievable(given.source, given);
   }
   if (previousId === undefined || keys.some(({ id }) => id === previousId)) return;
   writeError(

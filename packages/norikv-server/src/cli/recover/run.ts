@@ -122,6 +122,7 @@ const confirmingCommandOf = (
     ...['norikv recover', quoted(store.location), '--lost', quoted(nodeNames(plan).lost.join()), ...connectionFlags],
     ...(groupsFrom(plan, 'missing').length > 0 ? ['--allow-empty'] : []),
     ...keyFlagsOf(keyFlags),
+    ...(keyFlags.encryptionKeyOnce ? ['--encryption-key-once'] : []),
     ...(keyFlags.unencrypted ? ['--unencrypted'] : []),
     '--yes',
   ].join(' ');

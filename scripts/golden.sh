@@ -7,6 +7,8 @@
 #   sh scripts/golden.sh d8ed619 packages/norikv-server/test/end-to-end level-3-d8ed619
 #   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/end-to-end level-9 level-10
 #   sh scripts/golden.sh 5b7106a6 packages/norikv-server/test/backup/repository backups-1-level-10
+#   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/end-to-end level-11-bb1a62d2 level-11-bb1a62d2-plain
+#   sh scripts/golden.sh bb1a62d2 packages/norikv-server/test/backup/repository backups-1-level-11 backups-2-level-11
 #
 # Existing golden data is never overwritten: remove it first.
 set -eu

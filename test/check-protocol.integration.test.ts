@@ -47,6 +47,7 @@ test.skipIf(lacking(hasHistory, 'fetch the full git history (git fetch --unshall
     expect(commitsWith('"Put"'), output).toEqual(since(1));
     for (const text of ['"Txn"', '"Watch"', 'users.proto']) expect(commitsWith(text), text).toEqual(since(6));
     expect(commitsWith('transactions.proto')).toEqual(since(10));
+    expect(commitsWith('transaction_views.proto')).toEqual(since(11));
   },
 );
 

@@ -157,11 +157,14 @@ const writeAll = async (
   return written;
 };
 
-/** Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. */
+/**
+ * Creates the directories of a cluster of `count` nodes in `dir`, and packs them into the file `path`. From level 11 on
+ * they are encrypted, unless the set's name ends in `-plain`.
+ */
 export const makeGolden = async (dir: string, count: number, path: string, level: number): Promise<void> => {
   const [withTxns, withSideFiles, withExpiries] = [level >= 6, level >= 7, level >= 8];
   const workers = level >= 9 ? 2 : 1;
-  const key = level >= 11 ? randomBytes(32).toString('base64') : undefined;
+  const key = level >= 11 && !dirname(path).endsWith('-plain') ? randomBytes(32).toString('base64') : undefined;
   let nodes = await launchAll(dir, count, workers, key);
   if (workers > 1) await untilWorkersLead(nodes[0]);
   const writes = await writeAll(nodes, 1, withSideFiles ? [...FIRST, ...LARGE] : FIRST);

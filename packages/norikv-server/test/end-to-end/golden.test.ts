@@ -33,10 +33,10 @@ if (level?.startsWith('level-') === true) {
 }
 /** The clusters take four times as long as the single nodes. */
 const ENDING = IS_LONG || level !== undefined ? '.br' : 'one-node.br';
-/** The same commit wrote the directory of level 10, which has their features too. */
-const WITHIN_LEVEL_10 = /^level-(7|8-5b7106a6|9)\//;
+/** Another directory has the features of these: that of level 10, or the encrypted one that 0.3.0 wrote. */
+const COVERED = /^level-(7|8-5b7106a6|9|11|11-bb1a62d2-plain)\//;
 const golden = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' }).filter(
-  (name) => name.endsWith(ENDING) && (ENDING === '.br' || !WITHIN_LEVEL_10.test(name)),
+  (name) => name.endsWith(ENDING) && (ENDING === '.br' || !COVERED.test(name)),
 );
 
 const isPlain = (key: string): boolean =>

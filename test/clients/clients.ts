@@ -90,26 +90,27 @@ const ALL: readonly TestedClient[] = [
       'limited counts',
     ],
   },
-  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs'] },
+  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs', 'setJson'] },
   {
     id: 'python',
     name: 'Python, asyncio',
     toolchain: PYTHON,
     driver: python(VENV, 'asyncio'),
-    without: ['limited counts'],
+    without: ['limited counts', 'setJson'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
     driver: python(OLDEST, 'threads'),
-    without: ['limited counts', 'cancellation'],
+    without: ['limited counts', 'cancellation', 'setJson'],
   },
   {
     id: 'java',
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
+    without: ['setJson'],
   },
 ];
 

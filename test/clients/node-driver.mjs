@@ -148,6 +148,26 @@ const operations = {
   async getJson({ key, ...options }, db) {
     return { json: await db.getJson(bytes(key), options) };
   },
+  async setJson({ key: encoded, field, to, via, ...options }, db) {
+    const key = bytes(encoded);
+    const set = (record) => ({ ...record, [field]: to === 'nan' ? [1, Number.NaN] : to });
+    const rewrite = async (target, ...rest) => target.putJson(key, set(await target.getJson(key, ...rest)), ...rest);
+    if (via === 'update') await db.updateJson(key, set, options);
+    else await (via === 'transact' ? db.transact((tx) => rewrite(tx), options) : rewrite(db, options));
+  },
+  async scanJson(request, db) {
+    const json = [];
+    for await (const { value } of db.scan({ ...withBounds(request), as: 'json' })) json.push(value);
+    return { json };
+  },
+  async watchJson({ prefix }, db) {
+    const all = [];
+    for await (const { changes, synced } of db.watch({ prefix: bytes(prefix), initial: true, as: 'json' })) {
+      all.push(...changes);
+      if (synced) break;
+    }
+    return { json: all.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ value }) => value) };
+  },
   async snapshot({ steps, ...options }, db) {
     const snapshot = await db.snapshot(options);
     return { results: await runSteps(steps, snapshot, db, 1).finally(() => snapshot.close()) };

@@ -138,7 +138,7 @@ export abstract class BaseClient {
   /**
    * Like {@link put}, but stores the value as JSON.
    *
-   * @throws NoriError `INVALID_ARGUMENT` if the value has no JSON form, such as undefined or a bigint
+   * @throws NoriError `INVALID_ARGUMENT` if any part of the value would be lost, such as NaN, a Map or a promise
    */
   async putJson<T>(key: Bytes, value: T, options?: PutOptions, extra?: never): Promise<PutResult> {
     return this.put(key, encodeJson(key, value), options, extra);

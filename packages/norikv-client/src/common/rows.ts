@@ -40,7 +40,7 @@ const notBytes = (name: string, given: unknown): NoriError => {
   if (/ArrayBuffer\]$/.test(Object.prototype.toString.call(given))) hint = '; wrap it in new Uint8Array(…)';
   else if (kind === 'number' || kind === 'bigint') hint = `; use String(${name})`;
   else if (name === 'value' && (kind === 'object' || kind === 'boolean' || kind === 'null')) {
-    hint = '; use JSON.stringify(value), and read it with getJson';
+    hint = '; use putJson, and read it with getJson';
   }
   return invalidArgument(`${name} must be a string or a Uint8Array, not ${kind}${hint}`);
 };

@@ -2,7 +2,7 @@
 import { AbortRegistry } from './abort-registry.js';
 import { checkSignal, checkTimeout, toKeepTtl, toTtl } from './checks.js';
 import type { ClientScope } from './client-scope.js';
-import { errorText, invalidArgument, NoriError } from './errors.js';
+import { invalidArgument, NoriError } from './errors.js';
 import { backoffMs } from './retry.js';
 import { unpooledRows } from './rows.js';
 import type {
@@ -16,7 +16,7 @@ import type {
   UpdateAction,
   UpdateOptions,
 } from './types.js';
-import { decodeValue } from './values.js';
+import { decodeValue, encodeJson } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
@@ -122,12 +122,7 @@ export const jsonUpdater = <T>(key: Bytes, updater: ActionUpdater<T, T>): Update
   if (typeof updater !== 'function') return updater;
   return async (entry) => {
     const value = await updater(entry && (decodeValue(key, entry.value, 'json') as T));
-    if (value === KEEP || value === DELETE) return value as UpdateAction;
-    try {
-      return JSON.stringify(value);
-    } catch (cause) {
-      const message = `The result of the update function is not valid JSON (${errorText(cause)}); nothing was written`;
-      throw new NoriError('INVALID_ARGUMENT', message, {}, { cause });
-    }
+    // The loop explains a missing result.
+    return value === KEEP || value === DELETE || value === undefined ? (value as UpdateAction) : encodeJson(key, value);
   };
 };

@@ -1,5 +1,6 @@
 // Converts values and keys to and from text and JSON.
 import { errorText, invalidArgument, NoriError, valueText } from './errors.js';
+import { parseJson, stringifyJson } from './json.js';
 import type { Bytes, Format, GetResult, Version } from './types.js';
 
 /** @param expiresAtMs 0 if the key does not expire */
@@ -38,7 +39,7 @@ export const decodeValue = (key: Bytes, value: Uint8Array, format: Format | unde
   let text: string | undefined;
   try {
     text = UTF8.decode(value);
-    return format === 'text' ? text : JSON.parse(text[0] === '\ufeff' ? text.slice(1) : text);
+    return format === 'text' ? text : parseJson(text[0] === '\ufeff' ? text.slice(1) : text);
   } catch (cause) {
     const what = `The value is not valid ${text === undefined ? 'UTF-8' : 'JSON'} at key ${keyText(key)}`;
     throw new NoriError('INVALID_ARGUMENT', `${what} (${errorText(cause)}); read it as bytes`, {}, { cause });
@@ -51,23 +52,25 @@ interface Keyed {
   readonly value?: Uint8Array | undefined;
 }
 
-/** Decodes the key, and the value if there is one. @throws NoriError `INVALID_ARGUMENT` */
+/**
+ * Decodes the key, and the value if there is one. An empty value is null as JSON, so that a lock among the records does
+ * not end their scan or watch.
+ *
+ * @throws NoriError `INVALID_ARGUMENT`
+ */
 export const decodeKeyed = (entry: Keyed, format: Format | undefined): { readonly key: Bytes } => {
   if (format === undefined) return entry;
   const key = toText(entry.key);
   if (key === undefined) throw invalidArgument(`The key ${keyText(entry.key)} is not valid UTF-8; read it as bytes`);
-  return { ...entry, key, ...(entry.value && { value: decodeValue(key, entry.value, format) }) };
+  const { value } = entry;
+  const isNull = format === 'json' && value?.length === 0;
+  return { ...entry, key, ...(value && { value: isNull ? null : decodeValue(key, value, format) }) };
 };
 
-/** Also rejects values that `JSON.stringify` would store as `{}` or `null`. @throws NoriError `INVALID_ARGUMENT` */
+/** Encodes the value of every JSON write. @throws NoriError `INVALID_ARGUMENT` */
 export const encodeJson = (key: Bytes, value: unknown): string => {
   try {
-    const text: string | undefined = JSON.stringify(value);
-    const kind = Object.prototype.toString.call(value).slice(8, -1);
-    if (text === '{}' && /^(Promise|Map|Set)$/.test(kind)) throw new TypeError(`it is a ${kind}`);
-    if (text === 'null' && kind === 'Number') throw new TypeError(`it is ${value}`);
-    if (text === undefined) throw new TypeError(`its type is ${typeof value}`);
-    return text;
+    return stringifyJson(value);
   } catch (cause) {
     const message = `The value for key ${keyText(key)} has no JSON form (${errorText(cause)}); it was not written`;
     throw new NoriError('INVALID_ARGUMENT', message, {}, { cause });

@@ -46,7 +46,7 @@ test('a function that throws or returns no value writes nothing', async () => {
   expect(await failure(db.update('k', () => Promise.reject(thrown)))).toBe(thrown);
   const invalid = [
     ...[undefined, null, 1].map((result) => db.update('k', () => result as never)),
-    ...[undefined, 1n].map((result) => db.updateJson('k', () => result)),
+    ...[undefined, Number.NaN, { roles: new Set() }].map((result) => db.updateJson('k', () => result)),
     db.update('k', 'value' as never),
     db.update('k', never, { ttlMs: 0 }),
   ];

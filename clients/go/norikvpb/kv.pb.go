@@ -1200,7 +1200,10 @@ type TxnRequest struct {
 	CloseView bool `protobuf:"varint,9,opt,name=close_view,json=closeView,proto3" json:"close_view,omitempty"`
 	// With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
 	// competing transactions take turns.
-	ScanPrefix    []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
+	ScanPrefix []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
+	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the limit
+	// of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
+	Implicit      bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1303,6 +1306,13 @@ func (x *TxnRequest) GetScanPrefix() []byte {
 		return x.ScanPrefix
 	}
 	return nil
+}
+
+func (x *TxnRequest) GetImplicit() bool {
+	if x != nil {
+		return x.Implicit
+	}
+	return false
 }
 
 // One poll of a lock's queue. clients/locks.md has the protocol.
@@ -2436,7 +2446,7 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"next_token\x18\x02 \x01(\fR\tnextToken\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12-\n" +
-	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\"\x94\x03\n" +
+	"\acovered\x18\x04 \x01(\v2\x13.norikv.v1.KeyRangeR\acovered\"\xb0\x03\n" +
 	"\n" +
 	"TxnRequest\x12+\n" +
 	"\x06checks\x18\x01 \x03(\v2\x13.norikv.v1.TxnCheckR\x06checks\x12\x14\n" +
@@ -2451,7 +2461,8 @@ const file_norikv_v1_kv_proto_rawDesc = "" +
 	"close_view\x18\t \x01(\bR\tcloseView\x12\x1f\n" +
 	"\vscan_prefix\x18\n" +
 	" \x01(\fR\n" +
-	"scanPrefix\"i\n" +
+	"scanPrefix\x12\x1a\n" +
+	"\bimplicit\x18\v \x01(\bR\bimplicit\"i\n" +
 	"\bLockWait\x12\x16\n" +
 	"\x06waiter\x18\x01 \x01(\fR\x06waiter\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x04R\x06ticket\x12\x17\n" +

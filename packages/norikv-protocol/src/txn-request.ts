@@ -49,6 +49,7 @@ export interface TxnFields {
   readonly openView?: 'snapshot' | 'transaction' | undefined;
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
+  readonly implicit?: boolean | undefined;
 }
 
 interface ViewFields {
@@ -57,6 +58,7 @@ interface ViewFields {
   openView?: TxnFields['openView'];
   closeView?: boolean;
   scanPrefix?: Uint8Array | undefined;
+  implicit?: boolean;
 }
 
 /** In the order of their numbers, which start at 1. */
@@ -67,7 +69,7 @@ const PUT_KEEP_TTL = 5;
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0);
 
 const writeTxn = (
-  { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix }: TxnFields,
+  { checks, reads, writes, lock, view, unchanged, openView, closeView, scanPrefix, implicit }: TxnFields,
   to: FieldWriter,
 ): void => {
   for (const check of checks) {
@@ -97,6 +99,7 @@ const writeTxn = (
   if (openView !== undefined) to.integer(8, VIEW_KINDS.indexOf(openView) + 1);
   if (closeView) to.integer(9, 1);
   if (scanPrefix !== undefined) to.bytes(10, scanPrefix);
+  if (implicit) to.integer(11, 1);
 };
 
 const writeUnchanged = ({ start, end }: KeyRangeFields, to: FieldWriter): void => {
@@ -167,6 +170,7 @@ class TxnRequestDecoder extends FieldReader {
     } else if (tag >>> 3 === 8) fields.openView = viewKindOf(this.uint32(wire));
     else if (tag >>> 3 === 9) fields.closeView = this.uint32(wire) !== 0;
     else if (tag >>> 3 === 10) fields.scanPrefix = nonEmpty(this.bytes(wire));
+    else if (tag >>> 3 === 11) fields.implicit = this.uint32(wire) !== 0;
     else this.skip(wire);
     return fields;
   }

@@ -29,6 +29,10 @@ test.each([
   [{ view, unchanged: RANGES }, {}],
   [{ view, closeView: true }, {}],
   [{ openView: 'snapshot' }, { openView: ViewKind.SNAPSHOT }],
+  [
+    { openView: 'snapshot', implicit: true },
+    { openView: ViewKind.SNAPSHOT, implicit: true },
+  ],
   [{ openView: 'transaction', scanPrefix: view }, { openView: ViewKind.TRANSACTION }],
 ])('transaction %#', (fields, inProtobuf) => {
   const txn = { checks: [], reads: [Uint8Array.of(5)], writes: [], ...fields };

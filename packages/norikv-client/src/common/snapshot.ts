@@ -23,12 +23,15 @@ export class SnapshotView {
   #error: NoriError | undefined;
   #closing: Promise<void> | undefined;
 
-  /** An abort does not cancel the request, so that the snapshot can be closed when it arrives. */
-  static async open(host: ViewHost, { timeoutMs, signal }: OperationOptions): Promise<SnapshotView> {
+  /**
+   * An abort does not cancel the request, so that the snapshot can be closed when it arrives.
+   * @param implicit it serves only one scan or count
+   */
+  static async open(host: ViewHost, { timeoutMs, signal }: OperationOptions, implicit?: true): Promise<SnapshotView> {
     const wait = new Wait(host.scope.clock);
     const leave = host.scope.join('snapshot', checkSignal(signal), (error) => wait.stop(error));
     const opening = host
-      .send({ ...EMPTY_TXN, openView: 'snapshot' }, { timeoutMs })
+      .send({ ...EMPTY_TXN, openView: 'snapshot', implicit }, { timeoutMs })
       .then((response) => new SnapshotView(host, openedView(response)));
     try {
       const view = await wait.for(opening);
@@ -102,7 +105,7 @@ export class SnapshotPages implements ScanSource {
   }
 
   async page(token: Uint8Array, limit: number): Promise<ScanPage> {
-    this.#view ??= await SnapshotView.open(this.#host, { timeoutMs: this.#timeoutMs, signal: this.#signal });
+    this.#view ??= await SnapshotView.open(this.#host, { timeoutMs: this.#timeoutMs, signal: this.#signal }, true);
     if (this.#pages === undefined) {
       this.#pages = this.#host.scanSource({ ...this.#range, view: this.#view.bytes() }, this.#timeoutMs);
       this.#unsubscribe = this.#host.scope.join('scan', this.#signal, ({ code, cause }) => {

@@ -5,6 +5,7 @@ import type { StoredValue } from './stored-value.js';
 export interface Ticket {
   readonly id: string;
   readonly user: string;
+  readonly implicit?: boolean;
 }
 
 /** One caller's snapshot. */

@@ -16,9 +16,10 @@ interface ViewReader {
 export interface SnapshotViews extends ViewReader {
   /**
    * @param user see {@link View.user}
+   * @param implicit it serves one scan, and may be ended early to make room for another
    * @returns the {@link View.state} of a new view
    */
-  open(user: string, deadlineMs: number): Promise<Uint8Array>;
+  open(user: string, deadlineMs: number, implicit?: boolean): Promise<Uint8Array>;
   /** Idempotent. */
   close(view: View, deadlineMs: number): Promise<void>;
 }

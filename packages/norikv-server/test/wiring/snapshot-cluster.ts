@@ -50,6 +50,14 @@ export class SnapshotCluster extends VirtualCluster {
   call = (fields, via = this.running[0], user?) =>
     this.nodes[via].forwarder.txn(requestOf({}, { txn: { ...txnOf({}), ...fields }, user }));
   opening = async (via?, user?) => (await this.call({ openView: 'snapshot' }, via, user)).view;
+
+  /** The first read of a scan that has a snapshot of its own. Returns the view. */
+  async list(via?, user?) {
+    const { view } = await this.settle(this.call({ openView: 'snapshot', implicit: true }, via, user));
+    await this.get(view, [this.keyIn(1)], via, user);
+    return view;
+  }
+
   open = (via?, user?) => this.settle(this.opening(via, user));
   get = async (view, keys, via?, user?) =>
     valuesOf(await this.settle(this.call({ view, reads: keys.map(utf8) }, via, user)));

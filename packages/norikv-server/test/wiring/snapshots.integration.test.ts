@@ -334,6 +334,37 @@ describe('limits', () => {
     expect(c.openCounts()).toEqual([3, 3, 3]);
   });
 
+  test('abandoned scans make room on all holders, before running scans and never at the cost of others', async () => {
+    await launch('spread', 3, { maxSnapshotsPerUser: 4 });
+    const [via] = c.othersOf(c.leaderOf(1));
+    const [ofBob, explicit, running] = [await c.list(via, 'bob'), await c.open(via, 'ann'), await c.list(via, 'ann')];
+    await c.pass(400);
+    await c.get(running, [c.keyIn(1)], via, 'ann');
+    const abandoned = [];
+    for (let i = 0; i < 6; i++) abandoned.push(await c.list(via, 'ann'));
+    const last = await c.open(via, 'ann');
+    await c.pass(20);
+    expect(c.openCounts()).toEqual([5, 5, 5]);
+    await expect(c.get(abandoned[0], KEYS, via, 'ann')).rejects.toMatchObject(failure('COMPACTED', 'scan was idle'));
+    for (const view of [ofBob, explicit, running, abandoned.at(-1), last]) expect(await c.scan(view)).toEqual(OLD);
+    expect(problemsOf(c.leaderOf(1))).toEqual([]);
+  });
+
+  test('a scan keeps its snapshot before its first page and while it reads, and loses it once it is idle', async () => {
+    await launch('gather', 3, { maxSnapshotsPerUser: 1 });
+    const { view } = await c.settle(c.call({ openView: 'snapshot', implicit: true }));
+    await c.pass(1000);
+    await expect(c.open()).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+    await c.get(view, KEYS);
+    await c.pass(1000);
+    await c.get(view, KEYS);
+    await c.pass(1000);
+    await expect(c.open()).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+    await c.pass(2000);
+    await c.open();
+    await expect(c.scan(view)).rejects.toMatchObject({ code: 'COMPACTED' });
+  });
+
   test('a lost response of the coordinator leaves no second snapshot behind', async () => {
     await launch('gather');
     const coordinator = c.leaderOf(1);

@@ -127,7 +127,8 @@ const readSnapshot = async (
       'after with snapshot=true needs the view of the previous page: follow next, or use start to begin a new scan',
     );
   }
-  const view = query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response)));
+  const view =
+    query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), true));
   // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.
   let isDone = isFirst;
   try {

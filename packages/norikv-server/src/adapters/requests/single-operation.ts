@@ -226,8 +226,13 @@ export class SingleOperations {
   }
 
   /** @throws NodeError */
-  async openView(kind: ViewKind, deadlineMs: number, disconnect: DisconnectSignal): Promise<Uint8Array> {
-    const result = await this.txn({ ...EMPTY_TXN, openView: kind }, undefined, deadlineMs, disconnect);
+  async openView(
+    kind: ViewKind,
+    deadlineMs: number,
+    disconnect: DisconnectSignal,
+    implicit = false,
+  ): Promise<Uint8Array> {
+    const result = await this.txn({ ...EMPTY_TXN, openView: kind, implicit }, undefined, deadlineMs, disconnect);
     if (result.ok && result.view !== undefined) return result.view;
     throw new NodeError('INTERNAL', 'The node has not opened the view.');
   }

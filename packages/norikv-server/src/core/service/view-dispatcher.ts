@@ -76,15 +76,21 @@ export class ViewDispatcher {
     const { user = '' } = request;
     const plain = new PlainTxn(request);
     const opening =
-      kind === 'snapshot' ? this.#openSnapshot(user, plain) : this.#backend.transactionViews.openAndRead(plain);
+      kind === 'snapshot'
+        ? this.#openSnapshot(user, plain, request.txn.implicit)
+        : this.#backend.transactionViews.openAndRead(plain);
     const { reads, view: state } = await opening.catch(withoutRedirect);
     return { ok: true, reads, writes: [], view: encodeView({ kind, user, state }, this.#clusterId) };
   }
 
   /** Closes the snapshot again if the caller will not receive it. */
-  async #openSnapshot(user: string, request: TxnRequest): Promise<Pick<TxnSuccess, 'reads'> & { view: Uint8Array }> {
+  async #openSnapshot(
+    user: string,
+    request: TxnRequest,
+    implicit?: boolean,
+  ): Promise<Pick<TxnSuccess, 'reads'> & { view: Uint8Array }> {
     const { snapshots } = this.#backend;
-    const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs) };
+    const view: View = { kind: 'snapshot', user, state: await snapshots.open(user, request.deadlineMs, implicit) };
     try {
       const reads = request.txn.reads.length === 0 ? [] : (await snapshots.read(view, request)).reads;
       if (request.cancelled) throw new NodeError('CANCELLED', 'The caller cancelled before the snapshot was open.');

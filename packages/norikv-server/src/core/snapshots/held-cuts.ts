@@ -29,11 +29,20 @@ const REPORTED_MS = 60_000;
 const RECLAIM_MS = 10_000;
 const CONCURRENT_GETS = 16;
 const RETRY_AFTER_MS = 1_000;
+/**
+ * For so long after its last use, a scan's own snapshot does not have to make room for another. Most abandoned ones
+ * have served only their first page, so a flood of those displaces its own snapshots before those of running scans.
+ */
+export const FIRST_PAGE_SPARED_MS = 500;
+/** A running scan's reads may reach this holder only as renewals. */
+const RUNNING_SPARED_MS = RENEW_MS + 1_000;
+const UNREAD_SPARED_MS = 5_000;
 const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
 
 const REASONS = {
   closed: 'it was closed',
   idle: `it was not read for ${IDLE_MS / 1000} s`,
+  displaced: 'its scan was idle while too many snapshots were open (max-snapshots-per-user)',
   space: 'the disk space that snapshots pin exceeded max-pinned-mb',
   disk: 'disk space is low',
   memory: 'snapshots kept too many unfinished transactions in memory',
@@ -54,12 +63,20 @@ export interface HeldCutsDependencies {
   readonly logger: Logger;
 }
 
+interface HeldTicket {
+  readonly user: string;
+  readMs: number;
+  firstReadMs: number | undefined;
+  /** When it may be displaced. Infinity unless it is implicit. */
+  sparedUntilMs: number;
+}
+
 interface HeldCut {
   readonly id: string;
   readonly state: PinnedState;
   readonly overlayBytes: number;
   readonly openedMs: number;
-  readonly tickets: Map<string, { readonly user: string; readMs: number }>;
+  readonly tickets: Map<string, HeldTicket>;
 }
 
 /**
@@ -106,18 +123,46 @@ export class HeldCuts {
     return this.#cuts.has(cut);
   }
 
-  /** Why the user may not open a snapshot beyond the held ones and `pending` others. */
-  refusal(user: string, pending: number): NodeError | undefined {
+  /**
+   * Ends idle implicit snapshots until the user may open one beyond the held ones and `pending` others.
+   * @returns the refusal, if that is not enough
+   */
+  makeRoom(user: string, pending: number, onEnd: (claim: Claim, message: string) => void): NodeError | undefined {
+    for (;;) {
+      const hasTooMany = (this.#ticketsByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
+      if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
+      const next = this.#nextToDisplace(hasTooMany ? user : undefined);
+      const waitMs = (next?.ticket.sparedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
+      if (next === undefined || waitMs > 0) return this.#refuse(hasTooMany, waitMs);
+      const { cut, id, ticket } = next;
+      this.#end(cut, id, 'displaced');
+      onEnd({ cut: cut.id, ticket: { id, user: ticket.user } }, this.#messageOf('displaced'));
+    }
+  }
+
+  #nextToDisplace(user: string | undefined): { cut: HeldCut; id: string; ticket: HeldTicket } | undefined {
+    let next: { cut: HeldCut; id: string; ticket: HeldTicket } | undefined;
+    for (const cut of this.#cuts.values()) {
+      for (const [id, ticket] of cut.tickets) {
+        const isSooner = ticket.sparedUntilMs < (next?.ticket.sparedUntilMs ?? Number.POSITIVE_INFINITY);
+        if (isSooner && (user ?? ticket.user) === ticket.user) next = { cut, id, ticket };
+      }
+    }
+    return next;
+  }
+
+  #refuse(hasTooMany: boolean, waitMs: number): NodeError {
     const { perUserMax, clock } = this.#deps;
-    const hasTooMany = (this.#ticketsByUser.get(user) ?? 0) + pending >= perUserMax;
-    if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
-    this.#refused.inc();
-    this.#refusedMs = clock.monotonic();
+    // The member that asks waits out a shorter time itself.
+    if (waitMs > FIRST_PAGE_SPARED_MS) {
+      this.#refused.inc();
+      this.#refusedMs = clock.monotonic();
+    }
     const limit = hasTooMany
       ? `This user has ${perUserMax} snapshots open, which is the limit (max-snapshots-per-user).`
       : `The cluster has ${CUTS_MAX} snapshots open, which is the limit.`;
     const message = `${limit} Close snapshots after use; an abandoned one ends after ${IDLE_MS / 1000} s.`;
-    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: RETRY_AFTER_MS });
+    return new NodeError('RESOURCE_EXHAUSTED', message, { retryAfterMs: Math.min(RETRY_AFTER_MS, Math.ceil(waitMs)) });
   }
 
   /** Takes over the state. */
@@ -136,7 +181,11 @@ export class HeldCuts {
       if (this.#overlayBytes <= OVERLAY_BYTES_MAX) break;
       if (older.overlayBytes > 0) this.#evict(older, 'memory');
     }
-    const byId = new Map(tickets.map((ticket) => [ticket.id, { user: ticket.user, readMs: openedMs }]));
+    const byId = new Map<string, HeldTicket>();
+    for (const { id: ticketId, user, implicit } of tickets) {
+      const sparedUntilMs = implicit ? openedMs + UNREAD_SPARED_MS : Number.POSITIVE_INFINITY;
+      byId.set(ticketId, { user, readMs: openedMs, firstReadMs: undefined, sparedUntilMs });
+    }
     this.#cuts.set(id, { id, state, overlayBytes, openedMs, tickets: byId });
     for (const { user } of byId.values()) this.#count(user, 1);
   }
@@ -160,6 +209,11 @@ export class HeldCuts {
     if (known.user !== ticket.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
     if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
     known.readMs = this.#deps.clock.monotonic();
+    known.firstReadMs ??= known.readMs;
+    if (Number.isFinite(known.sparedUntilMs)) {
+      const isRunning = known.readMs - known.firstReadMs > FIRST_PAGE_SPARED_MS / 2;
+      known.sparedUntilMs = known.readMs + (isRunning ? RUNNING_SPARED_MS : FIRST_PAGE_SPARED_MS);
+    }
     return held.state;
   }
 

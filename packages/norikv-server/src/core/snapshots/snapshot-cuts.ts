@@ -2,7 +2,14 @@ import type { Clock } from 'nori-io';
 import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { HoldReport, SnapshotMember, SnapshotMembers, SnapshotView, Ticket } from '../../ports/snapshot-calls.js';
+import type {
+  Claim,
+  HoldReport,
+  SnapshotMember,
+  SnapshotMembers,
+  SnapshotView,
+  Ticket,
+} from '../../ports/snapshot-calls.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
 import type { Store } from '../store/store.js';
@@ -111,7 +118,7 @@ export class SnapshotCuts {
     const refusalOf = ({ ticket: { user }, deadlineMs }: Caller): NodeError | undefined => {
       if (!store.leads(COORDINATING_GROUP)) return store.log.notLeader(COORDINATING_GROUP);
       if (clock.monotonic() >= deadlineMs) return new NodeError('UNAVAILABLE', 'Earlier snapshots took too long.');
-      return held.refusal(user, admitted.get(user) ?? 0);
+      return held.makeRoom(user, admitted.get(user) ?? 0, (claim, message) => this.#closeOnOthers(claim, message));
     };
     return callers.filter((caller) => {
       const refusal = refusalOf(caller);
@@ -119,6 +126,15 @@ export class SnapshotCuts {
       else admitted.set(caller.ticket.user, (admitted.get(caller.ticket.user) ?? 0) + 1);
       return refusal === undefined;
     });
+  }
+
+  /** The latest leaders are nearly always the holders. Any other one ends the snapshot as an abandoned one. */
+  #closeOnOthers(claim: Claim, message: string): void {
+    for (const id of this.#last?.leaders ?? this.#deps.peers.reachable()) {
+      this.#member(id)
+        .close({ ...claim, message })
+        .catch(() => {});
+    }
   }
 
   async #leaders(): Promise<readonly string[]> {

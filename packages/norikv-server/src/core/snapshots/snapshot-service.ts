@@ -24,7 +24,7 @@ import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
 import { CommitHolds, STEP_MS_MAX } from './commit-holds.js';
-import { HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
+import { FIRST_PAGE_SPARED_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
 import { DEADLINE_SHARE, HolderCalls } from './holder-calls.js';
 import { Mirrors } from './mirrors.js';
 import { COORDINATING_GROUP, SnapshotCuts } from './snapshot-cuts.js';
@@ -111,24 +111,26 @@ export class SnapshotService implements SnapshotViews {
     };
   }
 
-  async open(user: string, deadlineMs: number): Promise<Uint8Array> {
+  async open(user: string, deadlineMs: number, implicit = false): Promise<Uint8Array> {
     const { clock, codec, participant, newId } = this.#deps;
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
-    let ticket = { id: newId(), user };
+    let ticket = { id: newId(), user, implicit };
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       try {
         const view = await this.#attempt(ticket, untilMs);
         if (view !== undefined) return codec.encode(view);
-        ticket = { id: newId(), user };
+        ticket = { ...ticket, id: newId() };
       } catch (error) {
         cause = asNodeError(error);
-        if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
+        // A short delay means that an abandoned scan's snapshot is about to make room.
+        if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_SPARED_MS)) throw cause;
       }
       this.#lastCoordinator = undefined;
       await sleep(clock, Math.max(1, Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic())));
     }
+    if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
     const code = cause.code === 'QUORUM_UNAVAILABLE' ? cause.code : 'UNAVAILABLE';
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }

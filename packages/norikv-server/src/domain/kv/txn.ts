@@ -30,6 +30,7 @@ export interface Txn {
   readonly openView?: ViewKind | undefined;
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
+  readonly implicit?: boolean | undefined;
 }
 
 export interface TxnRead {

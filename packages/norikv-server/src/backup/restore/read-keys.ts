@@ -35,7 +35,7 @@ export async function* readKeys(options: ReadKeysOptions): AsyncGenerator<readon
   const { backup } = reader;
   checkFeatureLevel(backup);
   // This key is never stored, so the tables that a killed command leaves behind are unreadable.
-  const fs = encryptedFileSystem(options.fs, backup.keyId && generateEncryptionKey());
+  const fs = encryptedFileSystem(options.fs, generateEncryptionKey());
   const only = prefix && new Router(await loadKeyHasher(), backup.groupOfShard).groupOfPrefix(prefix);
   const groups = only === undefined ? allGroups(backup.groupCount).reverse() : [only];
   const dir = `${options.tempDir}/replay`;

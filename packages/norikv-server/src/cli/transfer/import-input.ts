@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { createCipheriv, createDecipheriv, randomBytes, randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { InputError } from '../../backup/transfer/input-error.js';
@@ -9,6 +9,9 @@ import { tempDirFailure } from './temp-dir.js';
 const READ_BYTES = 1024 * 1024;
 /** Small enough that the text and the rows of a chunk die young. */
 const CHUNK_BYTES = 32 * 1024;
+const SPOOL_CIPHER = 'aes-256-ctr';
+/** Each key encrypts one stream, so the counter can start at zero. */
+const SPOOL_COUNTER = Buffer.alloc(16);
 
 /**
  * Reads without read-ahead, because a pending read of a pipe would keep the process from exiting.
@@ -27,13 +30,39 @@ async function* chunksOf(file: FileHandle, length?: number): AsyncGenerator<Uint
   }
 }
 
-/** The file has no name once it is open, so not even a killed process leaves it behind. */
-const openSpool = async (dir: string): Promise<FileHandle> => {
-  const path = join(dir, `norikv-import-${randomUUID()}`);
-  const file = await open(path, 'wx+', 0o600);
-  await unlink(path);
-  return file;
-};
+/**
+ * A temporary copy of a stream. The file has no name once it is open, so not even a killed process leaves it behind.
+ * Its blocks stay on the disk, so it is encrypted with a key that is never stored.
+ */
+class Spool {
+  readonly #file: FileHandle;
+  readonly #key = randomBytes(32);
+  readonly #cipher = createCipheriv(SPOOL_CIPHER, this.#key, SPOOL_COUNTER);
+
+  private constructor(file: FileHandle) {
+    this.#file = file;
+  }
+
+  static async open(dir: string): Promise<Spool> {
+    const path = join(dir, `norikv-import-${randomUUID()}`);
+    const file = await open(path, 'wx+', 0o600);
+    await unlink(path);
+    return new Spool(file);
+  }
+
+  append(chunk: Uint8Array): Promise<void> {
+    return this.#file.appendFile(this.#cipher.update(chunk));
+  }
+
+  async *read(length: number): AsyncGenerator<Uint8Array> {
+    const decipher = createDecipheriv(SPOOL_CIPHER, this.#key, SPOOL_COUNTER);
+    for await (const chunk of chunksOf(this.#file, length)) yield decipher.update(chunk);
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+}
 
 /**
  * The input of an import, which is read twice: to validate it, and to write it. A regular file is read again through
@@ -45,7 +74,7 @@ export class ImportInput {
   /** Undefined: stdin. */
   readonly #file: FileHandle | undefined;
   readonly #isRegular: boolean;
-  #spool: FileHandle | undefined;
+  #spool: Spool | undefined;
 
   private constructor(file: FileHandle | undefined, isRegular: boolean) {
     this.#file = file;
@@ -75,10 +104,10 @@ export class ImportInput {
     const fail = (error: unknown): never => {
       throw tempDirFailure(tempDir!, error);
     };
-    if (tempDir !== undefined && !this.#isRegular) this.#spool = await openSpool(tempDir).catch(fail);
+    if (tempDir !== undefined && !this.#isRegular) this.#spool = await Spool.open(tempDir).catch(fail);
     const chunks: AsyncIterable<Uint8Array> = this.#file === undefined ? process.stdin : chunksOf(this.#file);
     for await (const chunk of chunks) {
-      await this.#spool?.appendFile(chunk).catch(fail);
+      await this.#spool?.append(chunk).catch(fail);
       this.bytes += chunk.length;
       yield chunk;
     }
@@ -86,7 +115,7 @@ export class ImportInput {
 
   /** Leaves out what was appended to the file after the first pass. */
   secondPass(): AsyncGenerator<Uint8Array> {
-    return chunksOf((this.#spool ?? this.#file)!, this.bytes);
+    return this.#spool?.read(this.bytes) ?? chunksOf(this.#file!, this.bytes);
   }
 
   async close(): Promise<void> {

@@ -16,6 +16,7 @@ import zlib from 'node:zlib';
 import { IoError } from './io-error.js';
 import { compressLz4, decompressLz4, loadLz4 } from './lz4-block.js';
 import { readVarint, VarintCursor, varintSize, writeVarint } from './varint.js';
+import { throughZlibGate } from './zlib-gate.js';
 
 /** Name of a compression codec. */
 export type Compression = 'none' | 'lz4' | 'deflate' | 'zstd';
@@ -112,7 +113,8 @@ const LZ4 = new FunctionCodec('lz4', 1, compressLz4, decompressLz4);
 const DEFLATE = new FunctionCodec(
   'deflate',
   2,
-  (source) => plain(zlib.deflateRawSync(source, { level: 1, chunkSize: chunkBytes(source.length) })),
+  (source) =>
+    plain(throughZlibGate(() => zlib.deflateRawSync(source, { level: 1, chunkSize: chunkBytes(source.length) }))),
   (source, bytes) => inflated(source, bytes, zlib.inflateRawSync),
 );
 
@@ -124,7 +126,7 @@ export function zstdCodec(from: Partial<Zstd>): Codec | undefined {
   return new FunctionCodec(
     'zstd',
     ZSTD_ID,
-    (source) => plain(zstdCompressSync(source, { params, chunkSize: frameRoom(source.length) })),
+    (source) => plain(throughZlibGate(() => zstdCompressSync(source, { params, chunkSize: frameRoom(source.length) }))),
     (source, bytes) => inflated(source, bytes, zstdDecompressSync),
   );
 }
@@ -206,7 +208,7 @@ function inflated(
 ): Uint8Array {
   // With one spare byte, zlib finds the end of the stream without allocating a second chunk.
   const options = { info: true, maxOutputLength: Math.max(1, bytes), chunkSize: chunkBytes(bytes + 1) };
-  const { buffer, engine } = inflate(source, options) as unknown as {
+  const { buffer, engine } = throughZlibGate(() => inflate(source, options)) as unknown as {
     readonly buffer: Uint8Array;
     readonly engine: { readonly bytesWritten: number };
   };

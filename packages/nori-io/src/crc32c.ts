@@ -8,6 +8,7 @@
 //   folded          –      –    250    300    350    690   10000
 //   hash-wasm       –    440      –    650    910   2390   33000
 import { FOLDED_BYTES_MIN, type Folding, makeFolding } from './crc32c-folding.js';
+import { readU32LE, writeU32LE } from './fixed.js';
 import { IoError } from './io-error.js';
 
 const POLYNOMIAL = 0x82f63b78;
@@ -76,4 +77,28 @@ function buildTable(): Int32Array {
     table[at] = (previous >>> 8) ^ table[previous & 255]!;
   }
   return table;
+}
+
+/**
+ * Corrects one damaged byte, in place, in `length` bytes and the little-endian CRC-32C that follows them. Returns
+ * whether the checksum then matches. Wider damage is mistaken for one byte with a probability of `length / 2^24`, so
+ * use it only for short records that something else confirms.
+ */
+export function mendByte(bytes: Uint8Array, length: number): boolean {
+  const computed = crc32c(bytes, 0, length);
+  let syndrome = (computed ^ readU32LE(bytes, length)) >>> 0;
+  if ([0, 8, 16, 24].some((shift) => (syndrome & ~(0xff << shift)) === 0)) {
+    writeU32LE(bytes, length, computed);
+    return true;
+  }
+  // Run the CRC's register backwards. At the damaged byte, it holds just that byte's error.
+  for (let at = length - 1; at >= 0; at--) {
+    for (let bit = 0; bit < 8; bit++) {
+      syndrome = (syndrome >>> 31 ? ((syndrome ^ POLYNOMIAL) << 1) | 1 : syndrome << 1) >>> 0;
+    }
+    if (syndrome > 0xff) continue;
+    bytes[at]! ^= syndrome;
+    return true;
+  }
+  return false;
 }

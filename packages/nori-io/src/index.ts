@@ -9,8 +9,8 @@ export {
   compressWithSize,
   decompressWithSize,
 } from './compression.js';
-export { crc32c } from './crc32c.js';
-export { baseFileSystem, encryptedFileSystem } from './encryption/encrypted-file-system.js';
+export { crc32c, mendByte } from './crc32c.js';
+export { baseFileSystem, encryptedFileSystem, withMendedHeaders } from './encryption/encrypted-file-system.js';
 export { keyIdInHeader } from './encryption/header.js';
 export {
   type BytesByKeyOptions,
@@ -29,6 +29,7 @@ export {
   PLAINTEXT,
   type SecretKeyObject,
 } from './encryption/keyring.js';
+export { selectFileSystem } from './encryption/options.js';
 export type * from './file-system.js';
 export { readU32LE, readU64LE, writeU32LE, writeU64LE } from './fixed.js';
 export { IoError, type IoErrorCode, type IoErrorDetails } from './io-error.js';
@@ -38,3 +39,4 @@ export { nodeFileSystem } from './node-file-system.js';
 export { parentOf, syncParents } from './parent-directories.js';
 export { systemClock } from './system-clock.js';
 export { readVarint, VARINT_BYTES_MAX, VarintCursor, type VarintProblem, varintSize, writeVarint } from './varint.js';
+export { closeZlibGate, useZlibGate } from './zlib-gate.js';

@@ -4,7 +4,7 @@
 import { readlinkSync } from 'node:fs';
 import { getPriority, setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
-import { encryptedFileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import { encryptedFileSystem, nodeFileSystem, systemClock, useZlibGate } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
 import { runKeyDirectoryTask } from './task/key-directory-task.js';
 import { runKeyFileTask } from './task/key-file-task.js';
@@ -38,7 +38,9 @@ const lowerThreadPriority = (niceness: number): void => {
 };
 
 const port = parentPort;
-if (port !== null && !(workerData as ThreadData | null)?.isUrgent) lowerThreadPriority(NICENESS);
+const { isUrgent, zlibGate } = (workerData ?? {}) as Partial<ThreadData>;
+if (port !== null && !isUrgent) lowerThreadPriority(NICENESS);
+if (zlibGate !== undefined) useZlibGate(zlibGate);
 const host = { clock: taskClock(systemClock) };
 
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {

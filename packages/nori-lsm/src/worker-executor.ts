@@ -10,7 +10,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { Keyring } from 'nori-io';
+import { closeZlibGate, Keyring } from 'nori-io';
 import { type ErrorText, LsmError, type LsmErrorCode } from './base/errors.js';
 import type { KeyDirectoryTask, KeyFileTask, Task, TaskExecutor, TaskResult } from './base/task.js';
 
@@ -22,6 +22,7 @@ export interface TaskRequest {
 /** The `workerData` of a worker thread. */
 export interface ThreadData {
   readonly isUrgent: boolean;
+  readonly zlibGate: Int32Array;
 }
 export type TaskReply =
   | { readonly id: number; readonly result: TaskResult }
@@ -48,21 +49,33 @@ interface Pending {
 const threadOptions = (): { execArgv?: string[] } =>
   process.execArgv.some((option) => option.startsWith('--input-type')) ? { execArgv: [] } : {};
 
+/** The gates of the running threads. The exit of the process terminates them wherever they are. */
+const zlibGates = new Set<Int32Array>();
+const closeZlibGates = (): void => {
+  for (const gate of zlibGates) closeZlibGate(gate);
+};
+
 /** One worker thread and its pending tasks. */
 class Thread {
   readonly #worker: Worker;
   readonly #pending = new Map<number, Pending>();
+  readonly #zlibGate = new Int32Array(new SharedArrayBuffer(4));
   #nextId = 1;
 
   /**
    * @param entry the worker script
    * @param ended called when the thread can accept no more tasks
    */
-  constructor(entry: string, workerData: ThreadData, ended: () => void) {
+  constructor(entry: string, isUrgent: boolean, ended: () => void) {
+    const workerData: ThreadData = { isUrgent, zlibGate: this.#zlibGate };
     const worker = new Worker(entry, { name: 'nori-lsm', workerData, ...threadOptions() });
     this.#worker = worker;
+    if (zlibGates.size === 0) process.on('exit', closeZlibGates);
+    zlibGates.add(this.#zlibGate);
     worker.on('message', (reply: TaskReply) => this.#settle(reply));
     const fail = (cause: unknown): void => {
+      zlibGates.delete(this.#zlibGate);
+      if (zlibGates.size === 0) process.off('exit', closeZlibGates);
       ended();
       const pending = [...this.#pending.values()];
       this.#pending.clear();
@@ -93,6 +106,7 @@ class Thread {
   }
 
   stop(): void {
+    closeZlibGate(this.#zlibGate);
     void this.#worker.terminate();
   }
 
@@ -109,12 +123,12 @@ class Thread {
 /** Runs the tasks of one kind and priority on a lazily started thread. */
 class Lane {
   readonly #entry: string;
-  readonly #data: ThreadData;
+  readonly #isUrgent: boolean;
   #thread: Thread | undefined;
 
-  constructor(entry: string, data: ThreadData) {
+  constructor(entry: string, isUrgent: boolean) {
     this.#entry = entry;
-    this.#data = data;
+    this.#isUrgent = isUrgent;
   }
 
   run(task: TaskRequest['task']): Promise<TaskResult> {
@@ -136,7 +150,7 @@ class Lane {
 
   #started(): Thread {
     if (this.#thread !== undefined) return this.#thread;
-    const thread = new Thread(this.#entry, this.#data, () => {
+    const thread = new Thread(this.#entry, this.#isUrgent, () => {
       if (this.#thread === thread) this.#thread = undefined;
     });
     this.#thread = thread;
@@ -185,7 +199,7 @@ class WorkerExecutor implements TaskExecutor {
 
   #lane(kind: Task['kind'], isUrgent: boolean): Lane {
     const name = isUrgent ? `urgent ${kind}` : kind;
-    const lane = this.#lanes.get(name) ?? new Lane(this.#entry, { isUrgent });
+    const lane = this.#lanes.get(name) ?? new Lane(this.#entry, isUrgent);
     this.#lanes.set(name, lane);
     return lane;
   }

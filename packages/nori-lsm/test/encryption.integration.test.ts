@@ -14,6 +14,7 @@ import {
   B,
   contents,
   filesWith,
+  flipAt,
   HEADER_DAMAGE,
   idOf,
   KEY_CHANGES,
@@ -171,6 +172,29 @@ test.each(HEADER_DAMAGE)('a damaged header (%s) is corruption, which repair remo
     await repair({ dir, fs: recorder.wrap(fs), encryptionKeys: [A] });
     expect((await read()).slice(0, 20)).toEqual(ENTRIES.slice(0, 20));
     expect(await filesWith(fs, dir, 'secret')).toEqual([]);
+  }
+});
+
+test.each([2, 9, 20, 40, 62])('repair loses nothing after a flipped bit at offset %i of every file', async (offset) => {
+  const fs = await filled([A]);
+  const db = await open(fs, [A], { autoCompact: false });
+  await (await db.openKeyspace('named')).put('key', 'value');
+  await db.close();
+  const paths = Object.keys(await contents(fs, dir)).filter((path) => !path.endsWith('CURRENT'));
+  for (const damaged of [paths, ...paths.map((path) => [path])]) {
+    const copy = fs.kill();
+    for (const path of damaged) await flipAt(copy, path, offset);
+    const options = { dir, fs: recorder.wrap(copy), encryptionKeys: [B, A] };
+    const report = await repair(options);
+    expect(report.manifest).toBe('kept');
+    expect(report.problems.map(({ file }) => file).sort()).toEqual(
+      damaged.filter((path) => /\.sst|\.wal|MANIFEST/.test(path)).sort(),
+    );
+    expect((await repair(options)).damaged).toBe(false);
+    const again = await open(copy, [B, A]);
+    expect([entriesOf(again), text(again.keyspace('named').getSync('key'))]).toEqual([ENTRIES, 'value']);
+    await again.close();
+    expect(await filesWith(copy, dir, 'secret')).toEqual([]);
   }
 });
 

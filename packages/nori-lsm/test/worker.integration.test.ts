@@ -1,10 +1,11 @@
 // The real file system with real worker threads. Requires the build (`dist/lsm-worker.js`).
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, unlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import zlib from 'node:zlib';
 import { nodeFileSystem } from 'nori-io';
 import { afterEach, expect, test } from 'vitest';
 import { Lsm, type LsmOptions } from '../src/index.js';
@@ -252,3 +253,38 @@ test('damage that a worker thread meets is recorded, and its table is rewritten 
   expect(Array.from(db.scanSync(), ([, value]) => value.length)).toEqual([3, 100]);
   await db.close();
 });
+
+// Node.js aborts if a thread is terminated inside node:zlib. The preloaded script holds the worker in a call, and
+// records whether it got to finish it.
+test.each(['deflate', ...('zstdCompressSync' in zlib ? ['zstd'] : [])])(
+  'process.exit() waits until the worker threads have left %s',
+  async (compression) => {
+    const dir = await mkdtemp(join(tmpdir(), 'nori-lsm-'));
+    dirs.push(dir);
+    const preload = `
+      const { appendFileSync } = require('node:fs');
+      const zlib = require('node:zlib');
+      for (const name of ['deflateRawSync', 'zstdCompressSync']) {
+        const call = zlib[name];
+        if (call === undefined || require('node:worker_threads').isMainThread) continue;
+        zlib[name] = (...given) => {
+          appendFileSync('calls', '(');
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+          appendFileSync('calls', ')');
+          return call(...given);
+        };
+      }`;
+    const program = `
+      import { existsSync } from 'node:fs';
+      import { Lsm } from '${new URL('../dist/index.js', import.meta.url)}';
+      const db = await Lsm.open({ dir: 'db', compression: '${compression}', blockBytes: 64 });
+      await db.batch(Array.from({ length: 1000 }, (_, i) => ({ type: 'put', key: 'key' + i, value: 'v'.repeat(100) })));
+      void db.flush();
+      setInterval(() => existsSync('calls') && process.exit(7), 1);`;
+    writeFileSync(join(dir, 'preload.cjs'), preload);
+    writeFileSync(join(dir, 'program.mjs'), program);
+    const ended = promisify(execFile)(process.execPath, ['-r', './preload.cjs', 'program.mjs'], { cwd: dir });
+    await expect(ended).rejects.toMatchObject({ code: 7, stderr: '' });
+    expect(readFileSync(join(dir, 'calls'), 'utf8')).toMatch(/^(\(\))+$/);
+  },
+);

@@ -15,6 +15,7 @@ import {
   readU64LE,
   readVarint,
   VarintCursor,
+  withMendedHeaders,
 } from 'nori-io';
 import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
@@ -68,7 +69,7 @@ export interface LogSalvage {
  */
 export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage> {
   const { dir, recordBytesMax = RECORD_BYTES_MAX, onRecords } = options;
-  const fs = fileSystemOf(options);
+  const fs = withMendedHeaders(fileSystemOf(options));
   checkSink(onRecords);
   try {
     const salvage = new Salvage(recordBytesMax, onRecords);
@@ -93,9 +94,11 @@ interface FoundSegment {
   readonly header: SegmentHeader | undefined;
   readonly verdict: ReadableHeader['verdict'] | 'undecryptable';
   readonly sizeBytes: number;
+  /** Its encryption header is damaged, and was reconstructed. */
+  readonly isMended: boolean;
 }
 
-/** A segment whose encryption header is damaged or unreadable. None of its bytes can be read. */
+/** A segment whose encryption header is unreadable or damaged beyond repair. None of its bytes can be read. */
 const UNDECRYPTABLE = { verdict: 'undecryptable', sizeBytes: 0 } as const;
 
 /** Lists the segments in order, without those dropped by `truncateAfter`. */
@@ -111,7 +114,7 @@ async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]
     const { verdict, sizeBytes } = file ? await readHeader(new BadPageTolerantFile(file)) : UNDECRYPTABLE;
     const header = typeof verdict === 'object' && verdict.id === id ? verdict : undefined;
     while (header !== undefined && found.length > 0 && found.at(-1)!.id > header.previousId) found.pop();
-    found.push({ id, path, header, verdict, sizeBytes });
+    found.push({ id, path, header, verdict, sizeBytes, isMended: file?.encryption?.isMended === true });
   }
   return found;
 }
@@ -129,7 +132,10 @@ class Salvage {
 
   async segment(fs: FileSystem, segment: FoundSegment, next: FoundSegment | undefined): Promise<void> {
     const { id, path, header, verdict, sizeBytes } = segment;
-    if (verdict === 'foreign') {
+    if (segment.isMended) {
+      const message = `The log file ${path} is damaged at offset 0: its encryption header is invalid`;
+      this.problems.push(new WalError('WAL_CORRUPT_HEADER', message, { file: path, offset: 0 }));
+    } else if (verdict === 'foreign') {
       const message = `The file ${path} was not written by nori-wal, or its header is damaged`;
       this.problems.push(new WalError('WAL_NOT_A_LOG', message, { file: path, offset: 0 }));
     } else if (

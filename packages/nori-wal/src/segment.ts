@@ -15,6 +15,8 @@ export interface Segment {
   readers: number;
   /** True once removal of the file has started. */
   leaving: boolean;
+  /** True while the file awaits its copy under the current encryption key. */
+  hasOldKey?: boolean;
   /** Handle for `readSync`, opened on first use. */
   reading?: File | undefined;
   /** The sequence number of the last read through that handle. */

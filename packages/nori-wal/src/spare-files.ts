@@ -80,9 +80,10 @@ export class SpareFiles {
   }
 
   async #removeOrKeep(segment: Segment): Promise<void> {
-    const { id, path, endOffset, readers } = segment;
+    const { id, path, endOffset, readers, hasOldKey } = segment;
     const kept = this.#spares.length + this.#retired.length;
-    if (readers > 0 || endOffset < this.#bytesMin || kept >= this.#filesMax) {
+    // A spare would keep an old key in use.
+    if (readers > 0 || hasOldKey || endOffset < this.#bytesMin || kept >= this.#filesMax) {
       await this.#fs.unlink(path);
       return;
     }

@@ -1,5 +1,5 @@
 import { bytesByKey, type DirectoryLock, type FileSystem, nodeFileSystem, syncParents } from 'nori-io';
-import { rekeySegments, requireSegmentKeys } from './encryption.js';
+import { LateRekeyer, rekeySegments, requireSegmentKeys } from './encryption.js';
 import { type ReadSource, readBatches, readRecords, type WalRecord } from './log-reader.js';
 import { LogWriter } from './log-writer.js';
 import type { RecordParts } from './record-compression.js';
@@ -79,6 +79,7 @@ export class Wal {
   readonly #store: SegmentStore;
   readonly #writer: LogWriter;
   readonly #metrics: WalMetrics;
+  readonly #rekeyer: LateRekeyer;
   #truncating: Promise<void> = Promise.resolve();
   #closing: Promise<void> | undefined;
 
@@ -99,6 +100,11 @@ export class Wal {
     };
     this.#writer = new LogWriter(store, options, this.#metrics);
     void lock?.watch?.lost.then((error) => this.#writer.fail(error));
+    this.#rekeyer = new LateRekeyer(options, {
+      segments: () => (this.#writer.failure ? [] : store.segments),
+      betweenTruncations: (task) => this.#afterTruncations(task),
+      fail: (cause) => this.#writer.fail(cause),
+    });
     const { records, bytes, cut } = found;
     const recovery = { segments: found.segments.length, records, bytes, start: this.start, end: this.end };
     this.recovery = Object.freeze(cut ? { ...recovery, cut } : recovery);
@@ -127,11 +133,9 @@ export class Wal {
         if (found.segments.length === 0) await syncParents(resolved.fs, resolved.dir);
         const { appendable } = await repair(resolved.fs, resolved.dir, found);
         const { encryption } = resolved.fs;
-        const isRekeyed = !encryption || (await rekeySegments(resolved.fs, resolved.dir, found.segments));
-        // A spare would keep an old key in use.
-        const storeOptions = isRekeyed ? resolved : { ...resolved, spareSegmentsMax: 0 };
+        if (encryption) await rekeySegments(resolved.fs, resolved.dir, found.segments);
         // A copy of the directory could append other records to an encrypted segment, with the same key stream.
-        const store = new SegmentStore(storeOptions, found.segments, appendable && !encryption);
+        const store = new SegmentStore(resolved, found.segments, appendable && !encryption);
         return new Wal(resolved, lock, store, found);
       } catch (error) {
         await lock?.release();
@@ -225,9 +229,7 @@ export class Wal {
   truncateBefore(position: WalPosition, { keepSpares = true }: TruncateOptions = {}): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
-    const done = this.#truncating.then(() => this.#removeBefore(position, keepSpares));
-    this.#truncating = done.catch(() => undefined);
-    return done;
+    return this.#afterTruncations(() => this.#removeBefore(position, keepSpares));
   }
 
   /**
@@ -240,11 +242,7 @@ export class Wal {
   truncateAfter(position: WalPosition): Promise<void> {
     if (this.#closing) return Promise.reject(closed());
     if (!isPosition(position)) return Promise.reject(noPosition(position));
-    return this.#writer.exclusive(() => {
-      const done = this.#truncating.then(() => this.#cutAt(position));
-      this.#truncating = done.catch(() => undefined);
-      return done;
-    });
+    return this.#writer.exclusive(() => this.#afterTruncations(() => this.#cutAt(position)));
   }
 
   /**
@@ -294,6 +292,7 @@ export class Wal {
   }
 
   async #close(): Promise<void> {
+    this.#rekeyer.stop();
     try {
       await this.#writer.finish().finally(async () => {
         await this.#truncating;
@@ -304,6 +303,13 @@ export class Wal {
     } finally {
       await this.#lock?.release();
     }
+  }
+
+  /** Serializes the tasks that remove, shorten or replace segment files. */
+  #afterTruncations(task: () => Promise<void>): Promise<void> {
+    const done = this.#truncating.then(task);
+    this.#truncating = done.catch(() => undefined);
+    return done;
   }
 
   async #removeBefore(position: WalPosition, keepSpares: boolean): Promise<void> {

@@ -1,12 +1,13 @@
 import { KeyStreamRecorder, MemoryFileSystem } from 'nori-io/memory';
-import { Rng, seedFromEnv } from 'nori-testkit';
+import { Rng, seedFromEnv, VirtualClock } from 'nori-testkit';
 import { readLog, salvageLog } from 'nori-wal';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
   A,
   B,
   contents,
   filesWith,
+  flipAt,
   HEADER_DAMAGE,
   idOf,
   KEY_CHANGES,
@@ -118,6 +119,98 @@ test('on a full disk the log opens with its old key, which truncation then relea
   await again.close();
 });
 
+describe.each(KEY_CHANGES)('%s on a full disk', (_, before, after) => {
+  const opened = async () => {
+    const { fs, wal: first } = await filled(before);
+    await first.close();
+    fs.capacityBytes = 0;
+    const clock = new VirtualClock();
+    const wal = await open(fs, after, { clock });
+    const pass = async (ms: number) => {
+      for (let passed = 0; passed < ms; passed += 1000) {
+        clock.advance(1000);
+        await new Promise(setImmediate);
+      }
+    };
+    const free = () => {
+      fs.capacityBytes = Number.POSITIVE_INFINITY;
+    };
+    return { fs, wal, clock, pass, free, keys: async () => Object.keys(await wal.bytesByKey()) };
+  };
+  const NEW = [idOf(after[0])];
+
+  test('finishes once there is space, beside a reader, and a crash at any step loses nothing', async () => {
+    const { fs, wal, clock, pass, free, keys } = await opened();
+    const operations: unknown[] = [];
+    fs.onOperation = (operation) => void operations.push(operation);
+    await pass(10_000);
+    expect(operations).toEqual([]);
+    expect(await keys()).toEqual([idOf(before?.[0] ?? 'plaintext')]);
+
+    const reader = wal.readFrom(0);
+    const { position } = (await reader.next()).value;
+    const [early, late] = [new Uint8Array(100), new Uint8Array(100)];
+    wal.readSync(position, early);
+    const [rng, images] = [new Rng(seedFromEnv()), []];
+    fs.onOperation = () => void images.push(fs.crash(rng), fs.kill());
+    free();
+    await pass(2000);
+    fs.onOperation = undefined;
+    const finished = fs.crash(rng);
+    expect([await keys(), clock.pending]).toEqual([NEW, 0]);
+    wal.readSync(position, late);
+    expect(late).toEqual(early);
+    const rest: string[] = [];
+    for await (const { data } of reader) rest.push(Buffer.from(data).toString());
+    expect(rest).toEqual(RECORDS.slice(1));
+    await wal.close();
+    for (const image of [...images, finished]) {
+      const again = await open(image, image === finished ? [after[0]] : after);
+      expect(await texts(again)).toEqual(RECORDS);
+      await again.close();
+    }
+  });
+
+  test('tries again after a failed copy', async () => {
+    const { fs, wal, pass, free, keys } = await opened();
+    free();
+    fs.inject({ on: 'write' });
+    await pass(2000);
+    expect(await keys()).toHaveLength(2);
+    await pass(4000);
+    expect([await keys(), await texts(wal)]).toEqual([NEW, RECORDS]);
+    await wal.close();
+  });
+
+  test('poisons the log if the directory cannot be synced', async () => {
+    const { fs, wal, pass, free } = await opened();
+    free();
+    fs.inject({ on: 'sync-dir' });
+    await pass(2000);
+    await expect(wal.sync()).rejects.toMatchObject({ code: 'WAL_POISONED' });
+    await wal.close();
+  });
+
+  test('does not bring back a segment that is truncated during a copy', async () => {
+    const { fs, wal, pass, free, keys } = await opened();
+    free();
+    let truncated: Promise<void> | undefined;
+    fs.onOperation = () => {
+      truncated ??= Promise.resolve().then(() => wal.truncateBefore(wal.end, { keepSpares: false }));
+    };
+    await pass(2000);
+    await truncated;
+    expect([await keys(), (await segmentFiles(fs)).length]).toEqual([NEW, 1]);
+    await wal.close();
+  });
+
+  test('stops when the log is closed', async () => {
+    const { wal, clock } = await opened();
+    await wal.close();
+    expect(clock.pending).toBe(0);
+  });
+});
+
 test.each([[[B]], [['plaintext']], [undefined]])('a missing key is named, and nothing changes (%#)', async (keys) => {
   const { fs, wal } = await filled([A]);
   await wal.close();
@@ -130,7 +223,7 @@ test.each([[[B]], [['plaintext']], [undefined]])('a missing key is named, and no
   expect(await contents(fs, DIR)).toEqual(before);
 });
 
-test.each(HEADER_DAMAGE)('a damaged header (%s) of the last segment is corruption', async (_, offset, damage) => {
+test.each(HEADER_DAMAGE)('a damaged header (%s) of the last segment is corruption', async (part, offset, damage) => {
   const { fs, wal } = await filled([A]);
   await wal.close();
   const file = (await segmentFiles(fs)).at(-1)!;
@@ -138,5 +231,18 @@ test.each(HEADER_DAMAGE)('a damaged header (%s) of the last segment is corruptio
   const error = { code: 'WAL_CORRUPT_HEADER', file, offset: 0 };
   await expect(open(fs, [A])).rejects.toMatchObject(error);
   const { records, problems } = await salvageLog({ dir: DIR, fs, encryptionKeys: [A] });
-  expect([records, problems[0]]).toMatchObject([6, error]);
+  expect([records, problems[0]]).toMatchObject([part === 'salt' || part === 'whole' ? 6 : 8, error]);
+});
+
+test('salvage keeps all records after a flipped bit in any byte of any encryption header', async () => {
+  const { fs, wal } = await filled([A]);
+  await wal.close();
+  for (const file of await segmentFiles(fs)) {
+    for (let offset = 0; offset < 64; offset++) {
+      await flipAt(fs, file, offset);
+      const problems = [{ code: 'WAL_CORRUPT_HEADER', file }];
+      expect(await salvageLog({ dir: DIR, fs, encryptionKeys: [B, A] })).toMatchObject({ records: 8, problems });
+      await flipAt(fs, file, offset);
+    }
+  }
 });

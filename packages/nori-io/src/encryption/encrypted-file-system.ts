@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, FileEncryption, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { IoError } from '../io-error.js';
-import { decodeHeader, encodeHeader, HEADER_BYTES, hexOf, SALT_BYTES } from './header.js';
+import { decodeHeader, encodeHeader, HEADER_BYTES, hexOf, mendHeader, SALT_BYTES } from './header.js';
 import { KeyStream } from './key-stream.js';
 import { readStart } from './key-usage.js';
 import { type EncryptionKeys, Keyring, PLAINTEXT } from './keyring.js';
@@ -22,14 +22,26 @@ let zeros: Uint8Array | undefined;
  * If `fs` is encrypted already, `keys` replace its keys. Without `keys`, the result is `fs`.
  */
 export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undefined): FileSystem {
-  if (keys === undefined) return fs;
-  const base = baseFileSystem(fs);
-  const layer: Layer = { keys: Keyring.from(keys), writable: new Map() };
+  return keys === undefined ? fs : layerOver(baseFileSystem(fs), Keyring.from(keys), false);
+}
+
+/**
+ * For repair tools: like `fs`, but it also reads a file whose encryption header is damaged, if the header can be
+ * reconstructed. Such a file has `encryption.isMended`, and stays damaged on disk. Without keys, the result is `fs`.
+ */
+export function withMendedHeaders(fs: FileSystem): FileSystem {
+  return fs.encryption === undefined ? fs : layerOver(fs.encryption.base, fs.encryption.keys, true);
+}
+
+function layerOver(base: FileSystem, keys: Keyring, mends: boolean): FileSystem {
+  const layer: Layer = { keys, writable: new Map() };
   const encrypts = layer.keys.current !== undefined;
 
   const existing = (file: File, start: Uint8Array, mode: OpenMode): File => {
     const { path } = file;
-    const header = decodeHeader(start, path, layer.keys);
+    const stored = decodeHeader(start, path, keys);
+    const mended = mends && mode === 'read' && typeof stored === 'string' ? mendHeader(start, path, keys) : undefined;
+    const header = mended ?? stored;
     if (header === 'damaged') {
       throw new IoError('IO_CORRUPT', `The encryption header of ${path} is damaged at offset 0`, { path });
     }
@@ -37,7 +49,8 @@ export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undef
     if (header === 'torn') return new LayerFile(layer, file, HEADER_BYTES);
     const salt = hexOf(header.salt);
     const key = layer.keys.require(header.keyId, path);
-    return new LayerFile(layer, file, HEADER_BYTES, salt, layer.writable.get(salt) ?? new KeyStream(key, header.salt));
+    const stream = layer.writable.get(salt) ?? new KeyStream(key, header.salt);
+    return new LayerFile(layer, file, HEADER_BYTES, salt, stream, mended !== undefined);
   };
 
   return {
@@ -109,6 +122,7 @@ interface Layer {
 /** An encrypted file. Without a key stream, it is a torn or plaintext file, which takes no new data. */
 class LayerFile implements File, FileEncryption {
   readonly path: string;
+  readonly isMended: boolean;
   readonly modifiedMsSync?: () => number;
   readonly #layer: Layer;
   readonly #file: File;
@@ -119,8 +133,9 @@ class LayerFile implements File, FileEncryption {
   #isOwner = false;
   #isHeaderDeferred = false;
 
-  constructor(layer: Layer, file: File, headerBytes: number, salt = '', stream?: KeyStream) {
+  constructor(layer: Layer, file: File, headerBytes: number, salt = '', stream?: KeyStream, isMended = false) {
     this.path = file.path;
+    this.isMended = isMended;
     this.#layer = layer;
     this.#file = file;
     this.#headerBytes = headerBytes;

@@ -42,6 +42,10 @@ export const contents = async (fs: FileSystem, dir: string): Promise<Record<stri
 export const filesWith = async (fs: FileSystem, dir: string, marker: string): Promise<string[]> =>
   Object.entries(await contents(fs, dir)).flatMap(([path, text]) => (text.includes(marker) ? [path] : []));
 
+/** Inverts the given bits of a stored byte. */
+export const flipAt = (fs: FileSystem, path: string, offset: number, bits = 4): Promise<void> =>
+  writeAt(fs, path, Uint8Array.of(readFile(fs, path)[offset]! ^ bits), offset);
+
 /** Ways to damage an encryption header, as offset and new bytes. */
 export const HEADER_DAMAGE: [part: string, offset: number, bytes: Uint8Array][] = [
   ['magic', 2, new Uint8Array(1)],

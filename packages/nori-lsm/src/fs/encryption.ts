@@ -6,6 +6,7 @@ import {
   type FileSystem,
   IoError,
   nodeFileSystem,
+  selectFileSystem,
 } from 'nori-io';
 import { LsmError } from '../base/errors.js';
 
@@ -15,7 +16,7 @@ export const fileSystemOf = (options: {
   readonly encryptionKeys?: EncryptionKeys | undefined;
 }): FileSystem => {
   try {
-    return encryptedFileSystem(options.fs ?? nodeFileSystem, options.encryptionKeys);
+    return selectFileSystem(options);
   } catch (error) {
     throw error instanceof IoError ? new LsmError('LSM_INVALID_OPTIONS', `${error.message}.`) : error;
   }

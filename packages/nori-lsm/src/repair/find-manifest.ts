@@ -1,5 +1,5 @@
 // Finds the manifest that CURRENT names, or the newest readable one if CURRENT is corrupt. Changes nothing.
-import type { FileSystem } from 'nori-io';
+import { type FileSystem, withMendedHeaders } from 'nori-io';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { inspectDirectory, LOST_DIR, manifestName, manifestNumber } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
@@ -7,10 +7,17 @@ import type { ManifestState } from '../manifest/version-edit.js';
 
 const CURRENT = 'CURRENT';
 
+interface FoundManifest {
+  readonly number: number;
+  readonly state: ManifestState;
+  /** Its encryption header is damaged, so it can be read only through `withMendedHeaders`. */
+  readonly isMended: boolean;
+}
+
 /** The condition of the manifest. */
 export interface ManifestFinding {
   /** Undefined if it is unreadable. */
-  readonly found: { readonly number: number; readonly state: ManifestState } | undefined;
+  readonly found: FoundManifest | undefined;
   /** CURRENT is missing or corrupt. */
   readonly isCurrentDamaged: boolean;
   readonly problems: readonly LsmError[];
@@ -19,22 +26,29 @@ export interface ManifestFinding {
 /** @throws LsmError `LSM_NOT_FOUND` if there is no database; `LSM_UNSUPPORTED_VERSION`, `LSM_IO_FAILED` */
 export const findManifest = async (fs: FileSystem, dir: string): Promise<ManifestFinding> => {
   const current = await readCurrent(fs, dir);
-  if (typeof current === 'number') {
-    const state = await readState(fs, dir, current);
-    if (!(state instanceof LsmError))
-      return { found: { number: current, state }, isCurrentDamaged: false, problems: [] };
-    return { found: undefined, isCurrentDamaged: false, problems: [state] };
-  }
+  if (typeof current === 'number') return { ...(await examineManifest(fs, dir, current)), isCurrentDamaged: false };
   // CURRENT named the newest manifest, because older ones are deleted after a switch. An unreadable newest one may be
   // from an interrupted switch. The tables and the WAL show whether its predecessor is stale.
   const problems = [current];
   const numbers = (await fs.readdir(dir)).map(manifestNumber).filter((number) => number !== undefined);
   for (const number of numbers.sort((a, b) => b - a)) {
-    const state = await readState(fs, dir, number);
-    if (!(state instanceof LsmError)) return { found: { number, state }, isCurrentDamaged: true, problems };
-    problems.push(state);
+    const { found, problems: own } = await examineManifest(fs, dir, number);
+    problems.push(...own);
+    if (found !== undefined) return { found, isCurrentDamaged: true, problems };
   }
   return { found: undefined, isCurrentDamaged: true, problems };
+};
+
+const examineManifest = async (
+  fs: FileSystem,
+  dir: string,
+  number: number,
+): Promise<Pick<ManifestFinding, 'found' | 'problems'>> => {
+  const state = await readState(fs, dir, number);
+  if (!(state instanceof LsmError)) return { found: { number, state, isMended: false }, problems: [] };
+  const mended = fs.encryption === undefined ? state : await readState(withMendedHeaders(fs), dir, number);
+  const found = mended instanceof LsmError ? undefined : { number, state: mended, isMended: true };
+  return { found, problems: [state] };
 };
 
 /** The manifest number in CURRENT, or the problem with the file. */

@@ -62,7 +62,7 @@ export interface RepairReport {
   /** False if the database was intact and nothing was changed. */
   readonly damaged: boolean;
   /**
-   * - `kept`: CURRENT and the manifest were intact.
+   * - `kept`: CURRENT and the manifest's records were intact. A damaged encryption header was replaced.
    * - `current-mended`: CURRENT was corrupt and now names the newest manifest. This loses no data.
    * - `rebuilt`: all table files and the WAL were merged into one level under a new manifest.
    */

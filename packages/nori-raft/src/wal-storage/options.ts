@@ -1,12 +1,5 @@
 // Options of WalStorage, their defaults and their validation.
-import {
-  type Clock,
-  type EncryptionKeys,
-  encryptedFileSystem,
-  type FileSystem,
-  nodeFileSystem,
-  systemClock,
-} from 'nori-io';
+import { type Clock, type EncryptionKeys, type FileSystem, selectFileSystem, systemClock } from 'nori-io';
 import { type Meter, noopMeter } from 'nori-observe';
 import { RaftError } from '../errors.js';
 import type { NodeId } from '../multi/ports.js';
@@ -96,9 +89,9 @@ export function resolveWalOptions(options: WalStorageOptions): ResolvedWalOption
   return Object.freeze(resolved);
 }
 
-function fileSystemOf({ fs, encryptionKeys }: WalStorageOptions): FileSystem {
+function fileSystemOf(options: WalStorageOptions): FileSystem {
   try {
-    return encryptedFileSystem(fs ?? nodeFileSystem, encryptionKeys);
+    return selectFileSystem(options);
   } catch (error) {
     return refuse((error as Error).message);
   }

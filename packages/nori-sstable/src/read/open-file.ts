@@ -1,4 +1,4 @@
-// Opens a table's file. Without its encryption header no byte of a table can be read, so that damage is corruption.
+// Opens a table's file. A damaged encryption header is corruption of the table.
 import { type File, type FileSystem, IoError } from 'nori-io';
 import { SSTableError } from '../errors.js';
 

@@ -1,4 +1,4 @@
-import { type File, type FileSystem, IoError } from 'nori-io';
+import { type File, type FileSystem, IoError, withMendedHeaders } from 'nori-io';
 import { compareKeys } from '../compare.js';
 import { checkLocation, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, decompressBlock, unsupportedCompression } from '../format/block-contents.js';
@@ -13,7 +13,7 @@ import {
   STORED_BLOCK_BYTES_MIN,
 } from '../format/constants.js';
 import { DataBlock, EntryView, parseEntry } from '../format/data-block.js';
-import { type BlockHandle, decodeSuspectFooter, type Footer, notATable } from '../format/footer.js';
+import { type BlockHandle, decodeSuspectFooter, type Footer, mendFooter, notATable } from '../format/footer.js';
 import { IndexBlock } from '../format/index-block.js';
 import { decodeProperties } from '../format/properties-block.js';
 import type { TableEntry, TableProperties } from '../types.js';
@@ -24,7 +24,7 @@ import { corrupt } from './table-metadata.js';
 export type TableSalvageItem =
   /** The table's properties, if they are intact. Always the first item. */
   | { readonly type: 'properties'; readonly properties: TableProperties }
-  /** The properties or the filter are corrupt. No entries are lost. */
+  /** The encryption header, the footer, the properties or the filter are corrupt. No entries are lost. */
   | { readonly type: 'damage'; readonly problem: SSTableError }
   /** The entries of an intact data block, in order. Keys and values stay valid. */
   | { readonly type: 'block'; readonly entries: readonly TableEntry[] }
@@ -43,15 +43,15 @@ export type TableSalvageItem =
 /**
  * Reads what is intact in a corrupt table, for repair tools.
  *
- * Only the index locates data blocks, so the footer and top-level index must be intact. A corrupt index partition loses
- * the blocks that it indexes. A block is accepted only if it is entirely valid and its keys fit its separators, which
- * rejects a misdirected write from another table.
+ * Only the index locates data blocks, so the top-level index must be intact. One damaged byte in the footer or in the
+ * encryption header is corrected. A corrupt index partition loses the blocks that it indexes. A block is accepted only
+ * if it is entirely valid and its keys fit its separators, which rejects a misdirected write from another table.
  * @throws SSTableError `SSTABLE_NOT_A_TABLE`, `SSTABLE_CORRUPT_FOOTER`, `SSTABLE_CORRUPT_INDEX`,
  * `SSTABLE_UNSUPPORTED_VERSION`, `SSTABLE_UNSUPPORTED_COMPRESSION`; IoError if the file cannot be opened
  */
 export async function* salvageTable(fs: FileSystem, path: string): AsyncGenerator<TableSalvageItem, void, undefined> {
   checkLocation({ fs, path });
-  const file = await openTableFile(fs, path);
+  const file = await openTableFile(withMendedHeaders(fs), path);
   try {
     const salvage = new Salvage(file, path);
     yield* salvage.items();
@@ -74,10 +74,15 @@ class Salvage {
   }
 
   async *items(): AsyncGenerator<TableSalvageItem, void, undefined> {
-    const footer = await this.#footer();
+    const { footer, problem: footerProblem } = await this.#footer();
     const properties = await this.#properties(footer);
     const first = properties instanceof Error ? undefined : properties.smallestKey.slice();
     yield properties instanceof Error ? { type: 'damage', problem: properties } : { type: 'properties', properties };
+    if (this.#file.encryption?.isMended) {
+      const problem = this.#corrupt('SSTABLE_NOT_A_TABLE', 'encryption header', 'its checksum does not match', 0);
+      yield { type: 'damage', problem };
+    }
+    if (footerProblem) yield { type: 'damage', problem: footerProblem };
     const filterProblem = footer.filter && (await this.#checkFilter(footer.filter));
     if (filterProblem) yield { type: 'damage', problem: filterProblem };
     const index = await this.#index(footer);
@@ -112,13 +117,19 @@ class Salvage {
     this.#lowSeq = index.separatorSeq(i);
   }
 
-  async #footer(): Promise<Footer> {
+  async #footer(): Promise<{ readonly footer: Footer; readonly problem?: SSTableError }> {
     const fileBytes = this.#file.sizeSync();
     if (fileBytes < FOOTER_BYTES) throw notATable(this.#path);
     const offset = fileBytes - FOOTER_BYTES;
     const bytes = await this.#read(offset, FOOTER_BYTES);
     if (bytes === undefined) throw this.#corrupt('SSTABLE_CORRUPT_FOOTER', 'footer', 'it cannot be read', offset);
-    return decodeSuspectFooter(bytes, this.#path, fileBytes);
+    try {
+      return { footer: decodeSuspectFooter(bytes, this.#path, fileBytes) };
+    } catch (error) {
+      const footer = mendFooter(bytes, this.#path, fileBytes);
+      if (footer === undefined) throw error;
+      return { footer, problem: this.#corrupt('SSTABLE_CORRUPT_FOOTER', 'footer', 'it had to be corrected', offset) };
+    }
   }
 
   async #properties(footer: Footer): Promise<TableProperties | SSTableError> {

@@ -65,6 +65,14 @@ export interface WriterSettings {
  */
 export function resolveWriterOptions(options: SSTableWriterOptions): WriterSettings {
   checkLocation(options);
+  if (options.fs.encryption === undefined) {
+    // Other unknown options are ignored, but this one would leave the table in plaintext.
+    for (const [name, value] of Object.entries(options)) {
+      if (!/^encrypt/i.test(name) || value === undefined || value === false) continue;
+      const message = `There is no option ${JSON.stringify(name)}. To encrypt, pass fs: encryptedFileSystem(fs, [key])`;
+      throw new SSTableError('SSTABLE_INVALID_OPTION', message);
+    }
+  }
   if (options.keyFile !== undefined) {
     const { path, entryBytesMin = 0 } = options.keyFile ?? {};
     if (typeof path !== 'string' || path === '' || path === options.path || !(entryBytesMin >= 0)) {

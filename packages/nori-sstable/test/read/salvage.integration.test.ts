@@ -80,11 +80,22 @@ describe.each(VARIANTS)('a table %s', (_, options) => {
         salvaged++;
       } catch (error) {
         if (!(error instanceof SSTableError)) throw new Error(`NORI_SEED=${seed}, byte ${at}`, { cause: error });
-        expect(error.code).toMatch(/^SSTABLE_(NOT_A_TABLE|CORRUPT_FOOTER|CORRUPT_INDEX)$/);
+        expect(error.code).toMatch(/^SSTABLE_CORRUPT_INDEX$/);
       }
     }
     expect(salvaged).toBeGreaterThan(bytes.length / 20);
   });
+});
+
+test('a table with any byte of its footer changed yields all entries', async () => {
+  const rng = new Rng(seedFromEnv());
+  const bytes = await original(VARIANTS[1]![1]);
+  for (let at = bytes.length - 96; at < bytes.length; at++) {
+    const changed = bytes.slice();
+    changed[at]! ^= 1 + rng.int(255);
+    const { found, lost, damaged } = await salvage(changed);
+    expect([found.length, lost, damaged]).toEqual([entries.length, [], ['SSTABLE_CORRUPT_FOOTER']]);
+  }
 });
 
 test('a misdirected block is reported as lost', async () => {

@@ -124,6 +124,7 @@ const filesRemain = ({ currentKeyId, keys }: EncryptionStatus): Condition[] =>
       isCritical: false,
       message: `This node still has files ${keyId === NO_KEY ? 'in plaintext' : `under the encryption key ${keyId}`}.`,
       advice:
-        'It rewrites them in the background, and `norikv status` shows the rest. ' +
+        'It rewrites them in the background while the disk has room for a copy of a log segment or table, ' +
+        'and `norikv status` shows the rest. ' +
         'If that stops shrinking, look for a full disk, a damaged replica or a stray file in the data directory.',
     }));

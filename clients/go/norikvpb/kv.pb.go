@@ -887,8 +887,8 @@ type ScanRequest struct {
 	// The caller will delete these keys. The call fails with PERMISSION_DENIED unless it may write the whole range, so
 	// that a prefix delete is denied before it deletes anything. An older node ignores this field.
 	ForDelete bool `protobuf:"varint,14,opt,name=for_delete,json=forDelete,proto3" json:"for_delete,omitempty"`
-	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed, and neither
-	// is `with_expiry` in a transaction view.
+	// Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed. A node of
+	// version 0.3 refuses `with_expiry` in a transaction view with INVALID_ARGUMENT.
 	View          []byte `protobuf:"bytes,15,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1185,7 +1185,8 @@ type TxnRequest struct {
 	// that key with a TTL. An older node, or a cluster below feature level 8, ignores this field.
 	Lock *LockWait `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
 	// With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
-	// Reads in a transaction view return no expiry. A snapshot allows nothing else, and an empty request renews it.
+	// In a transaction view they return no expiry, which only a scan's range can protect. A snapshot allows nothing else,
+	// and an empty request renews it.
 	//
 	// With checks or writes: the transaction view that `unchanged` refers to. `reads` is then not allowed. The node does
 	// not remember earlier reads, so a commit needs a check for each get, and a range for each page.

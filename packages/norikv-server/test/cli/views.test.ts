@@ -169,7 +169,6 @@ test.each([
   for (const call of [
     () => kv.openView({}),
     () => kv.closeView({}),
-    () => kv.scan({ view: first.view, withExpiry: true }),
     () => kv.txn({ openView: ViewKind.TRANSACTION, writes }),
     () => kv.txn({ view, closeView: true, writes }),
   ]) {

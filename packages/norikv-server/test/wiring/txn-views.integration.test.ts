@@ -148,6 +148,24 @@ describe.each([
     await expectConflicts(view, a);
   });
 
+  test('a scan returns expiries, also of one key, and conflicts after a touch', async () => {
+    await write(putOf(a, '1', 60_000), putOf(b, '2'));
+    await pass(50);
+    const view = await open();
+    const only = (key) => ({ start: utf8(key), end: utf8(key), endInclusive: true, withExpiry: true });
+    const { entries } = await settle(scan(undefined, { withExpiry: true }));
+    expect(entries.filter(({ expiresAtMs }) => expiresAtMs > 0)).toHaveLength(1);
+    expect((await settle(scan(view, { withExpiry: true }))).entries).toEqual(entries);
+    for (const key of [a, b, c]) {
+      expect(await settle(scan(view, only(key)))).toMatchObject({
+        entries: entries.filter((entry) => text(entry.key) === key),
+        covered: { start: utf8(key), end: utf8(`${key}\0`) },
+      });
+    }
+    await write(touchOf(a, 90_000));
+    expect(await settle(scan(view, only(a)))).toMatchObject({ code: 'CONFLICT' });
+  });
+
   test('an expiry is a change, once', async () => {
     await write(putOf(a, '1', 500));
     const view = await open();
@@ -356,15 +374,17 @@ describe('on one node', () => {
     }
   });
 
-  test('a commit is refused, and unlocks its keys, if its ranges have too many', async () => {
-    await write(...Array.from({ length: 1_000 }, (_, i) => putOf(`seat:${i}`, '')));
+  test('a commit is refused, and unlocks its keys, if its ranges have too many different ones', async () => {
+    for (let first = 0; first < LIMITS.txnRangeKeysMax; first += 1_000) {
+      await write(...Array.from({ length: 1_000 }, (_, i) => putOf(`seat:{${first}}${i}`, '')));
+    }
+    await write(putOf('stage', ''));
     await pass(50);
-    const unchanged = new Array(LIMITS.txnRangeKeysMax / 1_000).fill(SEATS);
-    const parts = { view: await open(), unchanged, writes: [incrementOf('result')] };
+    const parts = { view: await open(), unchanged: [SEATS, SEATS], writes: [incrementOf('result')] };
     const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('more than 100000 keys') };
-    expect(await run({ ...parts, unchanged: [...unchanged, SEATS] })).toMatchObject(refusal);
+    expect(await run({ ...parts, unchanged: [SEATS, { ...SEATS, end: utf8('t') }] })).toMatchObject(refusal);
     expect(await run(parts)).toMatchObject({ writes: [{ value: 1n }] });
-  });
+  }, 120_000);
 });
 
 describe('on several nodes', () => {

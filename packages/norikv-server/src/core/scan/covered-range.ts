@@ -4,7 +4,7 @@ import type { ScanQuery } from '../../ports/kv.js';
 import { compareKeys, decodeToken, rangeOf } from './scan-range.js';
 
 const UNBOUNDED = new Uint8Array(0);
-const NO_KEYS: KeyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
+export const NO_KEYS: KeyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /** The least key that is greater than `key`. */
 export const successor = (key: Uint8Array): Uint8Array => {

@@ -44,9 +44,6 @@ export class ViewDispatcher {
     const problem = viewFreshnessProblem(query);
     if (problem !== undefined) throw problem;
     const view = await this.#admit(bytes, query.user);
-    if (view.kind === 'transaction' && query.withExpiry) {
-      throw invalid('A scan in a transaction cannot return expiries. Use a snapshot or an ordinary scan.');
-    }
     const page = await this.#readerOf(view.kind)
       .scan(view, { ...query, view: undefined })
       .catch(withoutRedirect);

@@ -2,7 +2,7 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { KeyRange, ScanRange } from '../../domain/kv/scan-range.js';
 import type { Router } from '../requests/router.js';
-import { isEmptyRange, successor } from '../scan/covered-range.js';
+import { isEmptyRange, NO_KEYS, successor } from '../scan/covered-range.js';
 import { compareKeys, prefixEnd } from '../scan/scan-range.js';
 
 const TAG_START = 0x7b;
@@ -28,6 +28,28 @@ export const groupsOf = (range: KeyRange, router: Router, all: readonly GroupId[
   const tagged = start.subarray(0, start.indexOf(TAG_END, start.indexOf(TAG_START) + 1) + 1);
   const only = router.groupOfPrefix(tagged);
   return only !== undefined && compareKeys(end, prefixEnd(tagged)!) <= 0 ? [only] : all;
+};
+
+/**
+ * The same keys without overlaps, so that each is visited and counted once. A range loses what an earlier one in key
+ * order has, and keeps its position.
+ */
+export const withoutOverlaps = (ranges: readonly KeyRange[]): readonly KeyRange[] => {
+  if (ranges.length < 2) return ranges;
+  const trimmed = [...ranges];
+  const order = [...ranges.keys()].sort((a, b) => compareKeys(ranges[a]!.start, ranges[b]!.start));
+  let reached: Uint8Array | undefined;
+  for (const at of order) {
+    const { start, end } = ranges[at]!;
+    if (isEmptyRange({ start, end })) continue;
+    if (reached?.length === 0 || (reached !== undefined && end.length > 0 && compareKeys(end, reached) <= 0)) {
+      trimmed[at] = NO_KEYS;
+      continue;
+    }
+    if (reached !== undefined && compareKeys(start, reached) < 0) trimmed[at] = { start: reached, end };
+    reached = end;
+  }
+  return trimmed;
 };
 
 /** A 32-bit hash of bytes or of other integers. */

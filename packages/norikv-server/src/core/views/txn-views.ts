@@ -4,7 +4,7 @@ import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import type { KeyRange } from '../../domain/kv/scan-range.js';
-import type { TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
+import type { Txn, TxnResult, TxnSuccess, TxnVerdict } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { mergeResults, type SplitTxn, splitTxn, type TxnPart } from '../../domain/txn/parts.js';
@@ -23,7 +23,7 @@ import { Baselines } from './baselines.js';
 import { ChangeDetector } from './change-detector.js';
 import { CommitsInFlight } from './commits-in-flight.js';
 import { CurrentValues } from './current-values.js';
-import { groupsOf, hashOf } from './ranges.js';
+import { groupsOf, hashOf, isOneKey, withoutOverlaps } from './ranges.js';
 import { RivalQueues } from './rival-queues.js';
 import { ViewLeaders, type ViewLeadersDependencies } from './view-leaders.js';
 
@@ -142,6 +142,8 @@ export class TxnViews implements TransactionViews {
 
   async scan({ state }: View, query: ScanQuery): Promise<ScanPage> {
     const view = this.#deps.codec.decode(state);
+    const range = query.withExpiry && !query.keysOnly && !query.countOnly ? coveredRange(query, NO_VALUE) : undefined;
+    if (range !== undefined && isOneKey(range)) return this.#getAsPage(view, range.start, query);
     const page = await this.#deps.forwarder.scan(query);
     const conflict = await this.#validate(view, [coveredRange(query, page.nextToken)], undefined, query.deadlineMs);
     if (conflict !== undefined) throw this.#readConflict(view, conflict.cause);
@@ -160,6 +162,15 @@ export class TxnViews implements TransactionViews {
 
   close(): void {
     this.#baselines.close();
+  }
+
+  /** The SDKs read an expiry by a scan of one key, which should need only that key's leader. */
+  async #getAsPage(view: TxnView, key: Uint8Array, { deadlineMs }: ScanQuery): Promise<ScanPage> {
+    const part = { group: this.#deps.router.groupOf(key), txn: { checks: [], reads: [key], writes: [] } };
+    const verdict = await this.#getPart(view.baselines, part, { deadlineMs, trace: undefined });
+    if (typeof verdict === 'string') throw this.#readConflict(view, verdict);
+    const [read] = this.#resultOf(part.txn, verdict).reads;
+    return { entries: read ? [{ key, ...read }] : [], nextToken: NO_VALUE };
   }
 
   /** Rejects a commit that has already lost without preparing it, because its locks would hold up the next winner. */
@@ -194,7 +205,10 @@ export class TxnViews implements TransactionViews {
     attempt: AttemptId | undefined,
     deadlineMs: number,
   ): Promise<Conflict | undefined> {
-    const placed = ranges.map((range) => ({ ...range, groups: groupsOf(range, this.#deps.router, this.#groups) }));
+    const placed = withoutOverlaps(ranges).map((range) => ({
+      ...range,
+      groups: groupsOf(range, this.#deps.router, this.#groups),
+    }));
     return this.#leaders.validate(baselines, placed, attempt, deadlineMs);
   }
 
@@ -205,16 +219,21 @@ export class TxnViews implements TransactionViews {
     const cause = verdicts.find((verdict) => typeof verdict === 'string');
     if (cause !== undefined) return cause;
     const results = (verdicts as TxnVerdict[]).map((verdict) => ({ verdict, bytes: 0 }));
-    const result = resultOfVerdict(request.txn, mergeResults(layout, results)) as TxnSuccess | NodeError;
-    if (result instanceof NodeError) throw result;
+    const result = this.#resultOf(request.txn, mergeResults(layout, results));
     // A touch keeps the version, so the commit's check could not protect an expiry.
     return { ...result, reads: result.reads.map((read) => (read?.expiresAtMs ? { ...read, expiresAtMs: 0 } : read)) };
+  }
+
+  #resultOf(txn: Txn, verdict: TxnVerdict): TxnSuccess {
+    const result = resultOfVerdict(txn, verdict) as TxnSuccess | NodeError;
+    if (result instanceof NodeError) throw result;
+    return result;
   }
 
   async #getPart(
     baselines: readonly Baseline[],
     { group, txn }: TxnPart,
-    { deadlineMs, trace }: TxnRequest,
+    { deadlineMs, trace }: Pick<TxnRequest, 'deadlineMs' | 'trace'>,
   ): Promise<TxnVerdict | ConflictCause> {
     const { store, peers, forwarder } = this.#deps;
     const own = baselines.find(({ member }) => member === peers.nodeId);

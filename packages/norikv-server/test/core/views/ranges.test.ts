@@ -1,7 +1,8 @@
+import fc from 'fast-check';
 import { loadKeyHasher } from 'norikv-protocol';
 import { expect, test } from 'vitest';
 import { Router } from '../../../src/core/requests/router.js';
-import { groupsOf } from '../../../src/core/views/ranges.js';
+import { groupsOf, withoutOverlaps } from '../../../src/core/views/ranges.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 
 const ALL = Array.from({ length: 24 }, (_, at) => at + 1);
@@ -24,4 +25,23 @@ test.each([
   ['b', 'a', []],
 ])('finds the groups of the keys from %j to %j', (start, end, groups) => {
   expect(groupsOf({ start: utf8(start), end: utf8(end) }, router, ALL)).toEqual(groups);
+});
+
+test('ranges without overlaps have each key once, in a range that had it', () => {
+  const bound = fc.constantFrom('', 'b', 'c', 'd', 'e');
+  const ranges = fc.array(fc.record({ start: bound.map(utf8), end: bound.map(utf8) }), { maxLength: 5 });
+  const positionsOf = (key, all) =>
+    all.flatMap(({ start, end }, at) =>
+      Buffer.compare(start, key) <= 0 && (end.length === 0 || Buffer.compare(key, end) < 0) ? [at] : [],
+    );
+  fc.assert(
+    fc.property(ranges, (given) => {
+      for (const key of [...'\0abcdef'].map(utf8)) {
+        const [before, after] = [positionsOf(key, given), positionsOf(key, withoutOverlaps(given))];
+        expect(after).toHaveLength(Math.min(1, before.length));
+        expect(before).toEqual(expect.arrayContaining(after));
+      }
+    }),
+    { numRuns: 500 },
+  );
 });

@@ -404,8 +404,8 @@ export type ScanRequest = Message<"norikv.v1.ScanRequest"> & {
   forDelete: boolean;
 
   /**
-   * Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed, and neither
-   * is `with_expiry` in a transaction view.
+   * Reads in this view. Any node serves the page, without NOT_LEADER. CONSISTENCY_STALE_OK is not allowed. A node of
+   * version 0.3 refuses `with_expiry` in a transaction view with INVALID_ARGUMENT.
    *
    * @generated from field: bytes view = 15;
    */
@@ -534,7 +534,8 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
 
   /**
    * With only `reads`: gets the keys in this view. That locks nothing, and any node serves it, without NOT_LEADER.
-   * Reads in a transaction view return no expiry. A snapshot allows nothing else, and an empty request renews it.
+   * In a transaction view they return no expiry, which only a scan's range can protect. A snapshot allows nothing else,
+   * and an empty request renews it.
    *
    * With checks or writes: the transaction view that `unchanged` refers to. `reads` is then not allowed. The node does
    * not remember earlier reads, so a commit needs a check for each get, and a range for each page.

@@ -94,6 +94,11 @@ typeOf((await snapshot.get<User>('key', { as: 'json', timeoutMs: 1 }))?.value).i
 typeOf(await db.transact((tx) => tx.getJson<User>('key'))).is<User | undefined>();
 typeOf(await db.transact(async (tx) => (await tx.get('key'))?.value)).is<Uint8Array | undefined>();
 typeOf(await db.transact((tx) => tx.page<User>({ prefix: '', as: 'json' }))).is<Page<ScanEntry<User, string>>>();
+const committed = await db.transact((tx) => tx.putJson<number>('key', 1), { withVersions: true, maxAttempts: 3 });
+typeOf(committed.versionOf('key')?.index).is<number | undefined>();
+typeOf(await db.transact(async (tx) => (await tx.get('key', { withExpiry: true }))?.expiresAtMs)).is<
+  number | undefined
+>();
 
 // An update has a result unless it may delete or keep.
 typeOf(await db.update('key', () => 'value')).is<GetResult>();

@@ -90,27 +90,33 @@ const ALL: readonly TestedClient[] = [
       'limited counts',
     ],
   },
-  { id: 'go', name: 'Go', toolchain: GO, driver: ['clients/go/dist/conformance'], without: ['huge TTLs', 'setJson'] },
+  {
+    id: 'go',
+    name: 'Go',
+    toolchain: GO,
+    driver: ['clients/go/dist/conformance'],
+    without: ['huge TTLs', 'setJson', 'composition'],
+  },
   {
     id: 'python',
     name: 'Python, asyncio',
     toolchain: PYTHON,
     driver: python(VENV, 'asyncio'),
-    without: ['limited counts', 'setJson'],
+    without: ['limited counts', 'setJson', 'composition'],
   },
   {
     id: 'python',
     name: 'Python, threads',
     toolchain: PYTHON,
     driver: python(OLDEST, 'threads'),
-    without: ['limited counts', 'cancellation', 'setJson'],
+    without: ['limited counts', 'cancellation', 'setJson', 'composition'],
   },
   {
     id: 'java',
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson'],
+    without: ['setJson', 'composition'],
   },
 ];
 

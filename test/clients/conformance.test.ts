@@ -12,6 +12,7 @@ import { root } from '../workspace.js';
 import { CASES } from './cases.js';
 import { FAULTS_TIMEOUT_MS, runCertificateFaults } from './certificate-faults.js';
 import { CLIENTS, TASK_TIMEOUT_MS, type TestedClient } from './clients.js';
+import { COMPOSITION } from './coordination/composition.js';
 import { EXPIRIES } from './coordination/expiries.js';
 import { JSON_VALUES } from './coordination/json.js';
 import { contendForLock, LOCKS } from './coordination/locks.js';
@@ -141,7 +142,16 @@ describe.concurrent('one node', () => {
   );
 
   // The locks are first, because they wait longest.
-  for (const each of [...LOCKS, ...WATCHES, ...EXPIRIES, ...TRANSACTIONS, ...RANGES, ...VIEWS, ...JSON_VALUES]) {
+  for (const each of [
+    ...LOCKS,
+    ...WATCHES,
+    ...EXPIRIES,
+    ...TRANSACTIONS,
+    ...RANGES,
+    ...VIEWS,
+    ...COMPOSITION,
+    ...JSON_VALUES,
+  ]) {
     testEach(each.name, { timeout: SCENARIO_TIMEOUT_MS, needs: each.needs }, (client, driver) =>
       runner.run(each, client, driver),
     );

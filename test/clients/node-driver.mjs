@@ -1,4 +1,5 @@
 // The conformance driver of norikv-client (see clients/README.md). The first argument selects `index` or `web`.
+import { AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { parseVersion, formatVersion as toText } from '../../packages/norikv-client/dist/index.js';
@@ -52,6 +53,9 @@ const locks = new Map();
 /** By the `cancelAs` of their calls. */
 const controllers = new Map();
 
+/** Runs a function in the context of no caller. */
+const detach = AsyncResource.bind((work) => work());
+
 /** The steps of `snapshot` and `transact` that are not reads. */
 const actions = {
   put: ({ key, value, ...options }, tx) => tx.put(bytes(key), bytes(value), options),
@@ -62,8 +66,9 @@ const actions = {
   add: async ({ key, by }, tx) => tx.putJson(bytes(key), ((await tx.getJson(bytes(key))) ?? 0) + Number(by)),
   close: (_, snapshot) => snapshot.close(),
   fail: () => Promise.reject(Object.assign(new Error('The function failed'), { code: 'CALLBACK' })),
-  async outside({ request: { op, ...request }, always }, _, db, run) {
-    if (always || run === 1) await operations[op](request, db);
+  async outside({ request: { op, ...request }, always, inRuns = [1], detached }, _, db, run) {
+    const execute = () => operations[op](request, db);
+    if (always || inRuns.includes(run)) await (detached ? detach(execute) : execute());
   },
 };
 
@@ -114,9 +119,10 @@ const operations = {
     const { deleted, version } = await db.delete(key, options);
     return { deleted, version: toText(version) };
   },
-  async update({ key, fail, action, ...options }, db) {
+  async update({ key, fail, action, outside, ...options }, db) {
     const failure = new Error('The function failed');
-    const increment = (found) => {
+    const increment = async (found) => {
+      if (outside !== undefined) await actions.outside({ request: outside }, undefined, db, 1);
       if (fail) throw failure;
       if (action !== undefined) return action === 'keep' ? KEEP : DELETE;
       return String(found === undefined ? 1 : Number(Buffer.from(found.value).toString()) + 1);
@@ -172,10 +178,14 @@ const operations = {
     const snapshot = await db.snapshot(options);
     return { results: await runSteps(steps, snapshot, db, 1).finally(() => snapshot.close()) };
   },
-  async transact({ steps, ...options }, db) {
+  async transact({ steps, versionsOf, ...options }, db) {
     let runs = 0;
     try {
-      return { results: await db.transact((tx) => runSteps(steps, tx, db, ++runs), options), runs };
+      const work = (tx) => runSteps(steps, tx, db, ++runs);
+      if (versionsOf === undefined) return { results: await db.transact(work, options), runs };
+      const { result, versionOf } = await db.transact(work, { ...options, withVersions: true });
+      const versions = versionsOf.map((key) => versionOf(bytes(key))).map((each) => (each ? toText(each) : null));
+      return { results: result, runs, versions };
     } catch (error) {
       throw Object.assign(error, { runs });
     }

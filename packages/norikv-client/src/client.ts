@@ -138,7 +138,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (atomic === false) return this.#batchSeparately(rows, options);
     const shard = checkAtomic(rows, (key) => this.#shardOf(key));
     const operation = new Operation(rows[0]!, true, 0, rows);
-    return this.#submit(operation, shard, options) as Promise<BatchResult[]>;
+    return this.#scope.ownWrites.record(this.#submit(operation, shard, options), rows) as Promise<BatchResult[]>;
   }
 
   async #batchSeparately(rows: readonly WriteRow[], options: OperationOptions): Promise<BatchResult[]> {
@@ -212,9 +212,10 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     if (this.#dispatcher.isFull) return this.#dispatcher.rejectOverload();
     try {
       const row = makeRow();
-      if (row.keepTtl) return putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent));
-      const operation = new Operation(row, true, 0);
-      return this.#submit(operation, this.#shardOf(operation.key), options, traceparent);
+      const sent = row.keepTtl
+        ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
+        : this.#submit(new Operation(row, true, 0), this.#shardOf(row.key), options, traceparent);
+      return this.#scope.ownWrites.record(sent, row);
     } catch (error) {
       return Promise.reject(asNoriError(error));
     }

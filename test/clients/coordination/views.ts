@@ -8,7 +8,7 @@ import { type CoordinationCase, HOUR_MS, inHours } from './case.js';
 const get = (key: string, more = {}) => ({ op: 'get', key, ...more });
 const put = (key: string, value: string, more = {}) => ({ op: 'put', key, value, ...more });
 const add = (key: string, by: number) => ({ op: 'add', key, by: `${by}` });
-const outside = (request: object, always?: true) => ({ op: 'outside', request, always });
+const outside = (request: object) => ({ op: 'outside', request });
 const transact = (db: Session, ...steps: object[]) =>
   db.call<{ runs: number; results: object[] }>({ op: 'transact', steps });
 const failure = async (db: Session, ...steps: object[]) => (await db.send({ op: 'transact', steps })).error;
@@ -110,8 +110,6 @@ const CASES: readonly CoordinationCase[] = [
         [{ code: 'VERSION_MISMATCH' }, { op: 'touch', key: 'none' }],
         [{ code: 'OUT_OF_RANGE' }, { op: 'increment', key: 'n', max: '0' }],
         [readFirst, { op: 'increment', key: 'n' }, get('n')],
-        [readFirst, { op: 'scan', prefix: 'a' }],
-        [readFirst, { op: 'count', start: 'a', end: 'b' }],
         [error('INVALID_ARGUMENT', /1,?000/), ...range(1000).map((i) => put(`${i}`, ''))],
       ]) {
         expect(await failure(db, put('a', ''), ...steps)).toMatchObject({ ...expected, runs: 1 });
@@ -138,7 +136,7 @@ const CASES: readonly CoordinationCase[] = [
     async run({ db }) {
       let timeoutMs = 200;
       for (const read of [get('busy'), { op: 'count', prefix: 'busy' }]) {
-        const steps = [read, outside(put('busy', ''), true), put('a', '')];
+        const steps = [read, { ...outside(put('busy', '')), always: true, detached: true }, put('a', '')];
         await eventually(async () => {
           timeoutMs += 200;
           expect((await db.send({ op: 'transact', steps, timeoutMs })).error).toMatchObject(

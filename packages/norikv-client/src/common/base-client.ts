@@ -20,6 +20,7 @@ import { type LiveMap, type LiveMapOptions, WatchedMap } from './live-map.js';
 import { LockAcquisition } from './lock.js';
 import type { LockSession } from './lock-session.js';
 import type { Lock, LockOptions } from './lock-types.js';
+import type { Reruns } from './own-writes.js';
 import { type AnyScan, type AnyScanOptions, RangeReader } from './range-reader.js';
 import type { RecipeClient } from './recipe-client.js';
 import type { RowBuilders } from './rows.js';
@@ -67,8 +68,10 @@ import type {
 import { jsonUpdater, runUpdate, type UpdateHost } from './update.js';
 import { decodeValue, encodeJson, toFormat } from './values.js';
 import type { ViewHost } from './view-reader.js';
-import type { Snapshot, Transaction } from './view-types.js';
+import type { Committed, Snapshot, Transaction, TransactOptions, VersionedTransactOptions } from './view-types.js';
 import type { Change, ChangeOrExpiry, ExpiryWatchOptions, Watch, WatchOptions } from './watch-types.js';
+
+type Work<Result> = (tx: Transaction) => Result | PromiseLike<Result>;
 
 /** What the shared methods need from the transport of a client. */
 interface ClientBackend {
@@ -114,7 +117,7 @@ export abstract class BaseClient {
       backend.sendTxn,
       backend.rows,
       backend.checkCall,
-      backend.scope.clock,
+      backend.scope,
       backend.shardOf,
     );
     this.#ranges = new RangeReader(backend, CLIENT_READS, (range, options) => this.#scanSource(range, options));
@@ -230,7 +233,11 @@ export abstract class BaseClient {
     extra?: never,
   ): Promise<GetResult | undefined> {
     const host = this.#backend.updateHost();
-    return runUpdate(this.#backend.scope, host, key, updater, this.#backend.checkCall(options, UPDATE, extra));
+    const { scope, checkCall } = this.#backend;
+    const checked = checkCall(options, UPDATE, extra);
+    return scope.ownWrites.during(checked.maxAttempts, (reruns) =>
+      runUpdate(scope, host, reruns, key, updater, checked),
+    );
   }
 
   /** Like {@link update}, for a value that is stored as JSON. `updater` receives and returns the parsed value. */
@@ -267,14 +274,24 @@ export abstract class BaseClient {
    * that it has read changes before the commit, so it should have no other effects. If it throws, nothing is written.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
-   *   `tx.check` fails, `OUTCOME_UNKNOWN` as for {@link put}
+   *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write that
+   *   `work` has made through this client, `OUTCOME_UNKNOWN` as for {@link put}
    */
+  transact<Result>(work: Work<Result>, options?: TransactOptions, extra?: never): Promise<Result>;
+  /** With `withVersions: true`, resolves to the result and the versions that the commit wrote. */
+  transact<Result>(work: Work<Result>, options: VersionedTransactOptions, extra?: never): Promise<Committed<Result>>;
+  transact<Result>(work: Work<Result>, options?: TransactOptions, extra?: never): Promise<Result>;
   async transact<Result>(
-    work: (tx: Transaction) => Result | PromiseLike<Result>,
-    options: OperationOptions = NO_OPTIONS,
+    work: Work<Result>,
+    options: TransactOptions | VersionedTransactOptions = NO_OPTIONS,
     extra?: never,
-  ): Promise<Result> {
-    return runTransact(this.#viewHost(), work, this.#backend.checkCall(options, TRANSACT, extra));
+  ): Promise<unknown> {
+    const host = this.#viewHost();
+    const checked = host.checkCall(options, TRANSACT, extra);
+    const withVersions = checkFlag('withVersions', checked.withVersions);
+    const call = (reruns: Reruns): Promise<Committed<Result>> => runTransact(host, reruns, work, checked);
+    const committed = await host.scope.ownWrites.during(checked.maxAttempts, call);
+    return withVersions ? committed : committed.result;
   }
 
   /**

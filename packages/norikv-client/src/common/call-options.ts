@@ -120,7 +120,7 @@ export const DELETE = shape(
 );
 export const UPDATE = shape(
   'update(key, (entry) => value, { ttlMs: 60_000 })',
-  'ttlMs keepTtl timeoutMs signal',
+  'ttlMs keepTtl maxAttempts timeoutMs signal',
   WRITE,
   'It sets its own condition; check the entry in the function',
 );
@@ -148,8 +148,14 @@ export const SCAN: CallShape = {
 export const CLIENT_READS: RangeShapes = { ...READS, scan: SCAN };
 export const SNAPSHOT = strict('snapshot({ timeoutMs })', 'timeoutMs signal');
 export const SNAPSHOT_READS = readShapes('snapshot.', 'timeoutMs signal', 'withExpiry');
-export const TRANSACT = strict('transact(async (tx) => { … }, { timeoutMs })', 'timeoutMs signal');
-export const TX_READS = readShapes('tx.', '', '');
+export const TRANSACT = strict(
+  'transact(async (tx) => { … }, { timeoutMs })',
+  'maxAttempts withVersions timeoutMs signal',
+);
+export const TX_READS: ViewShapes = {
+  ...readShapes('tx.', '', 'withExpiry'),
+  get: strict("tx.get(key, { as: 'json' })", 'as withExpiry'),
+};
 export const TX_PUT = strict('tx.put(key, value, { ttlMs: 60_000 })', 'ttlMs keepTtl');
 export const TX_DELETE = strict('tx.delete(key)', '');
 export const TX_INCREMENT = strict('tx.increment(key, { by: 1 })', 'by min max ttlMs');

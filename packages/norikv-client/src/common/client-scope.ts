@@ -1,5 +1,6 @@
 import { AbortRegistry } from './abort-registry.js';
 import { NoriError } from './errors.js';
+import { OwnWrites } from './own-writes.js';
 
 /** The clocks, timers and randomness of a runtime. */
 export interface Clock {
@@ -26,6 +27,7 @@ export class ClientScope {
   readonly timeoutMs: number;
   /** Reports a problem that fails no call. */
   readonly warn: (message: string) => void;
+  readonly ownWrites = new OwnWrites();
   readonly #members = new Set<Stop>();
   readonly #aborts = new AbortRegistry<(reason: unknown) => void>((abort, reason) => abort(reason));
   readonly #cleanups = new Set<Promise<void>>();

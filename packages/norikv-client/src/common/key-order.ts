@@ -1,4 +1,5 @@
 // Compares keys and ranges bytewise, as the nodes do.
+import type { KeyRangeFields } from 'norikv-protocol';
 import type { ScanRange } from './scan-pages.js';
 
 /** One character per byte. These strings compare like the keys, and can index a map. */
@@ -11,4 +12,10 @@ export const rangeTest = (range: ScanRange): ((key: string) => boolean) => {
     key.startsWith(prefix!) &&
     (start === undefined || (range.startExclusive ? key > start : key >= start)) &&
     (end === undefined || (range.endInclusive ? key <= end : key < end));
+};
+
+/** The same for the range that a page has examined. */
+export const coverTest = (covered: KeyRangeFields): ((key: string) => boolean) => {
+  const [start, end] = [binaryText(covered.start), binaryText(covered.end)];
+  return (key) => key >= start && (end === '' || key < end);
 };

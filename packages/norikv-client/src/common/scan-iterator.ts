@@ -46,7 +46,9 @@ async function* run(
     let next = left > 0 ? source.page(FIRST_PAGE, Math.min(left, limits.page)) : undefined;
     while (next !== undefined) {
       const page: ScanPage = await next;
-      left -= page.entries.length;
+      // A transaction adds its own puts to a page.
+      const entries = page.entries.length > left ? page.entries.slice(0, left) : page.entries;
+      left -= entries.length;
       next = undefined;
       const hasMore = page.nextToken.length > 0 && left > 0;
       if (hasMore && !source.isOnDemand) {
@@ -55,13 +57,13 @@ async function* run(
         next.catch(() => {});
       }
       if (withExpiry) checkExpiry(page);
-      position.entries = page.entries;
+      position.entries = entries;
       position.at = 0;
-      while (position.at < page.entries.length) {
+      while (position.at < entries.length) {
         if (signal?.aborted) throw new NoriError('CANCELLED', 'The scan was cancelled', {}, { cause: signal.reason });
         position.queued--;
         source.onEntry?.();
-        yield decodeKeyed(toResult(page.entries[position.at++]!, keysOnly), limits.format);
+        yield decodeKeyed(toResult(entries[position.at++]!, keysOnly), limits.format);
       }
       if (hasMore) next ??= source.page(page.nextToken, Math.min(left, limits.page));
     }

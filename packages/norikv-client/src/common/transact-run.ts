@@ -8,8 +8,10 @@ import {
   type TxnWriteFields,
 } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
-import { binaryText, rangeTest } from './key-order.js';
-import type { ScanPage, ScanRange } from './scan-pages.js';
+import { binaryText, coverTest, rangeTest } from './key-order.js';
+import type { ReadTest } from './own-writes.js';
+import type { ScanRange, ScanSource } from './scan-pages.js';
+import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
 import type { OperationOptions, Version } from './types.js';
 import { keyText } from './values.js';
@@ -34,6 +36,22 @@ const rangeText = ({ prefix, start, end }: ScanRange): string =>
   (prefix.length > 0 ? `prefix ${keyText(prefix)}` : 'all keys') +
   `${start ? ` from ${keyText(start)}` : ''}${end ? ` to ${keyText(end)}` : ''}`;
 
+/** Notes whether any code awaits or catches it, also at the end of a chain of `then`. `await` calls only a subclass's. */
+class WatchedRead<Result> extends Promise<Result> {
+  usage = { isHandled: false };
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise
+  override then<Value = Result, Caught = never>(
+    onValue?: ((value: Result) => Value | PromiseLike<Value>) | null,
+    onError?: ((error: unknown) => Caught | PromiseLike<Caught>) | null,
+  ): Promise<Value | Caught> {
+    if (onError) this.usage.isHandled = true;
+    const next = super.then(onValue, onError) as WatchedRead<Value | Caught>;
+    next.usage = this.usage;
+    return next;
+  }
+}
+
 /**
  * One run of a `transact` function: its view, what it has read, and what it will write.
  *
@@ -43,36 +61,46 @@ const rangeText = ({ prefix, start, end }: ScanRange): string =>
  *   changed since, so the function sees one state.
  * - A read becomes a condition of the commit before the function sees its result.
  * - A run with a failed request never commits, even if the function has caught the error.
+ * - Nor does a run with a refused read that the function has neither awaited nor caught.
  */
 export class TransactRun {
   /** By {@link binaryText} of the key. */
   readonly writes = new Map<string, TxnWriteFields>();
   /** The function's own conditions. */
   readonly checks: TxnCheckFields[] = [];
-  /** Reads whose results the function has not received yet. */
+  /** One promise for each read whose result the function has not received yet. They never reject. */
   readonly pending = new Set<Promise<unknown>>();
   /** Why the run cannot commit. After `CONFLICT`, another run may. */
   failure: NoriError | undefined;
   hasEnded = false;
+  /** After the commit: one result for each of {@link writes}. */
+  results: readonly { readonly version: Version }[] = [];
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
+  readonly #onFirstRead: () => void;
+  readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks: TxnCheckFields[] = [];
   readonly #ranges: { readonly covered: KeyRangeFields; readonly range: ScanRange }[] = [];
+  #isInFailedRead: ((id: string) => boolean) | undefined;
   #batch: Batch | undefined;
   #opening: Promise<unknown> | undefined;
   #view: Uint8Array | undefined;
 
   /** @param limits returns the time left and the signal for a request */
-  constructor(host: ViewHost, limits: () => OperationOptions) {
+  constructor(host: ViewHost, limits: () => OperationOptions, onFirstRead: () => void) {
     this.#host = host;
     this.#limits = limits;
+    this.#onFirstRead = onFirstRead;
   }
 
   /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
   checkUsable(): void {
     if (this.hasEnded) {
-      const error = invalidArgument('tx was used after its transaction ended. Await all its uses inside the function');
+      const error = invalidArgument(
+        'tx was used after its transaction ended, so this call had no effect. The other writes may have been ' +
+          'committed, unless transact fails too. Await all uses of tx inside the function',
+      );
       this.failure ??= error;
       throw error;
     }
@@ -81,10 +109,19 @@ export class TransactRun {
 
   /** A conflict must not become an unhandled rejection while the function awaits another read. */
   track<Result>(read: Promise<Result>): Promise<Result> {
-    const remove = (): boolean => this.pending.delete(read);
-    this.pending.add(read);
-    read.then(remove, remove);
-    return read;
+    const watched = new WatchedRead<Result>((resolve, reject) => void read.then(resolve, reject));
+    const remove = (): boolean => this.pending.delete(ended);
+    const ended: Promise<unknown> = Promise.prototype.then.call(watched, remove, (error: NoriError) => {
+      this.#refused.push({ error, usage: watched.usage });
+      remove();
+    });
+    this.pending.add(ended);
+    return watched;
+  }
+
+  /** The error of a read whose failure the function cannot have seen. */
+  get ignoredError(): NoriError | undefined {
+    return this.#refused.find(({ usage }) => !usage.isHandled)?.error;
   }
 
   /** Returns copies, because the function may modify them. */
@@ -101,9 +138,19 @@ export class TransactRun {
     return read && { value: new Uint8Array(read.value), version: { ...read.version } };
   }
 
-  async page(range: ScanRange, token: Uint8Array, limit: number): Promise<ScanPage> {
-    // A count that the function has not awaited may still need its later pages.
-    if (token.length === 0) this.#checkUnwritten(range);
+  /** Starts a scan, which sees the writes so far. Returns the function that fetches its pages. */
+  scan(range: ScanRange): ScanSource['page'] {
+    this.checkUsable();
+    return overlaidPages(range, this.writes, this.#host.scope.clock.wallNow(), (...args) => this.#page(...args));
+  }
+
+  /** Whether a write of this key since the first read makes the run conflict. A touch keeps the version. */
+  readonly hasRead: ReadTest = (id, isTouch) =>
+    (!isTouch && this.#reads.has(id)) ||
+    this.#isInFailedRead?.(id) === true ||
+    this.#ranges.some(({ covered }) => coverTest(covered)(id));
+
+  async #page(range: ScanRange, token: Uint8Array, limit: number): Promise<CoveredPage> {
     try {
       // Gets of the same tick open the view without a request of its own.
       await this.#batch?.found.catch(ignore);
@@ -113,9 +160,9 @@ export class TransactRun {
       const page = await source.page(token, limit);
       if (page.covered === undefined) throw new NoriError('INTERNAL', 'A node did not report the range of a page');
       this.#ranges.push({ covered: page.covered, range });
-      return page;
+      return page as CoveredPage;
     } catch (error) {
-      throw this.#fail(error as NoriError, rangeText(range));
+      throw this.#fail(error as NoriError, rangeText(range), rangeTest(range));
     }
   }
 
@@ -134,7 +181,9 @@ export class TransactRun {
     const fields: TxnFields = { checks, reads: [], writes, unchanged, view: this.#view };
     try {
       const response = await this.#host.send(fields, this.#limits());
-      return response.ok ? undefined : this.#explain(response, fields);
+      if (!response.ok) return this.#explain(response, fields);
+      this.results = response.writes;
+      return undefined;
     } catch (error) {
       return error as NoriError;
     }
@@ -158,18 +207,6 @@ export class TransactRun {
     return new NoriError(code, `${what}, so nothing was written`, current && { current });
   }
 
-  #checkUnwritten(range: ScanRange): void {
-    this.checkUsable();
-    const contains = rangeTest(range);
-    for (const [id, { kind, key }] of this.writes) {
-      if (kind === 'touch' || !contains(id)) continue;
-      throw invalidArgument(
-        `The transaction has written key ${keyText(key)}, which a scan or count of ${rangeText(range)} would miss. ` +
-          'Read first, and then write',
-      );
-    }
-  }
-
   async #enqueue(key: Uint8Array): Promise<Read> {
     if (this.#batch === undefined) {
       const keys: Uint8Array[] = [];
@@ -191,13 +228,14 @@ export class TransactRun {
       this.#opening ??= found;
       return await found;
     } catch (error) {
-      throw this.#fail(error as NoriError, keysText(keys));
+      throw this.#fail(error as NoriError, keysText(keys), (id) => keys.some((key) => binaryText(key) === id));
     }
   }
 
   async #send(reads: readonly Uint8Array[], scanPrefix?: Uint8Array): Promise<TxnResultFields> {
     if (this.failure !== undefined) throw this.failure;
     const view = this.#view;
+    if (view === undefined) this.#onFirstRead();
     const fields: TxnFields = view
       ? { ...EMPTY_TXN, reads, view }
       : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix };
@@ -206,8 +244,9 @@ export class TransactRun {
     return response;
   }
 
-  #fail(error: NoriError, subject: string): NoriError {
+  #fail(error: NoriError, subject: string, contains: (id: string) => boolean): NoriError {
     const { code, message, details } = error;
+    this.#isInFailedRead ??= contains;
     this.failure ??= code === 'CONFLICT' ? new NoriError(code, `Conflict on ${subject}: ${message}`, details) : error;
     return this.failure;
   }

@@ -1,16 +1,30 @@
 // The loop behind `transact`. clients/views.md has its rules.
 import { checkSignal, checkTimeout } from './checks.js';
 import { invalidArgument, NoriError } from './errors.js';
+import { binaryText } from './key-order.js';
+import type { Reruns } from './own-writes.js';
 import { TransactHandle } from './transact-handle.js';
 import { TransactRun } from './transact-run.js';
-import type { OperationOptions } from './types.js';
-import type { ViewHost } from './view-reader.js';
-import type { Transaction } from './view-types.js';
+import type { Bytes, OperationOptions, Version } from './types.js';
+import { ignore, type ViewHost } from './view-reader.js';
+import type { Committed, Transaction } from './view-types.js';
 import { Wait } from './wait.js';
 
 /** The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest. */
 const IMMEDIATE_RERUNS = 3;
 const BACKOFF_MAX_MS = 20;
+/** A read in flight has the same deadline as the call, and needs a moment to report why it failed. */
+const READ_GRACE_MS = 50;
+
+const REMEDY = 'Write through tx, and pass tx to helpers instead of nesting transact';
+
+/** The promises of a returned array, as from `keys.map(async …)`. @throws NoriError for work that has not begun */
+const unfinishedIn = (result: unknown): unknown[] => {
+  if (/Generator\]$/.test(Object.prototype.toString.call(result))) {
+    throw invalidArgument('The function returned a generator, so the transaction was not applied. Consume it inside');
+  }
+  return Array.isArray(result) ? result.filter((each) => typeof each?.then === 'function') : [];
+};
 
 /**
  * Runs `work` and commits its writes, and starts over after a conflict. A conflict proves that nothing was written, so
@@ -19,23 +33,31 @@ const BACKOFF_MAX_MS = 20;
  */
 export const runTransact = async <Result>(
   host: ViewHost,
+  reruns: Reruns,
   work: (tx: Transaction) => Result | PromiseLike<Result>,
   { timeoutMs = host.scope.timeoutMs, signal }: OperationOptions,
-): Promise<Result> => {
+): Promise<Committed<Result>> => {
   if (typeof work !== 'function') throw invalidArgument('transact takes a function: transact(async (tx) => { … })');
   const { clock } = host.scope;
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
   const wait = new Wait(clock);
   let run: TransactRun;
   let conflict: NoriError | undefined;
-  let conflicts = 0;
   let commitMs = 0;
+  /** The last error of {@link timedOut}, which a read may have thrown. */
+  let timeout: NoriError | undefined;
 
   const timedOut = (): NoriError => {
+    const failure = run.failure?.code === 'CONFLICT' ? undefined : run.failure;
+    if (failure !== undefined && failure === timeout) return failure;
     const state = run.pending.size > 0 ? 'A read got no response' : 'Its function did not return in time';
-    const why = conflict ? `${conflict.message} (conflicts: ${conflicts})` : state;
-    const message = `The transaction did not commit within ${timeoutMs} ms, and wrote nothing. ${why}`;
-    return new NoriError('DEADLINE_EXCEEDED', message, {}, conflict && { cause: conflict });
+    const causes = [conflict && `${conflict.message} (conflicts: ${reruns.conflicts})`, failure?.message];
+    const why = causes.filter(Boolean).join('. ') || state;
+    const { caveat } = reruns;
+    const message = `The transaction did not commit within ${timeoutMs} ms${caveat ? '' : ', and wrote nothing'}. ${why}${caveat}`;
+    const cause = conflict ?? failure;
+    timeout = new NoriError('DEADLINE_EXCEEDED', message, failure?.details, cause && { cause });
+    return timeout;
   };
   const timeLeft = (neededMs = 0): number => {
     const leftMs = Math.ceil(deadlineMs - clock.now());
@@ -44,18 +66,21 @@ export const runTransact = async <Result>(
   };
   const call = async (current: TransactRun): Promise<Result> => {
     try {
-      return await work(new TransactHandle(host, current) as unknown as Transaction);
+      return await reruns.run(() => work(new TransactHandle(host, current) as unknown as Transaction));
     } finally {
       current.hasEnded = true;
     }
   };
   const attempt = async (): Promise<Result> => {
     const result = await wait.for(call(run));
-    if (run.pending.size > 0 && run.failure === undefined) {
-      // Code that waits for these reads may still try to write, as after `forEach(async …)`. That fails the run.
-      await wait.for(Promise.allSettled(run.pending));
-      await wait.sleep(0);
+    const unfinished = [...run.pending, ...unfinishedIn(result)];
+    if (unfinished.length > 0) {
+      // Code that waits for these may still try to write, as after `forEach(async …)`. That fails the run.
+      const ended = Promise.all(unfinished);
+      if (run.failure === undefined) await wait.for(ended).then(() => wait.sleep(0));
+      else ended.catch(ignore);
     }
+    run.failure ??= run.ignoredError;
     if (run.failure === undefined && run.writes.size + run.checks.length > 0) {
       // A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
       timeLeft(Math.min(4 * commitMs, timeoutMs / 4));
@@ -69,12 +94,23 @@ export const runTransact = async <Result>(
   };
 
   const leave = host.scope.join('transaction', checkSignal(signal), (error) => wait.stop(error));
-  const stopTimer = clock.after(timeoutMs, () => wait.stop(timedOut()));
+  const expire = (): void => wait.stop(timedOut());
+  let stopTimer = clock.after(timeoutMs, () => {
+    if (run.pending.size > 0) stopTimer = clock.after(READ_GRACE_MS, expire);
+    else expire();
+  });
+  const limits = (): OperationOptions => ({ timeoutMs: timeLeft(), signal });
   try {
     for (;;) {
-      run = new TransactRun(host, () => ({ timeoutMs: timeLeft(), signal }));
+      run = new TransactRun(host, limits, () => reruns.onFirstRead());
       try {
-        return await attempt();
+        const result = await attempt();
+        let versions: Map<string, Version> | undefined;
+        const versionOf = (key: Bytes): Version | undefined => {
+          versions ??= new Map([...run.writes.keys()].map((id, at) => [id, run.results[at]!.version]));
+          return versions.get(binaryText(host.rows.toKey(key)));
+        };
+        return { result, versionOf };
       } catch (error) {
         run.hasEnded = true;
         const code = run.failure?.code;
@@ -82,8 +118,9 @@ export const runTransact = async <Result>(
         // After a conflict, the function's own exception may only wrap it.
         if (code !== 'CONFLICT') throw error;
       }
-      conflict = run.failure;
-      const doublings = ++conflicts - IMMEDIATE_RERUNS;
+      conflict = run.failure!;
+      reruns.onConflict(conflict.message, run.hasRead, 'transaction', REMEDY);
+      const doublings = reruns.conflicts - IMMEDIATE_RERUNS;
       if (doublings > 0) await wait.sleep(Math.min(2 ** doublings, BACKOFF_MAX_MS) * clock.random());
       timeLeft();
     }

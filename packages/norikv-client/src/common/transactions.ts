@@ -1,7 +1,7 @@
 import { encodeTxnRequest, LIMITS, type TxnFields, type TxnResultFields, type TxnWriteFields } from 'norikv-protocol';
 import { type CallChecker, INCREMENT, TOUCH, TXN_OPTIONS } from './call-options.js';
 import { checkFlag, checkSignal, checkTimeout, toVersion } from './checks.js';
-import type { Clock } from './client-scope.js';
+import type { ClientScope, Clock } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
 import { explainOldNode } from './keep-ttl.js';
 import type { RowBuilders } from './rows.js';
@@ -100,11 +100,11 @@ export class Transactions {
   readonly #send: TxnSender;
   readonly #checkCall: CallChecker;
   readonly convert: (txn: Txn) => TxnFields;
-  readonly #clock: Clock;
+  readonly #scope: ClientScope;
   readonly #shardOf: ShardOf | undefined;
 
-  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, clock: Clock, shardOf?: ShardOf) {
-    this.#clock = clock;
+  constructor(send: TxnSender, rows: RowBuilders, checkCall: CallChecker, scope: ClientScope, shardOf?: ShardOf) {
+    this.#scope = scope;
     this.#shardOf = shardOf;
     this.#send = send;
     this.#checkCall = checkCall;
@@ -151,7 +151,7 @@ export class Transactions {
     }
     const [low, high] = typeof by === 'bigint' ? ['-2^63', '2^63 - 1'] : ['-(2^53 - 1)', '2^53 - 1'];
     const message = `Adding ${by ?? 1} would leave the counter outside ${min ?? low} to ${max ?? high}; it is unchanged`;
-    throw outOfRange(message, response.current, response.expiresAtMs, this.#clock);
+    throw outOfRange(message, response.current, response.expiresAtMs, this.#scope.clock);
   }
 
   async touch(key: Bytes, options: TouchOptions, extra?: unknown): Promise<boolean> {
@@ -185,6 +185,7 @@ export class Transactions {
     const queuedMs =
       fields.openView === 'transaction' ? Math.min(QUEUED_MS_MAX, Math.floor(options.timeoutMs! / 2)) : 0;
     const response = this.#send(key, request, writes.length > 0, options, traceparent, queuedMs);
-    return writes.some(keepsTtl) ? response.catch(explainOldNode) : response;
+    if (writes.length === 0) return response;
+    return this.#scope.ownWrites.record(writes.some(keepsTtl) ? response.catch(explainOldNode) : response, writes);
   }
 }

@@ -81,6 +81,8 @@ export interface UpdateOptions extends OperationOptions {
   readonly ttlMs?: number | undefined;
   /** Keep the key's expiry, instead of a `ttlMs`. An absent key gets none. `UNIMPLEMENTED` below feature level 8. */
   readonly keepTtl?: boolean | undefined;
+  /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
+  readonly maxAttempts?: number | undefined;
 }
 
 /** Computes a key's new value from its entry, which is undefined if the key does not exist. May run several times. */

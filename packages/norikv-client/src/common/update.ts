@@ -3,6 +3,8 @@ import { AbortRegistry } from './abort-registry.js';
 import { checkSignal, checkTimeout, toKeepTtl, toTtl } from './checks.js';
 import type { ClientScope } from './client-scope.js';
 import { invalidArgument, NoriError } from './errors.js';
+import { binaryText } from './key-order.js';
+import type { ReadTest, Reruns } from './own-writes.js';
 import { backoffMs } from './retry.js';
 import { unpooledRows } from './rows.js';
 import type {
@@ -16,7 +18,7 @@ import type {
   UpdateAction,
   UpdateOptions,
 } from './types.js';
-import { decodeValue, encodeJson } from './values.js';
+import { decodeValue, encodeJson, keyText } from './values.js';
 
 const BACKOFF_MIN_MS = 4;
 const BACKOFF_MAX_MS = 100;
@@ -45,6 +47,7 @@ export interface UpdateHost {
 export const runUpdate = async (
   { clock, timeoutMs: defaultTimeoutMs }: ClientScope,
   host: UpdateHost,
+  reruns: Reruns,
   givenKey: Bytes,
   updater: Updater,
   { ttlMs, keepTtl, timeoutMs = defaultTimeoutMs, signal }: UpdateOptions,
@@ -55,12 +58,13 @@ export const runUpdate = async (
   toKeepTtl(keepTtl, ttlMs);
   checkSignal(signal);
   const deadlineMs = clock.now() + checkTimeout(timeoutMs);
-  let conflicts = 0;
+  const hasRead: ReadTest = (id, isTouch) => !isTouch && id === binaryText(key);
 
   const timedOut = (): NoriError =>
     new NoriError(
       'DEADLINE_EXCEEDED',
-      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${conflicts} times`,
+      `The update was not applied within ${timeoutMs} ms; other writes changed the key ${reruns.conflicts} times` +
+        reruns.caveat,
     );
   const timeLeft = (neededMs = 0): number => {
     const leftMs = Math.ceil(deadlineMs - clock.now());
@@ -85,10 +89,11 @@ export const runUpdate = async (
   };
 
   for (;;) {
+    reruns.onFirstRead();
     const entry = await host.get(key, { timeoutMs: timeLeft(), signal });
     // Copied first, because the function may modify the entry.
     const condition = entry === undefined ? { ifAbsent: true } : { ifVersion: { ...entry.version } };
-    const result = await bounded(updater(entry));
+    const result = await bounded(reruns.run(() => updater(entry)));
     if (result === undefined) {
       throw invalidArgument(
         'The update function returned nothing, so nothing was written. Return the new value, KEEP or DELETE',
@@ -108,9 +113,11 @@ export const runUpdate = async (
       const { code } = error as NoriError;
       if (code !== 'VERSION_MISMATCH' && code !== 'ALREADY_EXISTS') throw error;
     }
+    reruns.onConflict(`Conflict on key ${keyText(key)}`, hasRead, 'update', 'Return the new value, or use transact');
+    const { conflicts } = reruns;
     // Every other round starts at once. A conflict is reported just after the winner's commit, which is the best moment
     // to read; a caller that always backed off would starve beside one that updates in a loop.
-    const delayMs = ++conflicts % 2 === 1 ? 0 : backoffMs(conflicts / 2, BACKOFF_MIN_MS, BACKOFF_MAX_MS, clock.random);
+    const delayMs = conflicts % 2 === 1 ? 0 : backoffMs(conflicts / 2, BACKOFF_MIN_MS, BACKOFF_MAX_MS, clock.random);
     // A put that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
     timeLeft(delayMs + 2 * (clock.now() - sentMs));
     if (delayMs > 0) await bounded(new Promise<void>((resolve) => clock.after(delayMs, resolve)));

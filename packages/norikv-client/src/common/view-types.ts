@@ -25,16 +25,16 @@ type Entries<More> = Keys<More> & { readonly keysOnly?: false | undefined };
 type Scan<Entry> = AsyncGenerator<Entry, void, undefined>;
 type Found<Meta, Value> = (Meta & { readonly value: Value }) | undefined;
 
-/** The client's reads, at one instant. A get returns `Meta`. All take `Options`, and scans also take `More`. */
-interface Reads<Meta, Options, More> {
-  get(key: Bytes, options?: Options & AsBytes): Promise<Found<Meta, Uint8Array>>;
-  get<T = unknown, F extends Format = 'json'>(key: Bytes, options: As<Options, F>): Promise<Found<Meta, Decoded<F, T>>>;
+/** The client's reads, at one instant. A get returns `Meta`. All take `Options`, scans also `More`, and gets `Get`. */
+interface Reads<Meta, Options, More, Get = Options> {
+  get(key: Bytes, options?: Get & AsBytes): Promise<Found<Meta, Uint8Array>>;
+  get<T = unknown, F extends Format = 'json'>(key: Bytes, options: As<Get, F>): Promise<Found<Meta, Decoded<F, T>>>;
   getString(key: Bytes, options?: Options): Promise<string | undefined>;
   getJson<T = unknown>(key: Bytes, options?: Options): Promise<T | undefined>;
-  getMany(keys: readonly Bytes[], options?: Options & AsBytes): Promise<Found<Meta, Uint8Array>[]>;
+  getMany(keys: readonly Bytes[], options?: Get & AsBytes): Promise<Found<Meta, Uint8Array>[]>;
   getMany<T = unknown, F extends Format = 'json'>(
     keys: readonly Bytes[],
-    options: As<Options, F>,
+    options: As<Get, F>,
   ): Promise<Found<Meta, Decoded<F, T>>[]>;
   scan(options?: Entries<Options & More>): Scan<ScanEntry>;
   scan(options: Keys<Options & More>): Scan<ScanKey>;
@@ -64,13 +64,37 @@ export interface Snapshot
 
 type Expiry = Pick<PutOptions, 'ttlMs' | 'keepTtl'>;
 
+/** Options of `transact`. The deadline covers all runs of the function. */
+export interface TransactOptions extends OperationOptions {
+  /** How often the function may run before the call fails with `CONFLICT`. Default: unlimited. */
+  readonly maxAttempts?: number | undefined;
+  readonly withVersions?: false | undefined;
+}
+
+/** Makes `transact` resolve to a {@link Committed}. */
+export interface VersionedTransactOptions extends Omit<TransactOptions, 'withVersions'> {
+  readonly withVersions: true;
+}
+
+/** The result of a `transact` function, with the versions that its commit wrote. */
+export interface Committed<Result> {
+  readonly result: Result;
+  /** The version of the key's write, as `txn` reports it. Undefined if the function did not write the key. */
+  versionOf(key: Bytes): Version | undefined;
+}
+
+type WithExpiry = Pick<KeyScanOptions, 'withExpiry'>;
+/** `expiresAtMs` is present only with `withExpiry`, for a key that expires. */
+type TxMeta = Pick<GetResult, 'expiresAtMs'> & { readonly version: Version | undefined };
+
 /**
- * The argument of a `transact` function. Writes are buffered until the function returns. Gets see its puts, which have
- * no version yet, and its deletes. Scan and count a range before you write in it.
+ * The argument of a `transact` function. Writes are buffered until the function returns. A read sees the puts and
+ * deletes that were made before it began. Such a put has no version yet: a get returns undefined for it, and a scan 0.0.
+ * Parallel branches of one function share these writes, and are not isolated from each other.
  */
-export interface Transaction extends Reads<{ readonly version: Version | undefined }, unknown, unknown> {
+export interface Transaction extends Reads<TxMeta, unknown, WithExpiry, WithExpiry> {
   put(key: Bytes, value: Bytes, options?: Expiry): void;
-  putJson(key: Bytes, value: unknown, options?: Expiry): void;
+  putJson<T = unknown>(key: Bytes, value: T, options?: Expiry): void;
   delete(key: Bytes): void;
   /** Adds to a counter without reading it, so it causes no conflict. Its bounds fail the call with `OUT_OF_RANGE`. */
   increment(key: Bytes, options?: Increment): void;

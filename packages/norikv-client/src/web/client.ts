@@ -148,17 +148,20 @@ export class NoriClient extends BaseClient {
 
   async #put(key: Bytes, value: Bytes, options: PutOptions, traceparent: string): Promise<PutResult> {
     const row = putRow(key, value, options);
-    if (row.keepTtl) return putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent));
     const request = (identity: Identity) => putRequest(row, identity);
     const decode = (response: Uint8Array) => responses.put(response);
-    return this.#call({ method: 'Put', key: row.key, value: row.value, request, decode }, options, traceparent);
+    const sent = row.keepTtl
+      ? putKeepingTtl(row, (txn) => this.#sendTxn(row.key, txn, true, options, traceparent))
+      : this.#call({ method: 'Put', key: row.key, value: row.value, request, decode }, options, traceparent);
+    return this.#scope.ownWrites.record(sent, row);
   }
 
   #delete(key: Bytes, options: DeleteOptions, traceparent: string): Promise<DeleteResult> {
     const row = deleteRow(key, options.ifVersion);
     const request = (identity: Identity) => deleteRequest(row, identity);
     const decode = (response: Uint8Array) => responses.delete(response);
-    return this.#call({ method: 'Delete', key: row.key, request, decode }, options, traceparent);
+    const sent = this.#call({ method: 'Delete', key: row.key, request, decode }, options, traceparent);
+    return this.#scope.ownWrites.record(sent, row);
   }
 
   #updateHost(): UpdateHost {

@@ -201,11 +201,87 @@ describe('transact', () => {
     expect(commits()).toHaveLength(2);
   });
 
+  test('a refused read fails the run unless the function has awaited or caught it', async () => {
+    const { db, settled, commits } = start();
+    const run = (use) =>
+      settled(
+        db.transact(async (tx) => {
+          tx.increment('n');
+          await use(tx);
+        }),
+      );
+    for (const use of [
+      (tx) => void tx.get('n'),
+      (tx) => void tx.page(),
+      (tx) => void tx.count({ prefx: 'a' }),
+      (tx) => void tx.getMany('a'),
+      async (tx) => void [tx.getJson('n'), await tx.get('a')],
+      (tx) => void Promise.prototype.then.call(tx.get('n').then(String), undefined, String),
+    ]) {
+      expect(await run(use)).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    }
+    expect(commits()).toEqual([]);
+    for (const use of [
+      (tx) => void tx.get('n').catch(String),
+      (tx) => void tx.get('n').then(String).catch(String),
+      (tx) => Promise.allSettled([tx.get('n')]),
+      async (tx) => {
+        const late = tx.get('n');
+        await tx.get('a');
+        await expect(async () => await late).rejects.toThrow(/Read first/);
+      },
+    ]) {
+      expect(await run(use)).toBeUndefined();
+    }
+    expect(commits()).toHaveLength(4);
+  });
+
+  test('a result that stands for unfinished work commits nothing', async () => {
+    const { db, runtime, settled, commits } = start();
+    const later = () => new Promise((resolve) => runtime.clock.setTimer(5, resolve));
+    function* credit(tx) {
+      yield tx.put('credit', '');
+    }
+    async function* creditLater(tx) {
+      yield* credit(tx);
+    }
+    for (const rest of [credit, creditLater, (tx) => [later().then(() => tx.put('credit', ''))]]) {
+      const call = db.transact((tx) => {
+        tx.put('debit', '');
+        return rest(tx);
+      });
+      expect(await settled(call, 10)).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    }
+    expect(commits()).toEqual([]);
+  });
+
+  test.each([false, true])('a read that fails at the deadline reports its cause (caught: %s)', async (isCaught) => {
+    const { db, page, runtime, settled } = start();
+    const details = { attempts: [{ code: 'NOT_LEADER' }] };
+    const error = new NoriError('DEADLINE_EXCEEDED', 'No leader was found', details);
+    page.mockImplementation(() => new Promise((_, reject) => runtime.clock.setTimer(101, () => reject(error))));
+    const call = db.transact((tx) => (isCaught ? tx.count().catch(never) : tx.count()), { timeoutMs: 100 });
+    expect(await settled(call, 200)).toMatchObject({ message: expect.stringContaining('No leader'), details });
+  });
+
+  test('the deadline does not deny the writes that the function made through the client', async () => {
+    const { db, txn, settled } = start();
+    txn.mockImplementation(async (fields) => ({ ...served(fields), writes: [{ value: 1n }] }));
+    const options = { timeoutMs: 100 };
+    expect((await settled(db.transact(never, options), 100)).message).toMatch('wrote nothing');
+    const { message } = await settled(
+      db.transact(() => db.increment('n').then(never), options),
+      100,
+    );
+    expect(message).toMatch(/through the client were applied/);
+    expect(message).not.toMatch('wrote nothing');
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {
       tx.increment('n', { min: 0 });
-      expect(() => tx.increment('n')).toThrow(/Read first/);
+      expect(() => tx.increment('n', { max: 0 })).toThrow(/Read first/);
       expect(() => tx.delete('n')).toThrow(/Read first/);
       expect(() => tx.put('a', '', { ifAbsent: true } as never)).toThrow(/ifAbsent/);
       expect(() => tx.check(undefined as never)).toThrow(/must be an object/);

@@ -81,6 +81,7 @@ const REQUIRED = {
   viewMixed: {
     common: ['snapshot read', 'callback committed with a range', 'callback rerun', 'aborted read checked'],
     rare: [
+      'callback read after its writes',
       ...(['callback committed', 'callback unknown', 'snapshot lost', 'snapshot outlived a leader'] as const),
       'snapshot outlived its idle time',
     ],

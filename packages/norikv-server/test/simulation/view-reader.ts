@@ -1,7 +1,7 @@
 // Reads the keys of a history through a snapshot or a callback's `tx`, and records what the reads show.
 import type { Rng } from 'nori-testkit';
 import type { History, Sight } from './txn-histories.js';
-import { textOf } from './txn-requests.js';
+import { type TextWrite, textOf } from './txn-requests.js';
 
 export interface TextRange {
   readonly prefix: string;
@@ -26,6 +26,8 @@ export class ViewReader {
   /** When the last result arrived. */
   readAt: number;
   hasScanned = false;
+  /** A callback's puts and deletes so far. Reads must show them, and say nothing about those keys in the store. */
+  readonly own = new Map<string, TextWrite>();
   readonly #view;
   readonly #history: History;
   readonly #now: () => number;
@@ -39,13 +41,24 @@ export class ViewReader {
   }
 
   #see(sight: Sight): void {
+    const keys = 'key' in sight ? [sight.key] : sight.keys;
+    const own = keys.flatMap((key) => this.own.get(key) ?? []);
+    if (own.length > 0) {
+      const others = keys.filter((key) => !this.own.has(key));
+      const count = ('key' in sight ? 1 : sight.count) - own.filter(({ kind }) => kind === 'put').length;
+      if (count < 0 || count > others.length || ('key' in sight && sight.value !== own[0].value)) {
+        throw new Error(`A callback sees ${JSON.stringify(sight)} after its own ${JSON.stringify(own)}`);
+      }
+      if (others.length > 0) this.#see({ keys: others, count });
+      return;
+    }
     this.sees.push(sight);
     this.readAt = this.#now();
   }
 
   async get(...keys: readonly string[]): Promise<void> {
     const entries = keys.length === 1 ? [await this.#view.get(keys[0])] : await this.#view.getMany(keys);
-    this.checked.push(...keys);
+    this.checked.push(...keys.filter((key) => !this.own.has(key)));
     for (const [at, key] of keys.entries()) this.#see(sightOf(key, entries[at]));
   }
 

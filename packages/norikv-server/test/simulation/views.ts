@@ -184,6 +184,7 @@ export class Views {
         else if (change.kind === 'increment') tx.increment(change.key, { by: change.by });
         else tx.delete(change.key);
         writes.push(change);
+        reader.own.set(change.key, change);
       };
       runs.push({
         callAt: this.#histories.now(),
@@ -238,6 +239,11 @@ export class Views {
       for (const key of rng.shuffle(history.keys).slice(0, rng.pick([0, 1, 1, 1, 2, 2]))) {
         const put = this.#histories.put(key, ttlOf(rng));
         write(rng.pick<TextWrite>([put, put, { kind: 'delete', key }, { kind: 'increment', key, by: 1 }]));
+      }
+      const own = [...reader.own.values()];
+      if (own.length > 0 && own.every(({ kind }) => kind !== 'increment') && rng.chance(0.5)) {
+        await read();
+        this.#sim.count('callback read after its writes');
       }
       if (rng.chance(0.1)) throw GIVEN_UP;
     };

@@ -1,0 +1,165 @@
+// Finds the writes that the function of a `transact` or an update makes through its own client. clients/views.md has
+// the rules.
+import { OPERATION_KIND } from 'norikv-protocol';
+import { checkInteger } from './checks.js';
+import { invalidArgument, NoriError } from './errors.js';
+import { binaryText } from './key-order.js';
+import { keyText } from './values.js';
+
+/** The part of `AsyncLocalStorage` that is used here. */
+interface Storage {
+  run<Result>(store: Reruns, work: () => Result): Result;
+  getStore(): Reruns | undefined;
+  disable(): void;
+}
+
+interface Runtime {
+  readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => Storage } | undefined };
+}
+
+/** A row of an operation or a write of a transaction. */
+interface Write {
+  readonly key: Uint8Array;
+  readonly kind: string | number;
+}
+
+/** The result of any write, batch or transaction. */
+interface Outcome {
+  readonly ok?: boolean;
+  readonly deleted?: boolean;
+  readonly writes?: readonly Outcome[];
+}
+
+interface OwnWrite extends Write {
+  isPending: boolean;
+}
+
+/** Whether a write of this key, as {@link binaryText}, changes what a run has read. */
+export type ReadTest = (id: string, isTouch: boolean) => boolean;
+
+/**
+ * Attributes the writes of one client to the calls whose functions make them, by their asynchronous context. Browsers
+ * have none, so nothing is attributed there.
+ */
+export class OwnWrites {
+  readonly #storage: Storage | undefined;
+  #callCount = 0;
+
+  constructor() {
+    const hooks = (globalThis as Runtime).process?.getBuiltinModule?.('node:async_hooks');
+    this.#storage = hooks && new hooks.AsyncLocalStorage();
+  }
+
+  /** Runs a call that may run its function several times. @throws NoriError `INVALID_ARGUMENT` */
+  async during<Result>(maxAttempts: number | undefined, call: (reruns: Reruns) => Promise<Result>): Promise<Result> {
+    const isLimited = maxAttempts !== undefined && maxAttempts !== Number.POSITIVE_INFINITY;
+    if (isLimited) checkInteger('maxAttempts', maxAttempts, 1, Number.MAX_SAFE_INTEGER);
+    const reruns = new Reruns(this.#storage, maxAttempts);
+    this.#callCount++;
+    try {
+      return await call(reruns);
+    } finally {
+      reruns.hasEnded = true;
+      try {
+        // Before Node.js 24, an enabled storage slows every promise of the process.
+        if (--this.#callCount === 0) this.#storage?.disable();
+      } catch {
+        // Some edge runtimes lack this method.
+      }
+    }
+  }
+
+  /** Returns a promise that settles like `sent`. */
+  record<Result>(sent: Promise<Result>, given: Write | readonly Write[]): Promise<Result> {
+    const innermost = this.#callCount > 0 ? this.#storage?.getStore() : undefined;
+    if (innermost === undefined) return sent;
+    const writes = [given].flat().map(({ key, kind }) => ({ key, kind, isPending: true }));
+    const calls: Reruns[] = [];
+    for (let call: Reruns | undefined = innermost; call; call = call.outer) if (!call.hasEnded) calls.push(call);
+    for (const call of calls) for (const write of writes) call.writes.add(write);
+    const end = (isApplied: (write: Write, at: number) => unknown): void => {
+      for (const [at, write] of writes.entries()) {
+        write.isPending = false;
+        for (const call of calls) {
+          if (isApplied(write, at)) call.hasWritten = true;
+          else call.writes.delete(write);
+        }
+      }
+    };
+    return sent.then(
+      (result) => {
+        const { ok = true, writes: each = [result].flat() as Outcome[] } = result as Outcome;
+        end(({ kind }, at) => ok && (!isDelete(kind) || each[at]!.deleted));
+        return result;
+      },
+      (error: NoriError) => {
+        end(() => error.code === 'OUTCOME_UNKNOWN');
+        throw error;
+      },
+    );
+  }
+}
+
+const isDelete = (kind: Write['kind']): boolean => kind === 'delete' || kind === OPERATION_KIND.delete;
+
+/** Decides whether one call may run its function again after a conflict. */
+export class Reruns {
+  /** The call whose function has made this one. */
+  readonly outer: Reruns | undefined;
+  /** The function's writes through the client that the current run may have missed. */
+  readonly writes = new Set<OwnWrite>();
+  hasWritten = false;
+  hasEnded = false;
+  conflicts = 0;
+  readonly #storage: Storage | undefined;
+  readonly #maxAttempts: number | undefined;
+  #hasOwnConflict = false;
+
+  constructor(storage: Storage | undefined, maxAttempts: number | undefined) {
+    const outer = storage?.getStore();
+    // A chain of calls that each start the next must not retain the ended ones.
+    this.outer = outer?.hasEnded ? outer.outer : outer;
+    this.#storage = storage;
+    this.#maxAttempts = maxAttempts;
+  }
+
+  /** For the end of a message which says that the call wrote nothing. */
+  get caveat(): string {
+    const mayHaveWritten = this.#storage ? this.hasWritten || this.writes.size > 0 : this.conflicts > 0;
+    return mayHaveWritten ? '. Any writes that its function made through the client were applied in each run' : '';
+  }
+
+  run<Result>(work: () => Result): Result {
+    return this.#storage ? this.#storage.run(this, work) : work();
+  }
+
+  /** A run begins to read, and will see the writes that have ended. */
+  onFirstRead(): void {
+    for (const write of this.writes) if (!write.isPending) this.writes.delete(write);
+  }
+
+  /**
+   * @param subject what the call is, for messages
+   * @param remedy what the function should do instead of writing through the client
+   * @throws NoriError if the call must end
+   */
+  onConflict(conflict: string, hasRead: ReadTest, subject: string, remedy: string): void {
+    this.conflicts++;
+    const own = [...this.writes].find(({ key, kind }) => hasRead(binaryText(key), kind === 'touch'));
+    if (own !== undefined) {
+      if (this.#hasOwnConflict) {
+        throw invalidArgument(
+          `The ${subject} has twice conflicted with its function's own write of key ${keyText(own.key)} through the ` +
+            `client. Those writes were applied, but the ${subject} was not. ${remedy}`,
+        );
+      }
+      this.#hasOwnConflict = this.hasWritten = true;
+      // A slow write must not count again for the next run.
+      this.writes.clear();
+    }
+    if (this.conflicts === this.#maxAttempts) {
+      const message = `The ${subject} was not applied in ${this.conflicts} attempts (maxAttempts). ${conflict}`;
+      throw new NoriError('CONFLICT', message + this.caveat);
+    }
+  }
+}

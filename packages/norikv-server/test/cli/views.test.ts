@@ -178,6 +178,20 @@ test.each([
   await expectClosed(Buffer.from(view).toString('base64url'));
 });
 
+test('a REST scan returns expiries on request, also in a transaction view', async () => {
+  await send('POST', '/kv/', [
+    { op: 'put', key: 'ttl:a', value: '', ttlMs: 3_600_000 },
+    { op: 'put', key: 'ttl:b', value: '' },
+  ]);
+  const expiresAtMs = Number((await get('/kv/ttl:a')).headers.get('norikv-expires-at-ms'));
+  const expiries = async (query) => (await get(`/kv/?prefix=ttl:${query}`)).entries.map((each) => each.expiresAtMs);
+  expect(await expiries('')).toEqual([undefined, undefined]);
+  for (const more of ['', '&keys_only=true', '&snapshot=true', `&view=${await open('transaction')}`]) {
+    expect(await expiries(`&with_expiry=true${more}`)).toEqual([expiresAtMs, undefined]);
+  }
+  expect(await get('/kv/?with_expiry=true&format=text')).toMatchObject({ status: 400 });
+});
+
 describe('--snapshot', () => {
   const keys = Array.from({ length: 40 }, (_, i) => `big:${10 + i}`);
   const value = 'x'.repeat(150_000);

@@ -16,6 +16,7 @@ export const KEYS_ROUTE = {
     'limit',
     'reverse',
     'keys_only',
+    'with_expiry',
     'count',
     'format',
     'snapshot',

@@ -46,8 +46,13 @@ const nextPage = (search: string, after: Uint8Array): string => {
 
 /** Encodes a page as JSON, with one entry per line. */
 const toJson = ({ entries }: ScanPage, keysOnly: boolean, more: object): Buffer => {
-  const lines = entries.map(({ key, value, version }) =>
-    JSON.stringify({ ...bytesField('key', key), ...(keysOnly ? {} : bytesField('value', value)), version }),
+  const lines = entries.map(({ key, value, version, expiresAtMs }) =>
+    JSON.stringify({
+      ...bytesField('key', key),
+      ...(keysOnly ? {} : bytesField('value', value)),
+      version,
+      expiresAtMs: expiresAtMs || undefined,
+    }),
   );
   const list = lines.length === 0 ? '[]' : `[\n${lines.join(',\n')}\n]`;
   const rest = JSON.stringify(more).slice(1, -1);
@@ -170,12 +175,16 @@ export const sendScan = async (
     // JSON has the versions, which are stored with the values.
     keysOnly: keysOnly && format === 'text',
     countOnly: isOn('count'),
+    withExpiry: isOn('with_expiry'),
     view: parseView(query.get('view')),
     deadlineMs: operations.deadline(timeoutMs),
     signal: disconnectSignal(response),
   };
   if (scan.countOnly && (keysOnly || scan.limit > 0)) {
     throw new NodeError('INVALID_ARGUMENT', 'count=true counts the whole range: omit limit and keys_only');
+  }
+  if (scan.withExpiry && (scan.countOnly || format === 'text')) {
+    throw new NodeError('INVALID_ARGUMENT', 'with_expiry=true needs entries in JSON: omit count and format');
   }
   const read = (each: ScanQuery): Promise<ScanPage> =>
     each.countOnly

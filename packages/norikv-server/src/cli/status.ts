@@ -88,7 +88,7 @@ const queryAll = async (session: SessionOptions): Promise<NodeResult[]> => {
 };
 
 /** One result for each node. It prefers a given endpoint, because an advertised address may be out of reach. */
-const queryCluster = async (session: SessionOptions): Promise<NodeResult[]> => {
+export const queryCluster = async (session: SessionOptions): Promise<NodeResult[]> => {
   const [view, given] = await Promise.all([readView(session), queryAll(session)]);
   const query = async (nodeId: string): Promise<NodeResult> => {
     const isOwn = (result: NodeResult): boolean =>

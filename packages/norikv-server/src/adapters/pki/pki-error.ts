@@ -1,4 +1,4 @@
-/** A certificate directory cannot be changed as requested. No file was changed. */
+/** A certificate directory or a secret file cannot be changed as requested. No file was changed. */
 export class PkiError extends Error {
   override readonly name = 'PkiError';
 

@@ -95,7 +95,7 @@ const crashSteps = (times) => {
 };
 
 const membershipSteps = () => [
-  step({ NORIKV_LONG: 1 }, 'norikv-server/end-to-end/cluster-grows', 'norikv-server/end-to-end/cluster-placement'),
+  step({ NORI_LONG: 1 }, 'norikv-server/end-to-end/cluster-grows', 'norikv-server/end-to-end/cluster-placement'),
 ];
 
 const { seed, simulations, random, mutants, crashes, membership, ...faultOptions } = read();

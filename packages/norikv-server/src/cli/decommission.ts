@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import type { ClusterView, DecommissionResponse, NodeState } from 'norikv-protocol';
 import { countGroups, evenRanges } from '../domain/cluster/groups.js';
 import { asHostId, distinctHosts, hostOf } from '../domain/cluster/hosts.js';
+import { mayMoveWithout } from '../domain/cluster/placement-plan.js';
 import { callAdmin, callAnyEndpoint, readView, replicasByShard, shardsOf } from './admin.js';
 import { CommandFailure } from './failure.js';
 import { writeError, writeResult } from './output.js';
@@ -127,12 +128,11 @@ export const obstacleOf = (view: ClusterView, nodeId: string, groupCount: number
   const isGone = (state: NodeState): boolean => state === DEAD || state === LEFT;
   const up = view.nodes.filter(({ state }) => !isGone(state));
   const isDown = (id: string): boolean => up.every((node) => node.nodeId !== id);
-  const awaited = view.nodes.filter(
-    (node) =>
-      hostOf(node.nodeId) !== nodeId && isGone(node.state) && !node.leaving && shardsOf(view, node.nodeId).length > 0,
-  );
-  if (awaited.length > 0) {
-    const names = distinctHosts(awaited.map((node) => node.nodeId)).join(', ');
+  const absent = view.nodes.filter((node) => isGone(node.state) && shardsOf(view, node.nodeId).length > 0);
+  const awaited = absent.filter((node) => hostOf(node.nodeId) !== nodeId && !node.leaving);
+  const idsOf = (nodes: ClusterView['nodes']): string[] => nodes.map((node) => node.nodeId);
+  if (awaited.length > 0 && !mayMoveWithout(idsOf(absent), idsOf(up))) {
+    const names = distinctHosts(idsOf(awaited)).join(', ');
     return `; replicas do not move while other nodes are down: restart or decommission ${names}`;
   }
   // A membership change needs a quorum.

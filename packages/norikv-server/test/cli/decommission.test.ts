@@ -41,6 +41,12 @@ describe('the obstacle to a decommission', () => {
     expect(obstacleOf(view, 'n2', 2)).toBe('');
   });
 
+  it('is not a node that is down among more than ten', () => {
+    const withNodes = (count: number) => viewOf([ALIVE, ALIVE, DEAD, ...new Array(count - 3).fill(ALIVE)], [2], SHARDS);
+    expect(obstacleOf(withNodes(10), 'n2', 2)).toContain('restart or decommission n3');
+    expect(obstacleOf(withNodes(11), 'n2', 2)).toBe('');
+  });
+
   it('is a lost quorum', () => {
     const view = viewOf([ALIVE, DEAD, DEAD, ALIVE, ALIVE], [2, 3], SHARDS);
     expect(obstacleOf(view, 'n2', 2)).toMatch(/^; 1 Raft group cannot move without a quorum.*: n2, n3$/);

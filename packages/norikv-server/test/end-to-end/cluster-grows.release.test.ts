@@ -1,6 +1,7 @@
 // A single node grows into a replicated cluster and is then decommissioned, so nothing depends on the first node. With
-// NORIKV_LONG=1 the test also waits for full replication, and decommissions a dead node and one of two nodes.
+// NORI_LONG=1 the test also waits for full replication, and decommissions a dead node and one of two nodes.
 import { join } from 'node:path';
+import { IS_LONG } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { skipping } from '../../../../test/prerequisites.js';
@@ -9,7 +10,6 @@ import type { NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
 import { freeGossipAddress, waiterFor, withRetries } from './launch-cluster.js';
 
-const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 300;
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
@@ -143,7 +143,7 @@ test('decommission --cancel keeps the node and ends the command that waits for i
   expect(await statusOf('n1')).not.toContain('leaving');
 });
 
-test.skipIf(skipping(!IS_LONG, 'set NORIKV_LONG=1'))(
+test.skipIf(skipping(!IS_LONG, 'set NORI_LONG=1'))(
   'the first of two nodes is decommissioned while it holds the only replicas',
   {
     timeout: 2 * TIMEOUT_MS,

@@ -1,5 +1,7 @@
-// Replicas move, with their data, from a dead node to the others and to a node that joins.
+// Replicas move, with their data, from a dead node to the others and to a node that joins. With NORI_LONG=1 the dead
+// node also returns, and another one joins.
 import { join } from 'node:path';
+import { IS_LONG } from 'nori-testkit';
 import { NoriClient } from 'norikv-client';
 import { loadKeyHasher } from 'norikv-protocol';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -14,8 +16,6 @@ import {
   withRetries,
 } from './launch-cluster.js';
 
-/** With NORIKV_LONG=1 the dead node also returns, and another one joins. */
-const IS_LONG = process.env.NORIKV_LONG === '1';
 const KEYS = 200;
 /** All keys are in the first 100 shards, and the short form waits only for these. */
 const SHARDS_USED = 100;

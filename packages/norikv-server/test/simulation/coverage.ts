@@ -38,6 +38,7 @@ const REQUIRED = {
   },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
+  thirtyNodes: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },
   workers: {
     common: [],
     rare: ['host lost', 'host re-replicated', 'host clock wrong', 'worker added', 'worker removed'],

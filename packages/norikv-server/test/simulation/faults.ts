@@ -18,7 +18,7 @@ import { WIPE_FAULTS } from './wiped-disks.js';
 import { DELAY_MAX_MS, HELD_MS_MAX } from './wires.js';
 import { WORKER_FAULTS } from './workers.js';
 import { bootedWithoutAgreement, clockWrong } from './wrong-clocks.js';
-import { zoneLost } from './zones.js';
+import { twoNodesDead, zoneLost } from './zones.js';
 
 const BURST_CALLS = 12;
 
@@ -398,6 +398,7 @@ export const FAULTS = {
   ...IMPAIRMENT_FAULTS,
   ...WIPE_FAULTS,
   zoneLost,
+  twoNodesDead,
   disksFilled,
   ...WORKER_FAULTS,
   ...CROSS_GROUP_FAULTS,

@@ -14,7 +14,7 @@ import { testSeeds } from './test-seeds.js';
 
 /** Variants and combinations of profiles that the short form runs. */
 const ONLY_LONG: readonly ProfileName[] = [
-  ...(['fiveNodes', 'slowReadsAndMoves', 'slowFollower', 'corruptionAndWipes'] as const),
+  ...(['fiveNodes', 'slowReadsAndMoves', 'slowFollower', 'corruptionAndWipes', 'thirtyNodes'] as const),
   ...(['backupsPerShard', 'backupsOfOneGroup', 'backupsAndMoves'] as const),
   ...(['txnPerShard', 'txnShortHistory', 'txnClocks', 'txnMoves', 'txnCorruption', 'txnWipes'] as const),
   ...(['txnBackups', 'txnRecovery', 'txnBrokenLink', 'txnLag', 'txnLocksUpgrade', 'txnLeaders'] as const),
@@ -35,10 +35,11 @@ const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders'
 );
 const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
 const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
+const large = IS_LONG ? [firstSeedOf('thirtyNodes')] : [];
 const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 17) : [];
 /** `workers` has spread leaders, so the other profile with workers takes the default. */
 const seedOf = (name: ProfileName): number =>
   name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
-const seeds = [...new Set([...others.map(seedOf), ...placements, ...copies, ...scans, ...views, ...more])];
+const seeds = [...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...views, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

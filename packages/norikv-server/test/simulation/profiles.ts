@@ -322,6 +322,15 @@ const BASIC = {
     repairsItself: true,
     hasZones: true,
   },
+  thirtyNodes: {
+    nodes: [30],
+    groups: 30,
+    faults: [['twoNodesDead'], ['jitter', 'paused', 'peersReset']],
+    replaceAfterMs: 4000,
+    callers: { write: ['sdk', 'forwarded'] },
+    restMs: 400,
+    hasZones: true,
+  },
   leaders: { nodes: [3, 3, 3, 5], faults: [MIXED, MIXED], callers: EVERYTHING, variesLeaders: true },
   workers: {
     nodes: [3, 3, 4, 2],
@@ -571,6 +580,8 @@ const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 const FULL_DISKS_OFFSET = 60_000;
 /** The seeds from this offset up to those select the profiles with views. */
 const VIEWS_OFFSET = 50_000;
+/** In a range without transactions, the thousand seeds from this offset on select `thirtyNodes`. */
+const THIRTY_NODES_OFFSET = 65_000;
 /** Its length is odd, so that each profile alternates between spread and gathered leaders. */
 const VIEW_ROTATION = [...Object.keys(VIEWS), 'viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers'] as ProfileName[];
 
@@ -580,6 +591,7 @@ export const profileOf = (seed: number): ProfileName => {
   if (offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) {
     return hasTransactions ? 'fullDisks' : 'encrypted';
   }
+  if (!hasTransactions && offset >= THIRTY_NODES_OFFSET && offset < THIRTY_NODES_OFFSET + 1000) return 'thirtyNodes';
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
     return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;
   }

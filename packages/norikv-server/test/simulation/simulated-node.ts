@@ -200,8 +200,8 @@ export class SimulatedNode {
     this.#rng = rng;
     this.host = nodeId;
     this.isFounder = shared.founders.includes(nodeId);
-    const { changesUsers, repairsItself, hasTransactions, hasWorkers } = shared.profile;
-    const isCurrent = changesUsers || repairsItself || hasTransactions || hasWorkers;
+    const { changesUsers, repairsItself, hasTransactions, hasWorkers, hasZones } = shared.profile;
+    const isCurrent = changesUsers || repairsItself || hasTransactions || hasWorkers || hasZones;
     this.featureLevel = isCurrent ? FEATURE_LEVEL : AUTOMATIC_LEVEL_MAX;
     this.#fs = fs ?? new MemoryFileSystem(shared.profile.scenario === undefined ? {} : { capacityBytes: DISK_BYTES });
   }

@@ -1,6 +1,6 @@
-// The workload, the fault and the oracle of the `zones` profile.
+// The workload, the faults and the oracle of the profiles `zones` and `thirtyNodes`.
 import type { Rng } from 'nori-testkit';
-import { META_GROUP } from '../../src/domain/cluster/groups.js';
+import { type GroupId, META_GROUP } from '../../src/domain/cluster/groups.js';
 import { dataGroups, keyIn, metaState, placementProblem, plannedNodes, raftStatus } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
@@ -14,9 +14,9 @@ const assignZones = (sim: Simulation, rng: Rng): void => {
   for (const [i, node] of rng.shuffle(sim.nodes).entries()) node.zone = ZONES[i % ZONES.length]!;
 };
 
-/** Half of the clusters have their zones from the bootstrap on. */
+/** Half of the small clusters have their zones from the bootstrap on, and all large ones. */
 export const setInitialZones = (sim: Simulation, rng: Rng): void => {
-  if (rng.chance(0.5)) return;
+  if (rng.chance(0.5) && sim.nodes.length < 10) return;
   sim.count('zones at bootstrap');
   assignZones(sim, rng);
 };
@@ -75,6 +75,48 @@ export const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   if (!lost.some(holdsReplicas)) sim.count('zone re-replicated');
   sim.log(`zone ${zone} returns`);
   await Promise.all(lost.map((node) => sim.restart(node)));
+};
+
+/** Two nodes in different zones stay down until every group with a quorum has replaced them. No other group may move. */
+export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
+  const writeTo = (groups: readonly GroupId[]): Promise<unknown> =>
+    Promise.all(
+      groups.map((group) =>
+        sim.newCaller('forwarded').sendUntilDone({ kind: 'put', key: keyIn(sim, group, 'dead'), value: 'x' }),
+      ),
+    );
+  // A group starts with its first write.
+  await writeTo(dataGroups(sim));
+  await sim.eventually(BALANCING_MS, () => spreadProblem(sim));
+  const [first, ...others] = rng.shuffle(sim.nodes);
+  const dead = [first!, others.find(({ zone }) => zone !== first!.zone)!];
+  const deadIn = (group: GroupId): number => plannedNodes(sim, group).filter((node) => dead.includes(node)).length;
+  const damaged = dataGroups(sim).filter((group) => deadIn(group) === 1);
+  const stuck = dataGroups(sim).filter((group) => deadIn(group) === 2);
+  const replicasOfStuck = (): string =>
+    stuck
+      .map((group) =>
+        plannedNodes(sim, group)
+          .map((n) => n.nodeId)
+          .sort(),
+      )
+      .join();
+  const before = replicasOfStuck();
+  for (const node of dead) {
+    sim.log(`${node.nodeId} in zone ${node.zone} dies`);
+    node.kill(true);
+    await sim.pause(rng.range(0, 1500));
+  }
+  await sim.eventually(BALANCING_MS, () => {
+    const group = damaged.find((each) => deadIn(each) > 0);
+    return group === undefined ? undefined : `Group ${group} still has a replica on a dead node`;
+  });
+  await writeTo(damaged);
+  if (replicasOfStuck() !== before)
+    throw new Error(`Groups without a quorum moved from ${before} to ${replicasOfStuck()}`);
+  sim.count('two nodes replaced');
+  sim.count('group left without a quorum', stuck.length);
+  await Promise.all(dead.map((node) => sim.restart(node)));
 };
 
 /** @throws Error unless every group survives the loss of any zone, and the leaders are balanced to within one */

@@ -21,14 +21,20 @@ export class DowntimeTracker {
     this.#deps = deps;
   }
 
-  /** Samples the state of these nodes. */
-  update(nodeIds: Iterable<MemberId>): void {
+  /**
+   * Samples the state of these nodes.
+   * @param onReturn called for each node that was down at the previous sample, and is up
+   */
+  update(nodeIds: Iterable<MemberId>, onReturn?: (nodeId: MemberId, downtimeMs: number) => void): void {
     const { clock, directory, connected } = this.#deps;
     const reached = new Set([directory.nodeId, ...connected()]);
     for (const id of nodeIds) {
       const presence = directory.presence(id);
-      if (reached.has(id) && (presence === 'alive' || presence === 'suspect')) this.#sinceMs.delete(id);
-      else if (!this.#sinceMs.has(id)) this.#sinceMs.set(id, clock.monotonic());
+      const downtimeMs = this.downtimeMs(id);
+      if (reached.has(id) && (presence === 'alive' || presence === 'suspect')) {
+        this.#sinceMs.delete(id);
+        if (downtimeMs !== undefined) onReturn?.(id, downtimeMs);
+      } else if (downtimeMs === undefined) this.#sinceMs.set(id, clock.monotonic());
     }
   }
 

@@ -35,6 +35,7 @@ export type ProblemCode =
   | 'WORKER_EXITED'
   | 'WORKERS_WAITING'
   | 'WORKERS_IDLE'
+  | 'CLUSTER_TOO_LARGE'
   | 'CLOCKS_APART'
   | 'SHARD_HOT'
   | 'REQUESTS_FAIL'

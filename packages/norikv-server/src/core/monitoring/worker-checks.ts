@@ -1,5 +1,5 @@
 // The health checks of workers: whether they run, whether a node has too few, and whether the cluster has too many.
-import { hostOf, workerNumberOf } from '../../domain/cluster/hosts.js';
+import { hostOf, MEMBERS_MAX, workerNumberOf } from '../../domain/cluster/hosts.js';
 import { asSentence } from '../../domain/punctuation.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { Condition } from './condition.js';
@@ -64,6 +64,24 @@ const tooFewGroups = ({ nodes, groupCount = 0 }: HealthInput): Condition[] => {
   ];
 };
 
+/** Only further workers are refused at the limit. A node's first one is admitted, since it may replace a lost node. */
+const tooManyMembers = ({ nodes }: HealthInput): Condition[] => {
+  const staying = nodes.filter(({ leaving }) => !leaving);
+  if (staying.length <= MEMBERS_MAX) return [];
+  const hosts = hostMembers(staying).length;
+  return [
+    {
+      code: 'CLUSTER_TOO_LARGE',
+      subject: '',
+      isCritical: false,
+      message: `The cluster has ${staying.length} workers on ${hosts} nodes, but at most ${MEMBERS_MAX} are supported.`,
+      advice:
+        `Every worker connects to every other. ${hosts > MEMBERS_MAX ? 'Decommission nodes' : 'Lower --workers'} ` +
+        `until ${MEMBERS_MAX} workers remain.`,
+    },
+  ];
+};
+
 const tooFewWorkers = (now: HealthInput, before: HealthInput): Condition[] => {
   const [ms, { cpu }, earlier] = [now.monotonicMs - before.monotonicMs, now, before.cpu];
   if (cpu === undefined || earlier === undefined || ms < SATURATED_MS) return [];
@@ -92,5 +110,6 @@ export const workerConditions = (now: HealthInput, before: HealthInput): Conditi
   ...workersAway(now),
   ...ownWorkers(now.workers ?? []),
   ...tooFewGroups(now),
+  ...tooManyMembers(now),
   ...tooFewWorkers(now, before),
 ];

@@ -1,7 +1,7 @@
 import { TOPOLOGY_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { type GroupId, groupIndexOf, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';
-import { canHold, countHosts, sharingHosts } from '../../domain/cluster/hosts.js';
+import { canHold, countHosts, hostOf, sharingHosts } from '../../domain/cluster/hosts.js';
 import type { GroupDescriptor, GroupReplica, MetaState } from '../../domain/cluster/meta-state.js';
 import {
   hasSurplus,
@@ -92,6 +92,8 @@ export class PlacementReconciler extends PeriodicTask {
   readonly #complete: (GroupDescriptor | undefined)[] = [];
   /** The groups with a move in progress on this node. */
   readonly #moving = new Set<GroupId>();
+  /** The nodes that have returned after being `gone`, and until when the rest of their zone or host is awaited. */
+  readonly #returned = new Map<string, number>();
   /** Cached until the epoch changes or the next run samples the nodes, because every step of every move needs it. */
   #surpluses: { readonly epoch: number; readonly byGroupIndex: ReadonlyMap<number, GroupReplica> } | undefined;
   /** The fingerprint of the inputs of the last run, if that run found nothing to do. */
@@ -111,7 +113,7 @@ export class PlacementReconciler extends PeriodicTask {
   protected async runOnce(): Promise<void> {
     const state = this.#deps.state();
     if (state.settings === undefined) return;
-    this.#downtime.update(state.nodes.keys());
+    this.#sampleNodes(state);
     const isPresent = (id: string): boolean => (this.#downtime.downtimeMs(id) ?? 0) < DOWN_AFTER_MS;
     const lags = this.#deps.log.peerLag?.() ?? [];
     this.#slowNodes.update(lags, isPresent);
@@ -133,6 +135,15 @@ export class PlacementReconciler extends PeriodicTask {
     const nodeId = new TextDecoder().decode(body);
     if (this.#deps.state().nodes.has(nodeId)) this.#slowNodes.accept(nodeId);
     return new Uint8Array(0);
+  }
+
+  #sampleNodes({ nodes }: MetaState): void {
+    const { clock, replaceAfterMs } = this.#deps;
+    const nowMs = clock.monotonic();
+    for (const [id, untilMs] of this.#returned) if (untilMs <= nowMs) this.#returned.delete(id);
+    this.#downtime.update(nodes.keys(), (id, downtimeMs) => {
+      if (downtimeMs >= replaceAfterMs) this.#returned.set(id, nowMs + replaceAfterMs);
+    });
   }
 
   /** Reports this node's load. On the meta leader, also returns where the leaders should be. */
@@ -164,10 +175,19 @@ export class PlacementReconciler extends PeriodicTask {
   readonly #availabilityForPlan = (nodeId: string): NodeAvailability => {
     const state = this.#deps.state();
     const availability = this.#availabilityOf(nodeId);
+    if (availability === 'gone' && this.#isAwaited(nodeId, state)) return 'awaited';
     if (availability !== 'up' || state.supportedLevel < TOPOLOGY_LEVEL) return availability;
     const announced = this.#deps.directory.announcedZoneOf(nodeId);
     return announced === undefined || announced === state.zoneOf(nodeId) ? 'up' : 'down';
   };
+
+  /** The nodes of a zone, and the workers of a host, return one by one. */
+  #isAwaited(nodeId: string, state: MetaState): boolean {
+    const zone = state.zoneOf(nodeId);
+    const failsWith = (id: string): boolean =>
+      hostOf(id) === hostOf(nodeId) || (zone !== '' && state.zoneOf(id) === zone);
+    return !state.leavingNodes.has(nodeId) && [...this.#returned.keys()].some(failsWith);
+  }
 
   /** A slow node gives up its replicas but stays a member. It is used again as soon as too few other nodes are left. */
   #isDrainedAsSlow(nodeId: string): boolean {

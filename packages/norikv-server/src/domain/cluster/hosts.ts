@@ -22,7 +22,10 @@ export const asHostId = (name: string & { readonly [brand]?: never }): HostId =>
 
 const SEPARATOR = '~';
 
-/** No further worker joins a cluster of this size. Every member has four connections to every other. */
+/**
+ * No further worker joins a cluster of this size. A main worker does, with a health warning. Every member has four
+ * connections to every other.
+ */
 export const MEMBERS_MAX = 72;
 
 export const hostOf = (memberId: MemberId): HostId => {

@@ -28,9 +28,10 @@ import { inFullestZones, inSparsestZones, lowest, mayGiveWay, spreadGain, type Z
  * - `up`: up, and can take replicas.
  * - `down`: expected back.
  * - `gone`: down, and its replicas must be replaced.
+ * - `awaited`: like `gone`, but a node of its zone or host has just returned, so its share is kept free.
  * - `leaving`: up, but its replicas must move.
  */
-export type NodeAvailability = 'up' | 'down' | 'gone' | 'leaving';
+export type NodeAvailability = 'up' | 'down' | 'gone' | 'awaited' | 'leaving';
 
 /** Where the leaders should be. An urgent goal waits neither for replica moves nor for absent nodes. */
 export type LeaderGoal =
@@ -79,7 +80,8 @@ export const surplusReplicas = (state: MetaState, availabilityOf: AvailabilityOf
 /**
  * The nodes that may lose their replica: those that are `gone`, else `leaving`, else `down`, else all, and among them
  * those in the fullest zones. The last two rules skip the youngest replica, which the move has just added and which may
- * be a voter by now. Of two replicas on one host, one goes before any other, even before one that is `gone`.
+ * be a voter by now. If it is `gone`, it goes first, because the move would wait for it to catch up. Of two replicas on
+ * one host, one goes before any other, even before one that is `gone`.
  *
  * The meta leader and the group's leader measure downtime separately, so a node that is only `down` here is probably
  * the one that the meta leader is replacing.
@@ -88,10 +90,11 @@ const removable = (replicas: readonly GroupReplica[], availabilityOf: Availabili
   const sharing = sharingHosts(nodesOf(replicas));
   const candidates = sharing.length > 0 ? replicas.filter(({ nodeId }) => sharing.includes(nodeId)) : replicas;
   const youngest = Math.max(...candidates.map(({ replicaId }) => replicaId));
-  const ranks = { gone: 0, leaving: 1, down: 2, up: 3 };
+  const ranks = { gone: 0, awaited: 0, leaving: 1, down: 2, up: 3 };
   const first = lowest(candidates, ({ replicaId, nodeId }) => {
     const rank = ranks[availabilityOf(nodeId)];
-    return replicaId === youngest && rank >= ranks.down ? Number.POSITIVE_INFINITY : rank;
+    if (replicaId !== youngest || rank === ranks.leaving) return rank;
+    return rank === ranks.gone ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   });
   return inFullestZones(nodesOf(first), nodesOf(replicas), zoneOf);
 };
@@ -130,15 +133,14 @@ export const planChanges = (
     (id) => loads.get(id) === 0 && (!isMainWorker(id) || onHostOf(id, state.nodes.keys()).length === 1),
   );
   if (drained.length > 0) return drained.map((id) => ({ type: 'remove-node', id }));
-  const absent = nodesThat(
-    (availability, replicas) => (availability === 'down' || availability === 'gone') && replicas > 0,
-  );
+  const absent = nodesThat((availability, replicas) => !isLive(availability) && replicas > 0);
+  const goesOn = mayMoveWithout(absent, nodesThat(isLive));
   /** A group without a quorum cannot change its configuration. */
   const hasQuorum = (members: readonly MemberId[]) =>
     replicationFactor - members.filter((id) => absent.includes(id)).length > replicationFactor / 2;
   const moving = layout.filter((members) => hasSurplus(members, replicationFactor) && hasQuorum(members));
   const room = concurrentMovesMax - moving.length;
-  if (room <= 0 || !isOneFailure(state, absent) || !canHold(countHosts(up), replicationFactor)) return [];
+  if (room <= 0 || !canHold(countHosts(up), replicationFactor)) return [];
   const plan: Plan = { layout, up, loads, room, zoneOf: (id) => state.zoneOf(id) };
   /** Adds a replica elsewhere for each replica of a node, except in groups that are already moving. */
   const replace = (id: MemberId) =>
@@ -148,33 +150,47 @@ export const planChanges = (
       // A group that lacks a replica must get it on a new host.
       (members) => (members.length === replicationFactor ? id : undefined),
     );
-  if (absent.length > 0) {
-    if (absent.some((id) => availabilityOf(id) !== 'gone')) return [];
-    return absent.map(replace).find((commands) => commands.length > 0) ?? [];
-  }
+  const gone = absent.filter((id) => availabilityOf(id) !== 'down');
+  if (!goesOn && (gone.length < absent.length || !isOneFailure(state, absent))) return [];
+  const replacing = gone.map(replace).find((commands) => commands.length > 0) ?? [];
+  if (replacing.length > 0 || !goesOn) return replacing;
   if (replicationFactor < REPLICATION_FACTOR && canHold(countHosts(up), REPLICATION_FACTOR)) {
     return [{ type: 'replicate', replicationFactor: REPLICATION_FACTOR }];
   }
   const more = addReplicas(plan, (members) =>
-    hasSurplus(members, replicationFactor) ? 0 : replicationFactor - members.length,
+    hasSurplus(members, replicationFactor) || !hasQuorum(members) ? 0 : replicationFactor - members.length,
   );
   if (more.length > 0) return more;
-  const [leaving] = nodesThat((availability, replicas) => availability === 'leaving' && replicas > 0);
+  const leaving = nodesThat((availability) => availability === 'leaving').find((id) =>
+    layout.some((members) => members.includes(id) && hasQuorum(members)),
+  );
   if (leaving !== undefined) return replace(leaving);
   // Moves in progress will change the counts.
   if (moving.length > 0) return [];
   // Moving an only replica to another host would make the data depend on one more machine.
   if (replicationFactor < 2) return balanceWorkers(plan);
-  const spreading = spreadReplicas(plan);
+  const awaited = nodesThat((availability) => availability === 'awaited');
+  // A rolling restart that adds zones causes one round of moves, at its end.
+  const lacksZone = [...up, ...absent].some((id) => !gone.includes(id) && state.zoneOf(id) === '');
+  const spreading = lacksZone ? [] : spreadReplicas(plan, awaited);
   if (spreading.length > 0) return spreading;
-  const balancing = balanceReplicas(plan);
-  if (balancing.length > 0) return balancing;
+  const balancing = awaited.length > 0 ? [] : balanceReplicas(plan);
+  if (balancing.length > 0 || absent.length > 0) return balancing;
   return leaders.type === 'gather' ? gatherLeaders(state, up, leaders.avoided, room) : spreadLeaders(state, up, room);
 };
 
+const isLive = (availability: NodeAvailability): boolean => availability === 'up' || availability === 'leaving';
+
 /**
- * Whether the absent nodes may be replaced: they share a host or a zone, or all are decommissioned. Any other set of
- * nodes suggests a wider fault, in which a change might discard the replica that would have saved a group.
+ * Whether groups with a quorum move as usual: fewer than a tenth of the hosts are absent (rule 11).
+ * @param absent the members that are down and have replicas
+ */
+export const mayMoveWithout = (absent: readonly MemberId[], live: readonly MemberId[]): boolean =>
+  10 * countHosts(absent) < countHosts([...absent, ...live]);
+
+/**
+ * Whether more absent nodes than that may be replaced: they share a host or a zone, or all are decommissioned. Any
+ * other set suggests a wider fault, in which a change might discard the replica that would have saved a group.
  */
 const isOneFailure = (state: MetaState, absent: readonly MemberId[]): boolean => {
   const zones = new Set(absent.map((id) => state.zoneOf(id)));
@@ -219,20 +235,20 @@ const bestTarget = (
 };
 
 /**
- * Moves a replica of each group that could be spread better. It waits until every live node has a zone, so that a
- * rolling restart that adds zones causes one round of moves at its end.
+ * Moves a replica of each group that could be spread better. The `awaited` nodes are planned for, but their moves are
+ * left out. Otherwise the first node of a zone to return would receive every group, only to pass most of them on.
  */
-const spreadReplicas = (plan: Plan): MetaCommand[] => {
+const spreadReplicas = (plan: Plan, awaited: readonly MemberId[]): MetaCommand[] => {
   const { layout, up, zoneOf, loads, room } = plan;
-  if (up.some((id) => zoneOf(id) === '')) return [];
+  const withAwaited = { ...plan, up: [...up, ...awaited] };
   const commands: MetaCommand[] = [];
   for (const [groupIndex, members] of layout.entries()) {
     if (commands.length >= room) break;
-    if (new Set(members.map(zoneOf)).size === members.length) continue;
-    const to = bestTarget(plan, members);
+    if (new Set(members.map(zoneOf)).size === members.length || !areUp(plan, members)) continue;
+    const to = bestTarget(withAwaited, members);
     const from = lowest(inFullestZones(members, members, zoneOf), (id) => -loads.get(id)!)[0]!;
     if (to === undefined || spreadGain(members, from, to, zoneOf) <= 0) continue;
-    commands.push({ type: 'add-replica', groupIndex, nodeId: to });
+    if (up.includes(to)) commands.push({ type: 'add-replica', groupIndex, nodeId: to });
     addCount(loads, to, 1);
     addCount(loads, from, -1);
   }
@@ -270,14 +286,21 @@ const balanceWorkers = (plan: Plan): MetaCommand[] => {
 };
 
 const balancingMoves = (
-  { layout, up, room }: Plan,
+  plan: Plan,
   mayMove: (members: readonly MemberId[], from: MemberId, to: MemberId) => boolean,
 ): MetaCommand[] => {
+  const { layout, up, room } = plan;
   const holders = layout.map((members) => [...members]);
-  const allows = (groupIndex: number, from: MemberId, to: MemberId) => mayMove(holders[groupIndex]!, from, to);
+  const isMovable = layout.map((members) => areUp(plan, members));
+  const targets = new Set(up);
+  const allows = (groupIndex: number, from: MemberId, to: MemberId) =>
+    isMovable[groupIndex]! && targets.has(to) && mayMove(holders[groupIndex]!, from, to);
   const batch = balancingBatch({ counts: countHeld(up, holders), holders, allows }, room);
   return batch.map(({ groupIndex, to }) => ({ type: 'add-replica', groupIndex, nodeId: to }));
 };
+
+/** A group moves for the sake of spread or balance only if this holds. Otherwise it would drop its absent replica. */
+const areUp = ({ up }: Plan, members: readonly MemberId[]): boolean => members.every((id) => up.includes(id));
 
 const replicaOn = ({ groups }: MetaState, groupIndex: number, id: MemberId): GroupReplica =>
   groups[groupIndex]!.replicas.find(({ nodeId }) => nodeId === id)!;

@@ -41,6 +41,18 @@ describe('health', () => {
     expect(found({ nodes: membersOf([id]) })).toEqual([expect.stringContaining(`WORKER_AWAY: ${name}`)]);
   });
 
+  test('warns from the 73rd worker on, also if every node has only one', () => {
+    const member = (nodeId) => ({ ...membersOf()[0], nodeId });
+    const hosts = (count) => Array.from({ length: count }, (_, at) => member(`n${at + 1}`));
+    const among = (nodes) => found({ nodes, groupCount: 1024 });
+    expect(among(hosts(72))).toEqual([]);
+    expect(among([...hosts(72), { ...member('n73'), leaving: true }])).toEqual([]);
+    expect(among(hosts(73))).toEqual([
+      expect.stringMatching(/^CLUSTER_TOO_LARGE: .* 73 workers .* Decommission nodes/),
+    ]);
+    expect(among([...hosts(72), member('n1~1')])).toEqual([expect.stringMatching(/on 72 nodes.* Lower --workers/)]);
+  });
+
   test('gives the remedy for a worker that cannot join', () => {
     const starting = (problems) => [{ number: 1, isNeeded: true, state: 'starting', report: { status: { problems } } }];
     expect(workerReasons(starting([]))).toEqual(['Worker 1 is starting']);

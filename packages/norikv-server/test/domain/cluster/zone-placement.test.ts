@@ -1,7 +1,7 @@
 // The placement of replicas and leaders in clusters with zones. NORI_SEED and NORI_ROUNDS control the random tests.
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { describe, expect, test } from 'vitest';
-import { replicaLoads } from '../../../src/domain/cluster/placement-plan.js';
+import { replicaLoads, surplusReplicas } from '../../../src/domain/cluster/placement-plan.js';
 import { describeNode, ZonedCluster } from './zoned-cluster.js';
 
 const SEED = seedFromEnv();
@@ -116,11 +116,93 @@ describe('nodes that are gone', () => {
     expect([zonesOf(cluster), withoutQuorum()]).toEqual([new Set(['a,a,b', 'b,b,b']), before]);
   });
 
-  test('are not replaced if they are in different zones', () => {
+  test('are not replaced if they are in different zones of a small cluster', () => {
     const cluster = new ZonedCluster([...'abcabc'], 24);
     cluster.gone.add('n1').add('n2');
     expect(cluster.plan()).toEqual([]);
   });
+});
+
+describe('a large cluster with absent nodes in different zones', () => {
+  const clusterOf = (nodes: number) => new ZonedCluster([...'abc'.repeat(nodes)].slice(0, nodes), 72);
+  const groupsOn = ({ layout }: ZonedCluster, ...ids: string[]) =>
+    layout.filter((members) => ids.every((id) => members.includes(id)));
+  /** A node of another zone than n1, which does or does not share a group with it. */
+  const otherThanN1 = (cluster: ZonedCluster, shares: boolean): string =>
+    cluster.up.find((id) => cluster.state.zoneOf(id) !== 'a' && groupsOn(cluster, 'n1', id).length > 0 === shares)!;
+
+  test.each([
+    [20, 2, false],
+    [21, 2, true],
+    [30, 3, false],
+    [31, 3, true],
+  ])('replaces them only if they are fewer than a tenth (%d nodes, %d gone)', (nodes, gone, moves) => {
+    const cluster = clusterOf(nodes);
+    for (let number = 1; number <= gone; number++) cluster.gone.add(`n${number}`);
+    expect(cluster.plan().length > 0).toBe(moves);
+  });
+
+  test('counts hosts, not their workers', () => {
+    const cluster = clusterOf(12);
+    for (const id of cluster.up) cluster.apply({ type: 'join', node: describeNode(`${id}~1`) });
+    cluster.gone.add('n1').add('n2');
+    expect(cluster.plan()).toEqual([]);
+  });
+
+  test('heals completely, and then survives the next two', () => {
+    const cluster = clusterOf(30);
+    cluster.gone.add(otherThanN1(cluster, false)).add('n1');
+    cluster.settle(new Rng(SEED));
+    expect(cluster.flaws()).toEqual([]);
+    cluster.gone.add(cluster.up[0]!).add(cluster.up.find((id) => cluster.state.zoneOf(id) === 'a')!);
+    expect(cluster.plan()).not.toEqual([]);
+  });
+
+  test('moves every group except those without a quorum, also for a decommission and a new node', () => {
+    const cluster = clusterOf(30);
+    const other = otherThanN1(cluster, true);
+    const stuck = groupsOn(cluster, 'n1', other);
+    const survivor = stuck[0]!.find((id) => id !== 'n1' && id !== other)!;
+    const leaving = cluster.up.findLast((id) => !stuck.flat().includes(id))!;
+    cluster.gone.add('n1').add(other);
+    for (const id of [survivor, leaving]) cluster.apply({ type: 'decommission', id, isLeaving: true });
+    cluster.settle(new Rng(SEED));
+    expect([groupsOn(cluster, 'n1'), groupsOn(cluster, other)]).toEqual([stuck, stuck]);
+    expect(cluster.state.nodes.has(leaving)).toBe(false);
+    cluster.join('a');
+    cluster.settle(new Rng(SEED));
+    expect(groupsOn(cluster, cluster.up.at(-1)!).length).toBeGreaterThan(5);
+  });
+
+  test('replaces a node that is gone, and leaves the replicas of one that may return', () => {
+    const cluster = clusterOf(30);
+    const other = otherThanN1(cluster, false);
+    const kept = groupsOn(cluster, other);
+    cluster.gone.add('n1');
+    cluster.down.add(other);
+    cluster.join('b');
+    cluster.join('c');
+    cluster.settle(new Rng(SEED));
+    expect([groupsOn(cluster, 'n1'), groupsOn(cluster, other)]).toEqual([[], kept]);
+  });
+
+  test('abandons a new replica whose node is gone too, which could never catch up', () => {
+    const cluster = clusterOf(30);
+    cluster.gone.add('n1');
+    const commands = cluster.plan();
+    for (const command of commands) cluster.apply(command);
+    for (const { groupIndex, nodeId } of commands) {
+      cluster.gone.add(nodeId);
+      expect(surplusReplicas(cluster.state, cluster.availabilityOf).get(groupIndex)!.nodeId).toBe(nodeId);
+      cluster.gone.delete(nodeId);
+    }
+  });
+});
+
+test('admits a 73rd node, but no further worker of it', () => {
+  const cluster = new ZonedCluster(new Array(72).fill(''), 1);
+  cluster.apply({ type: 'join', node: describeNode('n73') });
+  expect(() => cluster.apply({ type: 'join', node: describeNode('n73~1') })).toThrow('at most 72 workers');
 });
 
 test('1,024 groups on 50 nodes in unequal zones take few moves to use a new node', () => {

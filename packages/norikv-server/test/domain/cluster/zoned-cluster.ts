@@ -28,6 +28,8 @@ export const formCommand = (zones: readonly string[], groupCount: number): MetaC
 export class ZonedCluster {
   readonly state = new MetaState();
   readonly gone = new Set<string>();
+  /** Nodes that are down, and expected back. */
+  readonly down = new Set<string>();
   /** The replicas that were added so far. */
   added = 0;
   #index = 0;
@@ -50,8 +52,10 @@ export class ZonedCluster {
     this.apply({ type: 'set-zone', id, zone });
   }
 
-  readonly availabilityOf = (id: string): NodeAvailability =>
-    this.gone.has(id) ? 'gone' : this.state.leavingNodes.has(id) ? 'leaving' : 'up';
+  readonly availabilityOf = (id: string): NodeAvailability => {
+    if (this.down.has(id)) return 'down';
+    return this.gone.has(id) ? 'gone' : this.state.leavingNodes.has(id) ? 'leaving' : 'up';
+  };
 
   get up(): string[] {
     return [...this.state.nodes.keys()].filter((id) => this.availabilityOf(id) === 'up');

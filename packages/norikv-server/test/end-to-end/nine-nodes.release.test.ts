@@ -1,0 +1,135 @@
+// Three nodes grow to nine, lose a zone, get it back and shrink again, under writes. The test prints the longest write
+// gap and the Raft snapshots of each phase. Both depend on the machine, so it asserts neither.
+import { join } from 'node:path';
+import { sleep } from 'nori-testkit';
+import { NoriClient } from 'norikv-client';
+import { expect, onTestFinished, test } from 'vitest';
+import { norikv } from '../cli/norikv.js';
+import type { NodeProcess } from '../node-process.js';
+import { launchNode, temporaryDir } from './launch.js';
+import { clusterArguments, freeGossipAddress, planCluster, waiterFor } from './launch-cluster.js';
+
+/** Allows for a slow machine. */
+const TIMEOUT_MS = 150_000;
+const GROUPS = 24;
+const SHARDS = 1024;
+const REPLACE_AFTER_S = 15;
+/** Each writes its own key. Together they reach nearly every group. */
+const WRITERS = 64;
+const WRITE_PAUSE_MS = 250;
+const ZONE_C = [3, 6, 9];
+const NEWEST = [7, 8, 9];
+const ALL = [1, 2, 3, 4, 5, 6, ...NEWEST];
+
+const metricOf = async ({ http }: NodeProcess, pattern: RegExp): Promise<number> => {
+  const metrics = await (await fetch(`${http}/metrics`)).text();
+  return [...metrics.matchAll(pattern)].reduce((sum, [, count]) => sum + Number(count), 0);
+};
+
+/** Each writer counts up with conditional writes, so a write that is lost or applied twice fails the next one. */
+const startWriters = (db: NoriClient) => {
+  const counts = new Array<number>(WRITERS).fill(0);
+  let [isStopped, longestMs] = [false, 0];
+  const write = async (writer: number): Promise<void> => {
+    for (let version = (await db.put(`writer ${writer}`, '0')).version; !isStopped; await sleep(WRITE_PAUSE_MS)) {
+      const startMs = performance.now();
+      ({ version } = await db.put(`writer ${writer}`, String(counts[writer]! + 1), { ifVersion: version }));
+      counts[writer]!++;
+      longestMs = Math.max(longestMs, performance.now() - startMs);
+    }
+  };
+  const done = Promise.all(counts.map((_, writer) => write(writer)));
+  done.catch(() => {});
+  return {
+    done,
+    /** Resolves when every writer has had a write acknowledged, with the longest wait since the previous call. */
+    async longestGapMs(): Promise<number> {
+      const before = [...counts];
+      while (counts.some((count, writer) => count === before[writer])) await Promise.race([sleep(50), done]);
+      const gapMs = longestMs;
+      longestMs = 0;
+      return gapMs;
+    },
+    async stop(): Promise<readonly number[]> {
+      isStopped = true;
+      await done;
+      return counts;
+    },
+  };
+};
+
+test('three nodes grow to nine, lose a zone and shrink again', { timeout: 4 * TIMEOUT_MS }, async () => {
+  const dir = await temporaryDir();
+  const nodes = new Map<number, NodeProcess>();
+  onTestFinished(async () => {
+    await Promise.all([...nodes.values()].map((node) => node.kill()));
+    await dir.remove();
+  });
+  const plan = await planCluster(dir.path, 3);
+  const gossip = [...plan.gossip, ...(await Promise.all(ALL.slice(3).map(() => freeGossipAddress())))];
+  const launch = async (number: number): Promise<void> => {
+    const own = ['--node-id', `n${number}`, '--gossip-addr', gossip[number - 1]!, '--peer-addr', '127.0.0.1:0'];
+    const args = number <= 3 ? clusterArguments(plan, number) : [...own, '--join', plan.gossip.join(',')];
+    const settings = ['--zone', 'abc'[(number - 1) % 3]!, '--replace-after-s', String(REPLACE_AFTER_S)];
+    nodes.set(number, await launchNode(join(dir.path, `n${number}`), [...args, ...settings]));
+  };
+  const until = waiterFor(() => nodes.values(), TIMEOUT_MS);
+  const endpoints = (): string[] => [...nodes.values()].map(({ rpc }) => rpc);
+  /** Waits until no group is moving, and the running nodes have equally many. */
+  const untilEven = (): Promise<void> =>
+    until(`${nodes.size} nodes have equal shares`, async () => {
+      const view = await (await fetch(`${[...nodes.values()][0]!.http}/meta/cluster`)).json();
+      const share = (3 * SHARDS) / nodes.size;
+      const shardsOn = (number: number): number =>
+        view.replicas.filter((position: number) => view.stores[position - 1].nodeId === `n${number}`).length;
+      const isEven = [...nodes.keys()].every((number) => Math.abs(shardsOn(number) - share) < SHARDS / GROUPS / 2);
+      return isEven && view.replicas.length === 3 * SHARDS;
+    });
+  /** By process, so that a restart counts from 0. */
+  const installed = new Map<NodeProcess, number>();
+  const newSnapshots = async (): Promise<number> => {
+    let count = 0;
+    for (const node of nodes.values()) {
+      const total = await metricOf(node, /^norikv_raft_snapshots_installed_total\{.*of="shard".*\} (\d+)$/gm);
+      count += total - (installed.get(node) ?? 0);
+      installed.set(node, total);
+    }
+    return count;
+  };
+
+  await Promise.all([1, 2, 3].map(launch));
+  await using db = await NoriClient.connect({ endpoints: endpoints(), timeoutMs: 60_000 });
+  const writers = startWriters(db);
+  await writers.longestGapMs();
+  const phase = async (name: string, change: () => Promise<unknown>): Promise<void> => {
+    const startMs = performance.now();
+    await Promise.race([change().then(untilEven), writers.done]);
+    const [gapMs, seconds] = [await writers.longestGapMs(), (performance.now() - startMs) / 1000];
+    const figures = `longest write gap ${Math.round(gapMs)} ms, ${await newSnapshots()} snapshots`;
+    process.stdout.write(`${name}: ${figures}, ${Math.round(seconds)} s\n`);
+  };
+
+  await phase('six nodes join', () => Promise.all(ALL.slice(3).map(launch)));
+  await phase('a zone is lost', async () => {
+    await Promise.all(ZONE_C.map((number) => nodes.get(number)!.kill()));
+    for (const number of ZONE_C) nodes.delete(number);
+  });
+  await phase('its nodes return one by one', async () => {
+    for (const number of ZONE_C) await launch(number);
+  });
+  await phase('six nodes leave', async () => {
+    const through = ['--endpoints', NEWEST.map((number) => nodes.get(number)!.rpc).join(',')];
+    const leave = async (number: number): Promise<void> => {
+      expect(await norikv([...through, 'decommission', `n${number}`])).toMatchObject({ code: 0 });
+      expect(await nodes.get(number)!.exited).toMatchObject({ code: 4 });
+      nodes.delete(number);
+    };
+    await Promise.all(ALL.slice(0, 6).map(leave));
+  });
+
+  const counts = await writers.stop();
+  const found = await db.getMany(counts.map((_, writer) => `writer ${writer}`));
+  expect(found.map((each) => Number(new TextDecoder().decode(each?.value)))).toEqual(counts);
+  const checked = await norikv(['check', '--endpoints', endpoints().join(',')]);
+  expect(checked).toMatchObject({ code: 0, text: expect.stringContaining('EQUAL') });
+});

@@ -8,9 +8,9 @@ import type { CertificatesData } from './messages.js';
 const VALIDITY = { notAfterMs: Date.UTC(9999, 0) };
 
 const create = async ({ dir, nodeIds }: CertificatesData): Promise<void> => {
-  const { rootToken } = await initCaDirectory(dir, VALIDITY);
+  await initCaDirectory(dir, VALIDITY);
   for (const nodeId of nodeIds) await writeNodeDirectory(dir, nodeId, VALIDITY);
-  parentPort!.postMessage(rootToken);
+  parentPort!.postMessage('done');
 };
 // A rejection becomes the worker's error event.
 void create(workerData as CertificatesData);

@@ -21,9 +21,11 @@ export interface ThreadData {
   readonly encryptionKey: string | undefined;
   readonly ports: readonly NodePorts[];
   readonly shared: SharedState;
+  /** The node's files outlive the cluster. Its directory has an identity, and the test's thread holds its lock. */
+  readonly isDurable: boolean;
 }
 
-/** The `workerData` of the thread that creates certificates. It responds with the root token. */
+/** The `workerData` of the thread that creates certificates. It responds when they are written. */
 export interface CertificatesData {
   readonly dir: string;
   readonly nodeIds: readonly string[];

@@ -20,6 +20,7 @@ export class NodeHandle {
   #awaited = 0;
 
   constructor(id: string, workerData: ThreadData) {
+    Atomics.store(workerData.shared.running, workerData.index, 1);
     const worker = startThread('test-node', `norikv ${id}`, workerData);
     this.#data = workerData;
     this.#worker = worker;
@@ -69,16 +70,28 @@ export class NodeHandle {
 
   /** Ends the thread without a shutdown. */
   async kill(): Promise<void> {
+    if (!this.#requestEnd()) return;
+    const stuck = setTimeout(() => void this.#worker.terminate(), STUCK_MS);
+    await this.#keepAlive(this.ended);
+    clearTimeout(stuck);
+  }
+
+  /** Like {@link kill}, but blocks. It is for the exit of the process, which would terminate the thread. */
+  killSync(): void {
+    const { shared, index } = this.#data;
+    if (this.#requestEnd()) Atomics.wait(shared.running, index, 1, STUCK_MS);
+  }
+
+  /** Returns false if the thread has exited already. */
+  #requestEnd(): boolean {
     this.#isWanted = false;
-    if (this.#hasEnded) return;
+    if (this.#hasEnded) return false;
     // The thread exits by itself: Node.js can abort the process if a thread is terminated while receiving datagrams.
     this.#worker.postMessage('end' satisfies ThreadCommand);
     const { shared, index } = this.#data;
     Atomics.store(shared.paused, index, 0);
     Atomics.notify(shared.paused, index);
-    const stuck = setTimeout(() => void this.#worker.terminate(), STUCK_MS);
-    await this.#keepAlive(this.ended);
-    clearTimeout(stuck);
+    return true;
   }
 
   /** The thread keeps the process alive only during `work`, so that a test which forgets its cluster can exit. */

@@ -8,12 +8,13 @@ import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { startNode } from '../node.js';
 import { silentLogger } from '../ports/logger.js';
 import type { ThreadCommand, ThreadData, ThreadReport } from './messages.js';
+import { durableFiles, temporaryFiles } from './node-files.js';
 import { interceptNetwork } from './partition.js';
-import { temporaryFiles } from './temporary-files.js';
+import { initialIdentity } from './test-config.js';
 
 const port = parentPort!;
-const { clusterId, index, config, encryptionKey, ports, shared } = workerData as ThreadData;
-const fs = encryptedFileSystem(temporaryFiles, encryptionKey);
+const { clusterId, index, config, encryptionKey, ports, shared, isDurable } = workerData as ThreadData;
+const fs = encryptedFileSystem(isDurable ? durableFiles : temporaryFiles, encryptionKey);
 const send = (report: ThreadReport) => port.postMessage(report);
 
 const owners = new Map(
@@ -23,6 +24,11 @@ const sideOf = (node: number) => Atomics.load(shared.sides, node);
 const network = interceptNetwork((to) => {
   const owner = owners.get(to);
   return owner !== undefined && sideOf(owner) !== sideOf(index);
+});
+
+process.on('exit', () => {
+  Atomics.store(shared.running, index, 0);
+  Atomics.notify(shared.running, index);
 });
 
 port.on('message', (command: ThreadCommand) => {
@@ -46,19 +52,15 @@ const fail = (error: unknown) => {
   send({ type: 'failed', code, message });
 };
 
-/** Writes the cluster identity in advance. Bootstrapping by discovery would double the startup time. */
 const bootstrap = async (): Promise<void> => {
   const { dataDir: dir, nodeId, replicationGroups = SHARD_COUNT } = config;
   const { identity, saveIdentity, lock } = await openDataDir({ fs, dir, nodeId, nowMs: clock.now() });
-  const members = ports.map((_, each) => `n${each + 1}`);
-  // An identity without a number of groups means one group per shard.
-  const layout = replicationGroups === SHARD_COUNT ? {} : { groups: replicationGroups };
-  if (identity === undefined) await saveIdentity({ clusterId, phase: 'formed', members, ...layout });
+  if (identity === undefined) await saveIdentity(initialIdentity(clusterId, ports.length, replicationGroups));
   await lock.release();
 };
 
 const run = async (): Promise<void> => {
-  await bootstrap();
+  if (!isDurable) await bootstrap();
   const node = await startNode(config, { logger: silentLogger, fs, clock, executor: inlineExecutor(fs, { clock }) });
   send({ type: 'ready' });
   fail(await node.failed);

@@ -4,6 +4,8 @@ export interface SharedState {
   readonly aheadMs: BigInt64Array;
   /** Per node: 1 while it is paused. */
   readonly paused: Int32Array;
+  /** Per node: 1 from the start of its thread until that exits. */
+  readonly running: Int32Array;
   /** Per node: its side of the partition. */
   readonly sides: Int32Array;
 }
@@ -11,5 +13,6 @@ export interface SharedState {
 export const newSharedState = (nodes: number): SharedState => ({
   aheadMs: new BigInt64Array(new SharedArrayBuffer(8)),
   paused: new Int32Array(new SharedArrayBuffer(4 * nodes)),
+  running: new Int32Array(new SharedArrayBuffer(4 * nodes)),
   sides: new Int32Array(new SharedArrayBuffer(4 * nodes)),
 });

@@ -5,6 +5,12 @@ export type TestClusterErrorCode =
   | 'NODE_NOT_RUNNING'
   /** A node could not start, or exited unexpectedly. */
   | 'NODE_FAILED'
+  /** Another cluster or node, in this process or another, has `dataDir` open. */
+  | 'DATA_DIR_IN_USE'
+  /** The cluster in `dataDir` was created with other `nodes`, `replicationGroups` or `secure`. */
+  | 'DATA_DIR_MISMATCH'
+  /** `dataDir` holds other files, lacks a node's data, or cannot be read or written. */
+  | 'DATA_DIR_UNUSABLE'
   | 'CLOSED';
 
 /** An error of {@link TestCluster} or {@link startTestCluster}. */

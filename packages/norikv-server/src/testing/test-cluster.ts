@@ -1,24 +1,26 @@
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { rmSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { inspect } from 'node:util';
-import { reservePorts } from 'nori-testkit';
+import { type PortReservation, reservePorts } from 'nori-testkit';
 import { NoriClient, type NoriClientOptions } from 'norikv-client';
 import { ZONE_PATTERN } from '../config/settings.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
 import { DEFAULT_LEADER_PLACEMENT, LEADER_PLACEMENTS, type LeaderPlacement } from '../domain/cluster/leader-plan.js';
-import type { CertificatesData, NodePorts } from './messages.js';
+import { type ClusterDirectory, durableDirectory, temporaryDirectory } from './cluster-directory.js';
+import type { NodePorts } from './messages.js';
 import { NodeHandle } from './node-handle.js';
 import { newSharedState } from './shared-state.js';
-import { startThread } from './start-thread.js';
 import { TestClusterError } from './test-cluster-error.js';
 import { HOST, testConfig } from './test-config.js';
 
 /** Options of {@link startTestCluster}. */
 export interface TestClusterOptions {
+  /**
+   * Keeps the data in this directory, which is created if missing, and syncs every write. A later start with the same
+   * directory finds the data again, and takes `nodes`, `replicationGroups` and `secure` from there. Default: a temporary
+   * directory that is removed with the cluster.
+   */
+  readonly dataDir?: string | undefined;
   /** The number of nodes, 1 to 9. Default: 3. */
   readonly nodes?: number;
   /** Requires TLS and tokens, with a CA and a root token that are created for the cluster. Default: false. */
@@ -42,64 +44,86 @@ export interface TestClusterOptions {
 const NODES_MAX = 9;
 /** A program that does not reserve its ports may take one before the node starts. */
 const START_TRIES = 3;
-/** Directories of open clusters, which are removed when the process exits. */
-const directories = new Set<string>();
-const removeDirectories = () => {
-  for (const dir of directories) rmSync(dir, { recursive: true, force: true, maxRetries: 3 });
+/** Ignoring an unknown option with such a name would lose the data, or leave it in plaintext. */
+const ABOUT_STORAGE = /^data|^(db|storage)?_?(dir|directory|path|folder)$|^persist|encrypt/i;
+/** What the open clusters must do when the process exits. */
+const exitHooks = new Set<() => void>();
+const runExitHooks = (): void => {
+  for (const hook of exitHooks) hook();
 };
 
 /**
  * Starts a cluster of real nodes in this process. Resolves when all nodes are ready.
  * @throws TestClusterError
  */
-export const startTestCluster = async ({
-  zones,
-  nodes = zones?.length ?? 3,
-  secure = false,
-  encrypted = false,
-  replicationGroups = SHARD_COUNT,
-  leaderPlacement = DEFAULT_LEADER_PLACEMENT,
-}: TestClusterOptions = {}): Promise<TestCluster> => {
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX) {
-    throw new TestClusterError('INVALID_ARGUMENT', `nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
+export const startTestCluster = async (options: TestClusterOptions = {}): Promise<TestCluster> => {
+  if (typeof options !== 'object' || options === null) throw invalid("Pass an object, such as { dataDir: './data' }.");
+  const {
+    dataDir,
+    zones,
+    nodes = zones?.length,
+    secure,
+    encrypted = false,
+    replicationGroups,
+    leaderPlacement = DEFAULT_LEADER_PLACEMENT,
+    ...unknown
+  } = options;
+  reportUnknown(Object.keys(unknown));
+  if (nodes !== undefined && !isCount(nodes, NODES_MAX)) {
+    throw invalid(`nodes must be from 1 to ${NODES_MAX}, but is ${String(nodes)}.`);
   }
   for (const [name, value] of Object.entries({ secure, encrypted })) {
-    if (typeof value === 'boolean') continue;
-    throw new TestClusterError('INVALID_ARGUMENT', `${name} must be true or false, but is a ${typeof value}.`);
+    if (value === undefined || typeof value === 'boolean') continue;
+    throw invalid(`${name} must be true or false, but is a ${typeof value}.`);
   }
   if (zones !== undefined && !(Array.isArray(zones) && zones.length === nodes && zones.every(isZone))) {
-    const why = `zones must list one name for each of the ${nodes} nodes, such as "us-east-1a", or "" for none.`;
-    throw new TestClusterError('INVALID_ARGUMENT', why);
+    throw invalid(`zones must list one name for each of the ${nodes} nodes, such as "us-east-1a", or "" for none.`);
   }
-  if (!Number.isInteger(replicationGroups) || replicationGroups < 1 || replicationGroups > SHARD_COUNT) {
-    const why = `replicationGroups must be an integer from 1 to ${SHARD_COUNT}, but is ${inspect(replicationGroups)}.`;
-    throw new TestClusterError('INVALID_ARGUMENT', why);
+  if (replicationGroups !== undefined && !isCount(replicationGroups, SHARD_COUNT)) {
+    throw invalid(
+      `replicationGroups must be an integer from 1 to ${SHARD_COUNT}, but is ${inspect(replicationGroups)}.`,
+    );
   }
   if (!LEADER_PLACEMENTS.includes(leaderPlacement)) {
-    const why = `leaderPlacement must be one of ${LEADER_PLACEMENTS.join(', ')}, but is ${inspect(leaderPlacement)}.`;
-    throw new TestClusterError('INVALID_ARGUMENT', why);
+    throw invalid(
+      `leaderPlacement must be one of ${LEADER_PLACEMENTS.join(', ')}, but is ${inspect(leaderPlacement)}.`,
+    );
   }
+  if (dataDir !== undefined && (typeof dataDir !== 'string' || dataDir.trim() === '')) {
+    throw invalid(`dataDir must be the path of a directory, but is ${inspect(dataDir)}.`);
+  }
+  if (dataDir !== undefined && encrypted) {
+    throw invalid(
+      'encrypted cannot be used with dataDir: its key is never stored, so no later start could read the data.',
+    );
+  }
+  const wanted = { nodes, replicationGroups, secure };
+  const path = dataDir === undefined ? undefined : resolve(dataDir);
   for (let tries = 1; ; tries++) {
-    const { ports, release } = await reservePorts(4 * nodes);
+    const directory = await (path === undefined ? temporaryDirectory(wanted) : durableDirectory(path, wanted));
     try {
-      const dir = await mkdtemp(join(tmpdir(), 'norikv-test-'));
-      return await TestCluster.start(
-        dir,
-        portsByNode(ports),
-        secure,
-        zones,
-        replicationGroups,
-        release,
-        leaderPlacement,
-        encrypted,
-      );
+      return await TestCluster.start(directory, { zones: [...(zones ?? [])], leaderPlacement, encrypted });
     } catch (error) {
-      release();
       const { code } = ((error as Error).cause ?? {}) as { readonly code?: string };
       if (tries === START_TRIES || !code?.endsWith('_IN_USE')) throw error;
     }
   }
 };
+
+const invalid = (message: string): TestClusterError => new TestClusterError('INVALID_ARGUMENT', message);
+
+/** Most get only a warning, because a program may pass an object that also holds its own settings. */
+const reportUnknown = (names: readonly string[]): void => {
+  for (const name of names) {
+    const message =
+      `startTestCluster has no option ${JSON.stringify(name)}. ` +
+      'Its options are dataDir, nodes, replicationGroups, secure, encrypted, zones and leaderPlacement.';
+    if (ABOUT_STORAGE.test(name)) throw invalid(message);
+    process.emitWarning(message, { code: 'NORIKV_UNKNOWN_OPTION' });
+  }
+};
+
+const isCount = (value: number, max: number): boolean => Number.isInteger(value) && value >= 1 && value <= max;
 
 const isZone = (zone: unknown): boolean => typeof zone === 'string' && ZONE_PATTERN.test(zone);
 
@@ -109,10 +133,17 @@ const portsByNode = (free: readonly number[]): readonly NodePorts[] =>
     return { rpc, http, peer, gossip };
   });
 
+/** The options that may differ from one start to the next. */
+interface NodeSettings {
+  readonly zones: readonly string[];
+  readonly leaderPlacement: LeaderPlacement;
+  readonly encrypted: boolean;
+}
+
 /**
  * A cluster for testing programs that use NoriKV. Each node runs in its own thread, listens on loopback ports and keeps
- * its data in a temporary directory. Nodes are named `n1`, `n2` and so on. A fault is in effect once the method's
- * promise resolves.
+ * its data in a temporary directory, or in `dataDir`. Nodes are named `n1`, `n2` and so on. A fault is in effect once
+ * the method's promise resolves.
  */
 export class TestCluster {
   /** The client address (`host:port`) of each node. It does not change when the node restarts. */
@@ -121,58 +152,45 @@ export class TestCluster {
   readonly httpEndpoints: readonly string[];
   /** In a secure cluster, the directory with `ca.crt` and `root.token`, for `NORIKV_CERTS_DIR`. */
   readonly certsDir: string | undefined;
-  readonly #id = randomBytes(16).toString('hex');
-  readonly #dir: string;
+  readonly #directory: ClusterDirectory;
+  readonly #settings: NodeSettings;
   readonly #ports: readonly NodePorts[];
-  readonly #zones: readonly string[];
-  readonly #replicationGroups: number;
-  readonly #leaderPlacement: LeaderPlacement;
+  readonly #releasePorts: () => void;
+  readonly #encryptionKey: string | undefined;
   readonly #shared;
   readonly #nodes: NodeHandle[] = [];
-  #releasePorts: (() => void) | undefined;
-  #rootToken: string | undefined;
-  #encryptionKey: string | undefined;
   #client: NoriClient | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(
-    dir: string,
-    ports: readonly NodePorts[],
-    secure: boolean,
-    zones: readonly string[],
-    replicationGroups: number,
-    leaderPlacement: LeaderPlacement,
-  ) {
-    this.#leaderPlacement = leaderPlacement;
-    this.#zones = zones;
-    this.#replicationGroups = replicationGroups;
-    this.#dir = dir;
+  private constructor(directory: ClusterDirectory, settings: NodeSettings, reservation: PortReservation) {
+    const ports = portsByNode(reservation.ports);
+    this.#directory = directory;
+    this.#settings = settings;
     this.#ports = ports;
+    this.#releasePorts = reservation.release;
+    this.#encryptionKey = settings.encrypted ? randomBytes(32).toString('base64') : undefined;
     this.#shared = newSharedState(ports.length);
     this.endpoints = ports.map(({ rpc }) => `${HOST}:${rpc}`);
-    this.httpEndpoints = ports.map(({ http }) => `${secure ? 'https' : 'http'}://${HOST}:${http}`);
-    this.certsDir = secure ? join(dir, 'certs') : undefined;
-    if (directories.size === 0) process.on('exit', removeDirectories);
-    directories.add(dir);
+    this.httpEndpoints = ports.map(({ http }) => `${directory.security ? 'https' : 'http'}://${HOST}:${http}`);
+    this.certsDir = directory.security?.certsDir;
+    if (exitHooks.size === 0) process.on('exit', runExitHooks);
+    exitHooks.add(this.#onExit);
+    // Open files would keep accepting writes that no later start could find.
+    void directory.lost?.then((error) => {
+      process.emitWarning(`The cluster is closed. ${(error as Error).message}`, { code: 'NORIKV_DATA_DIR_LOST' });
+      return this.close().catch(() => {});
+    });
   }
 
-  /** For {@link startTestCluster}. */
-  static async start(
-    dir: string,
-    ports: readonly NodePorts[],
-    secure = false,
-    zones: readonly string[] = [],
-    replicationGroups: number = SHARD_COUNT,
-    releasePorts?: () => void,
-    leaderPlacement: LeaderPlacement = DEFAULT_LEADER_PLACEMENT,
-    encrypted = false,
-  ): Promise<TestCluster> {
-    const cluster = new TestCluster(dir, ports, secure, [...zones], replicationGroups, leaderPlacement);
-    cluster.#releasePorts = releasePorts;
-    if (encrypted) cluster.#encryptionKey = randomBytes(32).toString('base64');
+  /** For {@link startTestCluster}. It releases `directory` if it fails. */
+  static async start(directory: ClusterDirectory, settings: NodeSettings): Promise<TestCluster> {
+    const reservation = await reservePorts(4 * directory.nodes).catch(async (error: unknown) => {
+      await directory.release();
+      throw error;
+    });
+    const cluster = new TestCluster(directory, settings, reservation);
     try {
-      if (cluster.certsDir !== undefined) await cluster.#createCertificates(cluster.certsDir);
-      await Promise.all(ports.map((_, index) => cluster.#startNode(index)));
+      await Promise.all(cluster.#ports.map((_, index) => cluster.#startNode(index)));
       cluster.#client = await NoriClient.connect(cluster.clientOptions);
       return cluster;
     } catch (error) {
@@ -188,7 +206,7 @@ export class TestCluster {
 
   /** In a secure cluster, the token that may do everything. */
   get rootToken(): string | undefined {
-    return this.#rootToken;
+    return this.#directory.security?.rootToken;
   }
 
   /**
@@ -200,7 +218,7 @@ export class TestCluster {
     return {
       endpoints,
       tls: certsDir !== undefined && { caFile: join(certsDir, 'ca.crt') },
-      token: this.#rootToken ?? '',
+      token: this.rootToken ?? '',
     };
   }
 
@@ -213,6 +231,8 @@ export class TestCluster {
   async restart(id: string): Promise<void> {
     const index = this.#indexOf(id);
     await this.#nodes[index]!.kill();
+    // A node that started after `close` would run without its directory's lock.
+    this.#assertOpen();
     await this.#startNode(index);
   }
 
@@ -261,7 +281,7 @@ export class TestCluster {
     Atomics.add(this.#shared.aheadMs, 0, BigInt(ms));
   }
 
-  /** Closes the client, stops all nodes and removes their data. Idempotent. */
+  /** Closes the client, stops all nodes and removes their data, unless it is in `dataDir`. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -274,31 +294,34 @@ export class TestCluster {
   async #close(): Promise<void> {
     await this.#client?.close();
     await Promise.all(this.#nodes.map((node) => node.kill()));
-    this.#releasePorts?.();
-    await rm(this.#dir, { recursive: true, force: true, maxRetries: 3 });
-    directories.delete(this.#dir);
-    if (directories.size === 0) process.off('exit', removeDirectories);
+    this.#releasePorts();
+    await this.#directory.release();
+    exitHooks.delete(this.#onExit);
+    if (exitHooks.size === 0) process.off('exit', runExitHooks);
   }
 
-  async #createCertificates(dir: string): Promise<void> {
-    const data: CertificatesData = { dir, nodeIds: this.#ports.map((_, index) => `n${index + 1}`) };
-    [this.#rootToken] = await once(startThread('test-certificates', 'norikv certificates', data), 'message');
-  }
+  readonly #onExit = (): void => {
+    for (const node of this.#nodes) node.killSync();
+    this.#directory.releaseSync();
+  };
 
   async #startNode(index: number): Promise<void> {
     const id = `n${index + 1}`;
-    const config = testConfig(this.#ports, index, id, join(this.#dir, id), this.certsDir && join(this.certsDir, id));
+    const { path, clusterId, replicationGroups, isDurable } = this.#directory;
+    const config = testConfig(this.#ports, index, id, join(path, id), this.certsDir && join(this.certsDir, id));
     const node = new NodeHandle(id, {
-      clusterId: this.#id,
+      clusterId,
+      isDurable,
       index,
       ports: this.#ports,
       shared: this.#shared,
       encryptionKey: this.#encryptionKey,
       config: {
         ...config,
-        zone: this.#zones[index] ?? '',
-        replicationGroups: this.#replicationGroups,
-        leaderPlacement: this.#leaderPlacement,
+        zone: this.#settings.zones[index] ?? '',
+        replicationGroups,
+        leaderPlacement: this.#settings.leaderPlacement,
+        fsync: isDurable ? 'batch' : config.fsync,
       },
     });
     this.#nodes[index] = node;

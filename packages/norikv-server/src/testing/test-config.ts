@@ -2,10 +2,27 @@
 import { machineMemory } from '../config/machine-memory.js';
 import { budgetBytesOf, planMemory } from '../config/memory-budget.js';
 import type { NodeConfig } from '../config/node-config.js';
+import { SHARD_COUNT } from '../domain/cluster/groups.js';
+import type { Identity } from '../ports/identity.js';
 import type { NodePorts } from './messages.js';
 
 export const HOST = '127.0.0.1';
 const MIB = 1024 * 1024;
+
+export const nodeIdsOf = (nodes: number): string[] => Array.from({ length: nodes }, (_, index) => `n${index + 1}`);
+
+/** Each node gets this in advance. Bootstrapping by discovery would double the startup time. */
+export const initialIdentity = (
+  clusterId: string,
+  nodes: number,
+  groups: number,
+): Identity & { readonly phase: 'formed' } => ({
+  clusterId,
+  phase: 'formed',
+  members: nodeIdsOf(nodes),
+  // An identity without a number of groups means one group per shard.
+  ...(groups === SHARD_COUNT ? {} : { groups }),
+});
 
 /** @param ports of all nodes */
 export const testConfig = (

@@ -85,8 +85,9 @@ final class ConformanceDriver {
     return ifVersion == null ? put : put.ifVersion(ifVersion);
   }
 
-  private static Update increment(JsonObject request) {
+  private static Update increment(NoriClient client, JsonObject request) {
     Update update = Update.ofBytes(bytes(request.get("key")), found -> {
+      if (request.has("outside")) execute(client, request.getAsJsonObject("outside"));
       if (isSet(request, "fail")) throw CALLBACK_FAILURE;
       long count = found.map(entry -> Long.parseLong(entry.value())).orElse(0L);
       return Long.toString(count + 1).getBytes(StandardCharsets.UTF_8);
@@ -105,12 +106,12 @@ final class ConformanceDriver {
   static JsonObject json(Entry entry) {
     var json = new JsonObject();
     json.addProperty("value", base64(entry.valueBytes()));
+    entry.expiresAt().ifPresent(at -> json.addProperty("expiresAtMs", at.toEpochMilli()));
     try {
       json.addProperty("version", entry.version().toString());
     } catch (NoriException uncommitted) {
       return json;
     }
-    entry.expiresAt().ifPresent(at -> json.addProperty("expiresAtMs", at.toEpochMilli()));
     return json;
   }
 
@@ -211,6 +212,7 @@ final class ConformanceDriver {
     NoriClient db =
         request.has("timeoutMs") ? client.withTimeout(Duration.ofMillis(request.get("timeoutMs").getAsLong())) : client;
     if (request.has("consistency")) db = db.withConsistency(consistency(request));
+    if (request.has("maxAttempts")) db = db.withMaxAttempts(request.get("maxAttempts").getAsInt());
     var response = new JsonObject();
     switch (request.get("op").getAsString()) {
       case "get", "getMany", "scan", "count", "page" -> response = read(db::get, db::getAll, db.scan(), request);
@@ -226,9 +228,12 @@ final class ConformanceDriver {
         return json(db.delete((Delete) write(request)));
       }
       case "update" -> {
-        if (!request.has("action")) return json(db.update(increment(request)));
+        if (!request.has("action")) return json(db.update(increment(client, request)));
         var action = request.get("action").getAsString().equals("keep") ? UpdateAction.keep() : UpdateAction.delete();
-        return jsonOrAbsent(db.compute(bytes(request.get("key")), found -> action));
+        return jsonOrAbsent(db.compute(bytes(request.get("key")), found -> {
+          if (request.has("outside")) execute(client, request.getAsJsonObject("outside"));
+          return action;
+        }));
       }
       case "batch" -> {
         List<Write> writes = new ArrayList<>();

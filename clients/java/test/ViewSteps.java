@@ -2,11 +2,17 @@
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import com.google.gson.JsonPrimitive;
 import io.github.norikv.Entry;
 import io.github.norikv.NoriClient;
 import io.github.norikv.NoriSnapshot;
 import io.github.norikv.NoriTransaction;
 import io.github.norikv.ReadView;
+import io.github.norikv.TransactResult;
+import io.github.norikv.Version;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 
 final class ViewSteps {
   private final NoriClient outside;
@@ -27,7 +33,9 @@ final class ViewSteps {
       return response;
     }
     try {
-      response.add("results", db.transact(this::run));
+      TransactResult<JsonArray> committed = db.transactWithVersions(this::run);
+      response.add("results", committed.value());
+      if (request.has("versionsOf")) response.add("versions", versions(committed));
       response.addProperty("runs", runs);
     } catch (RuntimeException e) {
       JsonObject error = ConformanceDriver.error(e);
@@ -35,6 +43,24 @@ final class ViewSteps {
       response.add("error", error);
     }
     return response;
+  }
+
+  private JsonArray versions(TransactResult<?> committed) {
+    var versions = new JsonArray();
+    for (JsonElement key : request.getAsJsonArray("versionsOf")) {
+      versions.add(committed.version(ConformanceDriver.bytes(key)).map(Version::toString).orElse(null));
+    }
+    return versions;
+  }
+
+  private void executeOutside(JsonObject step) {
+    boolean isListed =
+        step.has("inRuns") ? step.getAsJsonArray("inRuns").contains(new JsonPrimitive(runs)) : runs == 1;
+    if (!isListed && !ConformanceDriver.isSet(step, "always")) return;
+    Runnable call = () -> ConformanceDriver.execute(outside, step.getAsJsonObject("request"));
+    boolean isDetached = ConformanceDriver.isSet(step, "detached");
+    if (isDetached) CompletableFuture.runAsync(call, task -> new Thread(task).start()).join();
+    else call.run();
   }
 
   private JsonArray run(ReadView view) {
@@ -56,12 +82,12 @@ final class ViewSteps {
   private JsonObject step(ReadView view, JsonObject step) {
     switch (step.get("op").getAsString()) {
       case "get", "getMany", "scan", "count", "page" -> {
-        return ConformanceDriver.read(view::get, view::getAll, view.scan(), step);
+        Function<byte[], Optional<Entry>> get =
+            view instanceof NoriTransaction tx && ConformanceDriver.isSet(step, "withExpiry") ? tx::getWithExpiry
+                : view::get;
+        return ConformanceDriver.read(get, view::getAll, view.scan(), step);
       }
-      case "outside" -> {
-        boolean isDue = runs == 1 || ConformanceDriver.isSet(step, "always");
-        if (isDue) ConformanceDriver.execute(outside, step.getAsJsonObject("request"));
-      }
+      case "outside" -> executeOutside(step);
       case "add" -> {
         String key = ConformanceDriver.text(step.get("key"));
         long value = Long.parseLong(view.get(key).map(Entry::value).orElse("0"));

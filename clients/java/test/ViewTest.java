@@ -17,11 +17,14 @@ import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
 import io.github.norikv.v1.TxnResponse;
 import java.io.IOException;
+import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /** What is specific to Java in snapshots and callback transactions. The conformance suite has the rest. */
 final class ViewTest {
@@ -176,6 +179,33 @@ final class ViewTest {
     expectClose(node);
     closing.join();
     fails(Code.CLIENT_CLOSED, snapshot.getAsync("key"));
+  }
+
+  static void aSnapshotEndsWithTheTerminalOperationOfItsStream(ScriptedNode node) {
+    serveReads(node);
+    List<Consumer<Stream<Entry>>> forms = List.of(Stream::findFirst, entries -> entries.anyMatch(entry -> true),
+        entries -> entries.sequential().map(Entry::key).limit(2).toList(),
+        entries -> entries.mapToInt(entry -> 1).asLongStream().takeWhile(one -> false).sum(),
+        entries -> fails(Code.CANCELLED, () -> entries.forEach(ViewTest::cancel)));
+    try (NoriClient db = builder(node).connect()) {
+      for (var form : forms) {
+        Stream<Entry> entries = db.scan().snapshot().stream();
+        form.accept(entries);
+        expectClose(node);
+        Reference.reachabilityFence(entries);
+      }
+      fails(Code.CANCELLED, () -> db.scan().snapshot().forEach(ViewTest::cancel));
+      expectClose(node);
+      try (var entries = db.scan().snapshot().stream()) {
+        var iterator = entries.iterator();
+        for (int page = 0; page < 3; page++) iterator.next();
+      }
+      expectClose(node);
+    }
+  }
+
+  private static void cancel(Entry entry) {
+    throw NoriException.cancelled();
   }
 
   static void aSnapshotIsClosedAfterACancelledOpeningOrAFailedPage(ScriptedNode node) {

@@ -19,6 +19,10 @@ public final class Check {
     return new Check(of(TxnCheck.Kind.KIND_ABSENT, key));
   }
 
+  static Check present(ByteString key) {
+    return new Check(of(TxnCheck.Kind.KIND_PRESENT, key));
+  }
+
   private static TxnCheck.Builder of(TxnCheck.Kind kind, ByteString key) {
     return TxnCheck.newBuilder().setKind(kind).setKey(key);
   }
@@ -72,7 +76,7 @@ public final class Check {
    * @return the check
    */
   public static Check present(String key) {
-    return new Check(of(TxnCheck.Kind.KIND_PRESENT, Bytes.of(key)));
+    return present(Bytes.of(key));
   }
 
   /**
@@ -82,6 +86,6 @@ public final class Check {
    * @return the check
    */
   public static Check present(byte[] key) {
-    return new Check(of(TxnCheck.Kind.KIND_PRESENT, Bytes.of(key)));
+    return present(Bytes.of(key));
   }
 }

@@ -170,6 +170,6 @@ abstract class ClientOptions {
     var admission = new Admission(pendingOperationsMax, pendingBytesMax);
     var startup = new Startup(connectTimeoutMs, timeoutMs);
     var dispatcher = new Dispatcher(parsed.nodes(), security, clusterId, admission, startup, detection);
-    return new NoriClient(new Session(dispatcher, startup), timeoutMs, Consistency.LEASE);
+    return new NoriClient(new Session(dispatcher, startup), timeoutMs, Consistency.LEASE, 0);
   }
 }

@@ -28,6 +28,11 @@ public final class Entry {
     throw NoriException.invalid("The entry has no value and no version, because its scan has keysOnly()");
   }
 
+  /** A scan gives a transaction's own put the version 0.0, whereas a get gives it none. */
+  Entry withoutPendingVersion() {
+    return new Version(0, 0).equals(version) ? new Entry(key, value, null, expiresAtMs) : this;
+  }
+
   /** {@return the key, decoded as UTF-8} */
   public String key() {
     return Bytes.text(key);
@@ -61,7 +66,10 @@ public final class Entry {
     return require(value).toByteArray();
   }
 
-  /** {@return the version, for use in a compare-and-set} A transaction's own put has none, so this throws. */
+  /**
+   * {@return the version, for use in a compare-and-set} A transaction's own put has none yet: after a get this throws,
+   * and in a scan it is 0.0. See {@link NoriClient#transactWithVersions}.
+   */
   public Version version() {
     if (version == null && value != null) {
       throw NoriException.invalid("The put of key " + Bytes.quote(key) + " has no version before it is committed");
@@ -71,7 +79,8 @@ public final class Entry {
 
   /**
    * {@return when the key expires, on the cluster's clock} Empty if it does not expire, and also if the expiry was not
-   * read: in a scan without {@link Scan#withExpiry}, in an update or {@code transact}, and from an older node.
+   * read: in a scan without {@link Scan#withExpiry}, in an update, in a transaction's plain get, and from an older
+   * node.
    */
   public Optional<Instant> expiresAt() {
     return Bytes.expiry(expiresAtMs);

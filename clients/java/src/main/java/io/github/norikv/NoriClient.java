@@ -32,8 +32,11 @@ public final class NoriClient implements AutoCloseable {
   final Session session;
   private final long timeoutMs;
   private final Consistency consistency;
+  /** 0 means no limit. */
+  private final int maxAttempts;
 
-  NoriClient(Session session, long timeoutMs, Consistency consistency) {
+  NoriClient(Session session, long timeoutMs, Consistency consistency, int maxAttempts) {
+    this.maxAttempts = maxAttempts;
     this.session = session;
     this.timeoutMs = timeoutMs;
     this.consistency = consistency;
@@ -68,7 +71,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public NoriClient withTimeout(Duration timeout) {
-    return new NoriClient(session, Bytes.millis("timeout", timeout), consistency);
+    return new NoriClient(session, Bytes.millis("timeout", timeout), consistency, maxAttempts);
   }
 
   /**
@@ -79,7 +82,20 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public NoriClient withConsistency(Consistency consistency) {
-    return new NoriClient(session, timeoutMs, Objects.requireNonNull(consistency, "consistency"));
+    return new NoriClient(session, timeoutMs, Objects.requireNonNull(consistency, "consistency"), maxAttempts);
+  }
+
+  /**
+   * Returns a view that limits how often {@link #transact}, an update or {@code compute} runs its function. By default,
+   * only the timeout does. A conflict of the last run fails the call with {@link NoriException.Code#CONFLICT}.
+   *
+   * @param maxAttempts the most runs; at least 1
+   * @return a view that shares this client's connections, and is closed with it
+   */
+  @CheckReturnValue
+  public NoriClient withMaxAttempts(int maxAttempts) {
+    if (maxAttempts < 1) throw NoriException.invalid("maxAttempts is " + maxAttempts + "; it must be at least 1");
+    return new NoriClient(session, timeoutMs, consistency, maxAttempts);
   }
 
   private <R> R call(Request<R> request) {
@@ -436,7 +452,8 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private UpdateLoop<Entry> updateLoop(Update update) {
-    return new UpdateLoop<>(session, update.key, update::decide, Optional::orElseThrow, consistency, timeoutMs);
+    return new UpdateLoop<>(session, update.key, update::decide, Optional::orElseThrow, consistency, timeoutMs,
+        maxAttempts);
   }
 
   /**
@@ -484,7 +501,7 @@ public final class NoriClient implements AutoCloseable {
   }
 
   private UpdateLoop<Optional<Entry>> computeLoop(ByteString key, Function<Optional<Entry>, UpdateAction> change) {
-    return new UpdateLoop<>(session, key, change, Function.identity(), consistency, timeoutMs);
+    return new UpdateLoop<>(session, key, change, Function.identity(), consistency, timeoutMs, maxAttempts);
   }
 
   // Transactions and counters.
@@ -494,6 +511,10 @@ public final class NoriClient implements AutoCloseable {
    * conflict the function runs again, so it should have no other effects. One timeout covers all runs. It does not
    * interrupt the function, but fails its next request or the commit.
    *
+   * <p>If the function returns a future, or a collection with futures, the commit waits for them, and their failure
+   * counts as its exception. A lazy result, such as a stream, is {@link NoriException.Code#INVALID_ARGUMENT}. So is the
+   * second conflict with a write that the function makes through this client instead of its argument.
+   *
    * @param <R> the function's result
    * @param <E> the function's checked exception, if any
    * @param work reads and writes through its argument
@@ -501,11 +522,26 @@ public final class NoriClient implements AutoCloseable {
    * @throws E if the function throws it; nothing is written
    */
   public <R extends @Nullable Object, E extends Exception> R transact(NoriTransaction.Work<R, E> work) throws E {
-    return new TransactLoop(session, timeoutMs).run(work);
+    return transactWithVersions(work).value();
   }
 
   /**
-   * Like {@link #transact}, for a function without a result.
+   * Like {@link #transact}, and also returns the versions that the commit wrote, for example for an ETag.
+   *
+   * @param <R> the function's result
+   * @param <E> the function's checked exception, if any
+   * @param work reads and writes through its argument
+   * @return the result of the last run, and the versions
+   * @throws E if the function throws it; nothing is written
+   */
+  public <R extends @Nullable Object, E extends Exception> TransactResult<R> transactWithVersions(
+      NoriTransaction.Work<R, E> work) throws E {
+    return new TransactLoop(session, timeoutMs, maxAttempts).run(work);
+  }
+
+  /**
+   * Like {@link #transact}, for a function without a result. Java discards a future that a lambda's expression yields,
+   * so the commit cannot wait for it: use {@link #transact} for asynchronous work.
    *
    * @param <E> the function's checked exception, if any
    * @param work reads and writes through its argument
@@ -527,7 +563,19 @@ public final class NoriClient implements AutoCloseable {
    * @return a future of the result of the last run, or of its exception
    */
   public <R extends @Nullable Object> CompletableFuture<R> transactAsync(NoriTransaction.Work<R, ?> work) {
-    return new TransactLoop(session, timeoutMs).runAsync(work);
+    return new TransactLoop(session, timeoutMs, maxAttempts).runAsync(work, TransactResult::value);
+  }
+
+  /**
+   * Runs {@link #transactWithVersions} like {@link #transactAsync}.
+   *
+   * @param <R> the function's result
+   * @param work reads and writes through its argument, and may block
+   * @return a future of the result of the last run and the versions, or of its exception
+   */
+  public <R extends @Nullable Object> CompletableFuture<TransactResult<R>> transactWithVersionsAsync(
+      NoriTransaction.Work<R, ?> work) {
+    return new TransactLoop(session, timeoutMs, maxAttempts).runAsync(work, Function.identity());
   }
 
   /**

@@ -68,7 +68,10 @@ public final class NoriException extends RuntimeException {
     OUT_OF_RANGE,
     /** The changes after a watch's cursor are no longer available, or a snapshot has ended or is lost. Start again. */
     COMPACTED,
-    /** A read inside {@link NoriClient#transact} met a concurrent write. Let it propagate: the function runs again. */
+    /**
+     * A read inside {@link NoriClient#transact} met a concurrent write. Let it propagate: the function runs again. The
+     * call itself fails with this code after the last run that {@link NoriClient#withMaxAttempts} allows.
+     */
     CONFLICT
   }
 

@@ -1,18 +1,22 @@
 package io.github.norikv;
 
 import com.google.protobuf.ByteString;
+import io.github.norikv.v1.ScanRequest;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The argument of a {@link NoriClient#transact} function, valid until that returns. Writes are buffered until then.
  *
- * <p>Gets see the transaction's own puts and deletes. A scan or count over a written key, and a get of an incremented
- * one, fail with {@link NoriException.Code#INVALID_ARGUMENT}: read first. Reads return no expiry.
+ * <p>Gets, scans, counts and pages see the puts and deletes that the transaction made before they began. A read of the
+ * value or expiry of an incremented key fails with {@link NoriException.Code#INVALID_ARGUMENT}: read first.
  *
- * <p>It is thread-safe, but runs one read at a time. {@link #getAll} reads several keys in one round trip.
+ * <p>It is thread-safe, but runs one read at a time. {@link #getAll} reads several keys in one round trip. Threads are
+ * not isolated from each other. An executor may lose an exception, so a call that fails on another thread than the
+ * function's prevents the commit, even if it is caught. So does a call that is still running at the end.
  */
 public final class NoriTransaction extends ReadView {
   /**
@@ -27,7 +31,7 @@ public final class NoriTransaction extends ReadView {
      * Reads and writes. It runs again after each conflict.
      *
      * @param tx the transaction
-     * @return the result for the caller
+     * @return the result for the caller. The commit waits for a future, and a lazy stream or iterator is refused
      * @throws E to end the transaction without a write
      */
     R run(NoriTransaction tx) throws E;
@@ -62,7 +66,43 @@ public final class NoriTransaction extends ReadView {
 
   @Override
   ScanSource newSource() {
-    return run;
+    return run.newSource();
+  }
+
+  @Override
+  <R> R call(Supplier<R> method) {
+    return run.call(method);
+  }
+
+  private void buffer(Supplier<TxnWrite> write) {
+    run.add(() -> Txn.create().write(write.get()));
+  }
+
+  /**
+   * Reads a key with its {@link Entry#expiresAt}. Unlike {@link #get}, it also conflicts with a concurrent touch.
+   *
+   * @param key the key
+   * @return the entry, or empty if the key does not exist
+   */
+  public Optional<Entry> getWithExpiry(String key) {
+    return call(() -> scanKey(Bytes.of(key)));
+  }
+
+  /**
+   * Reads a binary key with its expiry. See {@link #getWithExpiry(String)}.
+   *
+   * @param key the key
+   * @return the entry, or empty if the key does not exist
+   */
+  public Optional<Entry> getWithExpiry(byte[] key) {
+    return call(() -> scanKey(Bytes.of(key)));
+  }
+
+  /** A touch keeps the version, so only a range can protect an expiry. */
+  private Optional<Entry> scanKey(ByteString key) {
+    Request.checkKey(key);
+    var range = ScanRequest.newBuilder().setStart(key).setEnd(key).setEndInclusive(true).setWithExpiry(true).build();
+    return new Scan(this::newSource, null, range, 1).stream().findFirst().map(Entry::withoutPendingVersion);
   }
 
   /**
@@ -72,7 +112,7 @@ public final class NoriTransaction extends ReadView {
    * @param value its new value
    */
   public void put(String key, String value) {
-    write(Put.of(key, value));
+    buffer(() -> Put.of(key, value));
   }
 
   /**
@@ -82,7 +122,7 @@ public final class NoriTransaction extends ReadView {
    * @param value its new value
    */
   public void put(String key, byte[] value) {
-    write(Put.of(key, value));
+    buffer(() -> Put.of(key, value));
   }
 
   /**
@@ -92,7 +132,7 @@ public final class NoriTransaction extends ReadView {
    * @param value its new value
    */
   public void put(byte[] key, byte[] value) {
-    write(Put.of(key, value));
+    buffer(() -> Put.of(key, value));
   }
 
   /**
@@ -104,7 +144,7 @@ public final class NoriTransaction extends ReadView {
    * @param codec the conversion
    */
   public <T> void put(String key, T value, ValueCodec<T> codec) {
-    write(Put.of(key, value, codec));
+    buffer(() -> Put.of(key, value, codec));
   }
 
   /**
@@ -122,7 +162,7 @@ public final class NoriTransaction extends ReadView {
    * @param key the key
    */
   public void delete(String key) {
-    write(Delete.of(key));
+    buffer(() -> Delete.of(key));
   }
 
   /**
@@ -131,7 +171,7 @@ public final class NoriTransaction extends ReadView {
    * @param key the key
    */
   public void delete(byte[] key) {
-    write(Delete.of(key));
+    buffer(() -> Delete.of(key));
   }
 
   /**
@@ -140,7 +180,7 @@ public final class NoriTransaction extends ReadView {
    * @param key the key
    */
   public void increment(String key) {
-    write(Increment.of(key));
+    buffer(() -> Increment.of(key));
   }
 
   /**
@@ -159,7 +199,7 @@ public final class NoriTransaction extends ReadView {
    * @param ttl the time to live from the commit; at least 1 ms
    */
   public void touch(String key, Duration ttl) {
-    write(Touch.of(key, ttl));
+    buffer(() -> Touch.of(key, ttl));
   }
 
   /**
@@ -168,7 +208,7 @@ public final class NoriTransaction extends ReadView {
    * @param write the write
    */
   public void write(TxnWrite write) {
-    run.add(Txn.create().write(write));
+    buffer(() -> write);
   }
 
   /**
@@ -179,6 +219,6 @@ public final class NoriTransaction extends ReadView {
    */
   public void check(Check... checks) {
     if (checks.length == 0) throw NoriException.invalid("tx.check takes a condition, as in tx.check(lock.check())");
-    run.add(Txn.create().check(checks));
+    run.add(() -> Txn.create().check(checks));
   }
 }

@@ -35,6 +35,8 @@ final class Operation<R> {
 
   /** Set before submission. The operation is exempt from the client's limits, and overtakes the queue. */
   boolean isUrgent;
+  /** Set before submission, if the function of a transaction or update makes this write. */
+  OwnWrites.@Nullable Sent tracked;
 
   // After submission, only the event loop uses the remaining fields.
 
@@ -72,6 +74,11 @@ final class Operation<R> {
 
   boolean isDone() {
     return isDone;
+  }
+
+  /** Null unless the operation has failed. */
+  @Nullable NoriException failure() {
+    return isDone ? failure : null;
   }
 
   boolean mayBeApplied() {
@@ -132,6 +139,7 @@ final class Operation<R> {
   }
 
   void succeed(Request.Row[] response) {
+    if (tracked != null) tracked.succeed(request, response);
     try {
       result = request.result().apply(response);
     } catch (NoriException e) {
@@ -141,6 +149,7 @@ final class Operation<R> {
   }
 
   void fail(NoriException error) {
+    if (tracked != null) tracked.fail(error);
     failure = error;
     publish();
   }

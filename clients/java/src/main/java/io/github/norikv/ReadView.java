@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
 
 /** Reads that all see one state of the cluster: that of a snapshot, or of a transaction. */
 public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
@@ -17,6 +18,11 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
   abstract List<Optional<Entry>> read(List<ByteString> keys);
 
   abstract ScanSource newSource();
+
+  /** Runs a public method, with its conversions. */
+  <R> R call(Supplier<R> method) {
+    return method.get();
+  }
 
   private List<Optional<Entry>> checkAndRead(List<ByteString> keys) {
     keys.forEach(Request::checkKey);
@@ -30,7 +36,7 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(String key) {
-    return checkAndRead(List.of(Bytes.of(key))).get(0);
+    return call(() -> checkAndRead(List.of(Bytes.of(key))).get(0));
   }
 
   /**
@@ -40,7 +46,7 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    * @return the entry, or empty if the key does not exist
    */
   public Optional<Entry> get(byte[] key) {
-    return checkAndRead(List.of(Bytes.of(key))).get(0);
+    return call(() -> checkAndRead(List.of(Bytes.of(key))).get(0));
   }
 
   /**
@@ -52,7 +58,7 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    * @return the object, or empty if the key does not exist
    */
   public <T> Optional<T> get(String key, ValueCodec<T> codec) {
-    return get(key).map(entry -> entry.valueAs(codec));
+    return call(() -> get(key).map(entry -> entry.valueAs(codec)));
   }
 
   /**
@@ -63,7 +69,7 @@ public abstract sealed class ReadView permits NoriSnapshot, NoriTransaction {
    */
   public Map<String, Entry> getAll(Collection<String> keys) {
     var found = new LinkedHashMap<String, Entry>();
-    for (Optional<Entry> each : checkAndRead(keys.stream().distinct().map(Bytes::of).toList())) {
+    for (Optional<Entry> each : call(() -> checkAndRead(keys.stream().distinct().map(Bytes::of).toList()))) {
       each.ifPresent(entry -> found.put(entry.key(), entry));
     }
     return found;

@@ -88,8 +88,11 @@ record Request<R>(@Nullable ByteString key, Consistency consistency, @Nullable S
   /** Null for a scan. */
   @Nullable ByteString firstKey() {
     if (txn != null) return txn.firstKey();
-    if (writes.isEmpty()) return key;
-    return writes.get(0) instanceof Put put ? put.request.getKey() : ((Delete) writes.get(0)).request.getKey();
+    return writes.isEmpty() ? key : keyOf(writes.get(0));
+  }
+
+  static ByteString keyOf(Write write) {
+    return write instanceof Put put ? put.request.getKey() : ((Delete) write).request.getKey();
   }
 
   int rows() {

@@ -12,6 +12,7 @@ import java.util.NoSuchElementException;
 import java.util.Optional;
 import java.util.Spliterator;
 import java.util.Spliterators;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
@@ -29,7 +30,7 @@ import org.jspecify.annotations.Nullable;
 public final class Scan implements Iterable<Entry> {
   private static final int PAGE = 1_000;
   /** The size of a page without values. */
-  private static final int PAGE_KEYS = 10_000;
+  static final int PAGE_KEYS = 10_000;
   private static final int PAGE_LIMIT_DEFAULT = 100;
 
   private final Supplier<ScanSource> sources;
@@ -170,9 +171,9 @@ public final class Scan implements Iterable<Entry> {
   }
 
   /**
-   * Makes each iteration, count or page read all its keys at one instant. Its snapshot is closed after the last page or
-   * an error. If you may stop earlier, set a {@link #limit} or close the {@link #stream}: the snapshot of an abandoned
-   * iterator lasts until garbage collection, or for ten minutes. The scan of a {@link ReadView} needs no such option.
+   * Makes each iteration, count or page read all its keys at one instant. Its snapshot is closed after the last page,
+   * after an error, and when the terminal operation of its {@link #stream} ends. That of a loop or iterator that is
+   * left early lasts until garbage collection, or for ten minutes. The scan of a {@link ReadView} needs no such option.
    *
    * @return the modified scan
    */
@@ -231,13 +232,27 @@ public final class Scan implements Iterable<Entry> {
         message.setToken(page.getNextToken());
       }
     }
-    return count;
+    return Math.min(count, limit);
   }
 
-  /** {@return the entries as a stream} It needs closing only if it has {@link #snapshot} and is left early. */
+  /** {@return the entries as a stream} It needs no closing. */
   public Stream<Entry> stream() {
     var pages = new Pages();
-    return StreamSupport.stream(pages.spliterator(), false).onClose(pages.source::close);
+    Stream<Entry> entries = StreamSupport.stream(pages.spliterator(), false).onClose(pages.source::close);
+    return pages.source instanceof SnapshotPages ? ClosingStream.of(entries, pages.source) : entries;
+  }
+
+  /**
+   * Passes each entry to an action.
+   *
+   * @param action the action, whose exception ends the scan
+   */
+  @Override
+  public void forEach(Consumer<? super Entry> action) {
+    var pages = new Pages();
+    try (pages.source) {
+      pages.forEachRemaining(action);
+    }
   }
 
   /** {@return the entries, with a defined order} */
@@ -263,6 +278,8 @@ public final class Scan implements Iterable<Entry> {
   private final class Pages implements Iterator<Entry> {
     private ScanResponse page = ScanResponse.getDefaultInstance();
     private int at;
+    /** How many entries of the page are within the limit. A transaction's own puts may exceed it. */
+    private int end;
     private long left = limit;
     private final @Nullable String active = Tracing.traceparent();
     private final ScanSource source = sources.get();
@@ -285,16 +302,17 @@ public final class Scan implements Iterable<Entry> {
 
     @Override
     public boolean hasNext() {
-      while (at == page.getEntriesCount() && next != null) {
+      while (at == end && next != null) {
         page = next.get();
         at = 0;
-        left -= page.getEntriesCount();
+        end = (int) Math.min(page.getEntriesCount(), left);
+        left -= end;
         // Prefetch the next page while the caller consumes this one.
         next = page.getNextToken().isEmpty() || left <= 0 ? null : fetch(page.getNextToken());
         if (next == null) source.onLastPage();
         Reference.reachabilityFence(this);
       }
-      if (at < page.getEntriesCount()) return true;
+      if (at < end) return true;
       source.close();
       return false;
     }

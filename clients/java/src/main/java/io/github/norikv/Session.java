@@ -81,6 +81,7 @@ final class Session {
     try {
       if (operation.future == null && Thread.currentThread().isInterrupted()) throw NoriException.interrupted();
       operation.request.check();
+      if (operation.isWrite) operation.tracked = OwnWrites.track(this, operation.request);
       if (operation.rows == 0) operation.succeed(new Request.Row[0]);
       else dispatcher.submit(operation);
     } catch (NoriException e) {

@@ -10,6 +10,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,10 +25,14 @@ final class TransactLoop implements TransactRun.Sender {
   private static final int IMMEDIATE_RERUNS = 3;
   private static final long BACKOFF_MAX_MS = 20;
   private static final int THREADS_MAX = 256;
+  /** How often a call that is past its deadline checks whether its read has reported the cause. */
+  private static final long READ_POLL = 5 * Time.MS;
 
   private final Session session;
   private final long timeoutMs;
+  private final int maxAttempts;
   private final long deadline;
+  private final OwnWrites ownWrites;
   private final @Nullable String traceparent = Tracing.traceparent();
   private final AtomicReference<Phase> phase = new AtomicReference<>(Phase.RUNNING);
   private volatile @Nullable Operation<?> inFlight;
@@ -35,8 +40,10 @@ final class TransactLoop implements TransactRun.Sender {
   private long slowestCommit;
   private boolean wasCommitCancelled;
 
-  TransactLoop(Session session, long timeoutMs) {
+  TransactLoop(Session session, long timeoutMs, int maxAttempts) {
     this.session = session;
+    this.maxAttempts = maxAttempts;
+    ownWrites = new OwnWrites(session);
     this.timeoutMs = timeoutMs;
     deadline = Time.after(timeoutMs);
   }
@@ -49,46 +56,66 @@ final class TransactLoop implements TransactRun.Sender {
     return threads;
   }
 
-  <R, E extends Exception> R run(NoriTransaction.Work<R, E> work) throws E {
-    for (int rerun = 0;; rerun++) {
-      if (rerun > IMMEDIATE_RERUNS) {
-        long mostMs = Math.min(1L << Math.min(rerun - IMMEDIATE_RERUNS, 10), BACKOFF_MAX_MS);
-        Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
+  <R, E extends Exception> TransactResult<R> run(NoriTransaction.Work<R, E> work) throws E {
+    try {
+      for (int rerun = 0;; rerun++) {
+        if (rerun > IMMEDIATE_RERUNS) {
+          long mostMs = Math.min(1L << Math.min(rerun - IMMEDIATE_RERUNS, 10), BACKOFF_MAX_MS);
+          Time.pause(ThreadLocalRandom.current().nextLong(mostMs * Time.MS));
+        }
+        checkActive(0);
+        var run = new TransactRun(this, ownWrites);
+        TransactResult<R> committed = attempt(run, work);
+        if (committed != null) return committed;
+        ownWrites.checkConflict(run::hasRead, this::await, "The transaction",
+            "Its writes through tx were not. Write through tx instead, and pass tx to helpers");
+        if (rerun + 1 == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, null);
       }
-      checkActive(0);
-      var run = new TransactRun(this);
-      R result;
-      try {
-        result = work.run(new NoriTransaction(run));
-      } catch (Exception thrown) {
-        // After a conflict, the function's exception may only wrap it. But a rerun must not swallow an interrupt.
-        if (thrown instanceof InterruptedException || !noteConflict(run.failure())) throw thrown;
-        continue;
-      } finally {
-        run.end();
-      }
-      try {
-        run.commit();
-        return result;
-      } catch (NoriException e) {
-        if (!noteConflict(e)) throw e;
-        phase.compareAndSet(Phase.COMMITTING, Phase.RUNNING);
-      }
+    } finally {
+      ownWrites.end();
     }
   }
 
-  <R> CompletableFuture<R> runAsync(NoriTransaction.Work<R, ?> work) {
-    var future = new OperationFuture<R>(this::cancel);
+  /** Returns null after a conflict. */
+  private <R, E extends Exception> @Nullable TransactResult<R> attempt(TransactRun run, NoriTransaction.Work<R, E> work)
+      throws E {
+    R result;
+    try {
+      result = ownWrites.runFunction(() -> work.run(new NoriTransaction(run)));
+      UnfinishedWork.finish(result, () -> checkActive(0), type -> run.refusal(
+          "The function returned unfinished work (" + type + ")", "Finish it in the function, as with toList()", null));
+    } catch (Exception thrown) {
+      // After a conflict, the function's exception may only wrap it. But a rerun must not swallow an interrupt.
+      if (thrown instanceof InterruptedException || !noteConflict(run.failure())) throw thrown;
+      return null;
+    } finally {
+      run.end();
+    }
+    try {
+      return new TransactResult<>(result, run.commit());
+    } catch (NoriException e) {
+      if (!noteConflict(e)) throw e;
+      phase.compareAndSet(Phase.COMMITTING, Phase.RUNNING);
+      return null;
+    }
+  }
+
+  private void await(CompletableFuture<?> write) {
+    UnfinishedWork.await(write, () -> checkActive(0));
+  }
+
+  <R, T> CompletableFuture<T> runAsync(NoriTransaction.Work<R, ?> work, Function<TransactResult<R>, T> finish) {
+    var future = new OperationFuture<T>(this::cancel);
     // A commit reports the deadline or a closed client itself, because only it knows whether the outcome is certain.
     Consumer<NoriException> stop = reason -> {
       if (phase.compareAndSet(Phase.RUNNING, Phase.STOPPED)) Callbacks.execute(() -> future.settle(null, reason));
     };
     session.dispatcher.addCloseListener(stop);
-    Timer.Task timeout = session.dispatcher.loop.schedule(() -> stop.accept(timedOut()), deadline - Time.now());
+    Timer.Task timeout = session.dispatcher.loop.schedule(() -> stopAtDeadline(stop), deadline - Time.now());
     Tracing.CallerContext context = Tracing.capture();
     session.transactThreads.execute(() -> context.run(() -> {
       try {
-        settle(future, run(work), null);
+        settle(future, finish.apply(run(work)), null);
       } catch (Throwable thrown) {
         settle(future, null, thrown);
       }
@@ -96,6 +123,17 @@ final class TransactLoop implements TransactRun.Sender {
       session.dispatcher.removeCloseListener(stop);
     }));
     return future;
+  }
+
+  /** A read in flight has the same deadline, and only it knows why it has failed. */
+  private void stopAtDeadline(Consumer<NoriException> stop) {
+    Operation<?> operation = inFlight;
+    if (operation != null && !operation.isDone()) {
+      session.dispatcher.loop.schedule(() -> stopAtDeadline(stop), READ_POLL);
+      return;
+    }
+    NoriException failure = operation == null ? null : operation.failure();
+    stop.accept(failure == null || failure.code() == Code.CONFLICT ? timedOut(null) : explain(failure));
   }
 
   /** Dependent actions may wait for other transactions, so they must not occupy the limited threads. */
@@ -114,13 +152,13 @@ final class TransactLoop implements TransactRun.Sender {
   @Override
   public <R> R send(Request<R> request) {
     checkActive(0);
-    Operation<R> operation = session.start(request, deadline, traceparent);
+    Operation<R> operation = ownWrites.runForCallers(() -> session.start(request, deadline, traceparent));
     inFlight = operation;
     if (phase.get() == Phase.STOPPED) session.dispatcher.abandon(operation, NoriException.cancelled());
     try {
       return operation.await();
     } catch (NoriException e) {
-      throw e.code() == Code.DEADLINE_EXCEEDED && conflict != null ? timedOut() : e;
+      throw explain(e);
     }
   }
 
@@ -146,13 +184,26 @@ final class TransactLoop implements TransactRun.Sender {
   private void checkActive(long neededNanos) {
     session.checkOpen();
     if (Thread.currentThread().isInterrupted()) throw NoriException.interrupted();
-    if (deadline - Time.now() <= neededNanos) throw timedOut();
+    if (deadline - Time.now() <= neededNanos) throw timedOut(null);
     if (phase.get() == Phase.STOPPED) throw NoriException.cancelled();
   }
 
-  private NoriException timedOut() {
-    String reason = conflict == null ? "Its function did not return in time" : conflict.getMessage();
-    return new NoriException(Code.DEADLINE_EXCEEDED,
-        "The transaction did not commit within " + timeoutMs + " ms, and wrote nothing. " + reason, conflict);
+  private NoriException explain(NoriException failure) {
+    return failure.code() == Code.DEADLINE_EXCEEDED ? timedOut(failure) : failure;
+  }
+
+  private NoriException timedOut(@Nullable NoriException request) {
+    return gaveUp(Code.DEADLINE_EXCEEDED, "within " + timeoutMs + " ms", request);
+  }
+
+  /** The function may have used the client on another thread, so the message speaks only for {@code tx}. */
+  private NoriException gaveUp(Code code, String limit, @Nullable NoriException request) {
+    NoriException latest = conflict;
+    String reason = latest == null ? "Its function did not return in time" : latest.getMessage();
+    if (request != null) reason = (latest == null ? "" : reason + ". Then a request failed: ") + request.getMessage();
+    String own = ownWrites.describe();
+    String outcome = own.isEmpty() ? ", and wrote nothing through tx." : "." + own;
+    return new NoriException(code, "The transaction did not commit " + limit + outcome + " " + reason,
+        request == null ? latest : request);
   }
 }

@@ -11,12 +11,16 @@ import io.github.norikv.v1.TxnRequest;
 import io.github.norikv.v1.TxnResponse;
 import io.github.norikv.v1.ViewKind;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -28,9 +32,10 @@ import org.jspecify.annotations.Nullable;
  * <li>Requests hold the lock. So the first opens the view, all others use it, and the commit follows them.
  * <li>A read becomes a condition of the commit before the function sees its result.
  * <li>A run with a failed request never commits, even if the function has caught the error.
+ * <li>Neither does one whose other threads have failed or not finished, because their writes may be missing.
  * </ul>
  */
-final class TransactRun implements ScanSource {
+final class TransactRun {
   /** Sends requests under the deadline of the whole call. */
   interface Sender {
     <R> R send(Request<R> request);
@@ -43,17 +48,27 @@ final class TransactRun implements ScanSource {
   private static final int KEYS_NAMED_MAX = 5;
 
   private final Sender sender;
+  private final OwnWrites ownWrites;
+  private final Thread functionThread = Thread.currentThread();
+  private final AtomicInteger callsRunning = new AtomicInteger();
   private final ReentrantLock lock = new ReentrantLock();
   private final WriteBuffer writes = new WriteBuffer();
   private final List<TxnCheck> ownChecks = new ArrayList<>();
   private final Map<ByteString, Optional<Entry>> reads = new LinkedHashMap<>();
   private final List<Scanned> pages = new ArrayList<>();
   private final AtomicReference<@Nullable NoriException> failure = new AtomicReference<>();
+  /** Why the work of another thread may be incomplete. Unlike {@link #failure}, it fails only the commit. */
+  private final AtomicReference<@Nullable NoriException> incomplete = new AtomicReference<>();
+  /** Set by the commit, and cleared by the first use of {@code tx} after it. */
+  private final AtomicBoolean shouldWarn = new AtomicBoolean();
+  /** Whether the read that failed asked for a key. */
+  private Predicate<ByteString> failedRead = key -> false;
   private ByteString view = ByteString.EMPTY;
   private volatile boolean hasEnded;
 
-  TransactRun(Sender sender) {
+  TransactRun(Sender sender, OwnWrites ownWrites) {
     this.sender = sender;
+    this.ownWrites = ownWrites;
   }
 
   /** Why the run cannot commit. After {@code CONFLICT}, another run may. */
@@ -63,16 +78,39 @@ final class TransactRun implements ScanSource {
 
   void end() {
     hasEnded = true;
+    if (callsRunning.get() > 0) noteUnfinished();
+  }
+
+  private void noteUnfinished() {
+    incomplete.compareAndSet(null, refusal("Another thread still used tx after the function had returned",
+        "Wait for that thread inside the function, or return its future", null));
   }
 
   /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
   private void checkUsable() {
     if (hasEnded) {
-      var late = NoriException.invalid("tx was used after its transaction ended. Finish its uses inside the function");
-      failure.compareAndSet(null, late);
-      throw late;
+      noteUnfinished();
+      String late = "tx was used after its transaction ended. This use had no effect, but the other writes may have"
+          + " been committed. Finish its uses inside the function, or return their future from transact";
+      // The exception usually ends in a future that nobody looks at.
+      if (shouldWarn.getAndSet(false)) Session.warn(late);
+      throw NoriException.invalid(late);
     }
     if (failure() != null) throw failure();
+  }
+
+  /** Runs a method of {@code tx}. On another thread, an executor may keep its exception from the function. */
+  <R> R call(Supplier<R> method) {
+    if (Thread.currentThread() == functionThread) return method.get();
+    callsRunning.incrementAndGet();
+    try {
+      return method.get();
+    } catch (RuntimeException e) {
+      incomplete.compareAndSet(null, refusal("A use of tx failed on another thread", e.getMessage(), e));
+      throw e;
+    } finally {
+      callsRunning.decrementAndGet();
+    }
   }
 
   private <R> R use(Supplier<R> action) {
@@ -85,12 +123,14 @@ final class TransactRun implements ScanSource {
     }
   }
 
-  void add(Txn txn) {
-    TxnCodec.Encoded encoded = TxnCodec.txn(txn).txn();
-    encoded.check();
-    use(() -> {
-      encoded.message().getWritesList().forEach(writes::add);
-      return ownChecks.addAll(encoded.message().getChecksList());
+  void add(Supplier<Txn> txn) {
+    call(() -> {
+      TxnCodec.Encoded encoded = TxnCodec.txn(txn.get()).txn();
+      encoded.check();
+      return use(() -> {
+        encoded.message().getWritesList().forEach(writes::add);
+        return ownChecks.addAll(encoded.message().getChecksList());
+      });
     });
   }
 
@@ -101,27 +141,34 @@ final class TransactRun implements ScanSource {
         var found = ViewRequests.readInParts(missing, this::sendInView);
         for (int i = 0; i < missing.size(); i++) reads.put(missing.get(i), found.get(i));
       } catch (NoriException e) {
-        throw fail(e, describe(missing));
+        throw fail(e, describe(missing), missing::contains);
       }
       return keys.stream().map(key -> writes.changes(key) ? writes.get(key) : reads.get(key)).toList();
     });
   }
 
-  /** It does not prefetch: a page that the function never reaches could still cause a conflict. */
-  @Override
-  public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
-    return () -> use(() -> page(request));
-  }
+  ScanSource newSource() {
+    return new ScanSource() {
+      private @Nullable ScanOverlay overlay;
 
-  @Override
-  public void onEntry() {
-    checkUsable();
+      /** It does not prefetch: a page that the function never reaches could still cause a conflict. */
+      @Override
+      public Supplier<ScanResponse> fetch(ScanRequest request, @Nullable String traceparent) {
+        return () -> call(() -> use(() -> {
+          Request.page(request).check();
+          if (overlay == null) overlay = new ScanOverlay(request, writes.all());
+          return overlay.merge(request, page(overlay.widen(request)));
+        }));
+      }
+
+      @Override
+      public void onEntry() {
+        checkUsable();
+      }
+    };
   }
 
   private ScanResponse page(ScanRequest request) {
-    if (request.getWithExpiry()) throw NoriException.invalid("A transaction reads no expiries; omit withExpiry()");
-    Request.page(request).check();
-    if (request.getToken().isEmpty()) writes.checkUnwritten(request);
     try {
       ByteString hint = request.getPrefix().isEmpty() ? request.getStart() : request.getPrefix();
       if (view.isEmpty()) sendInView(TxnRequest.newBuilder().setScanPrefix(hint));
@@ -130,30 +177,52 @@ final class TransactRun implements ScanSource {
       pages.add(new Scanned(request, page.getCovered()));
       return page;
     } catch (NoriException e) {
-      throw fail(e, describe(request));
+      throw fail(e, describe(request), key -> ScanOverlay.contains(request, key));
     }
   }
 
   private TxnResponse sendInView(TxnRequest.Builder request) {
     if (!view.isEmpty()) return sender.send(TxnCodec.raw(request.setView(view)));
+    ownWrites.beginReads();
     TxnResponse response = sender.send(TxnCodec.raw(request.setOpenView(ViewKind.VIEW_KIND_TRANSACTION)));
     view = ViewRequests.opened(response);
     return response;
   }
 
-  private NoriException fail(NoriException error, String subject) {
+  private NoriException fail(NoriException error, String subject, Predicate<ByteString> asked) {
+    failedRead = asked;
     failure.compareAndSet(null, error.code() == Code.CONFLICT ? conflict(subject + ": " + error.getMessage()) : error);
     return failure();
   }
 
-  /** Throws unless the run has taken effect. */
-  void commit() {
+  /** Whether a concurrent write conflicts with this run's reads. A touch keeps the version that a get checks. */
+  boolean hasRead(OwnWrites.Key written) {
+    ByteString key = written.bytes();
+    lock.lock();
+    try {
+      return reads.containsKey(key) && !written.isTouch() || failedRead.test(key)
+          || pages.stream().anyMatch(page -> ScanOverlay.contains(page.covered, key));
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Throws unless the run has taken effect. Returns the version of each written key. */
+  Map<ByteString, Version> commit() {
     lock.lock();
     try {
       if (failure() != null) throw failure();
-      if (writes.all().isEmpty() && ownChecks.isEmpty()) return;
-      Request<TxnResponse> request = TxnCodec.raw(commitMessage());
-      checkCommitted(request.txn().message(), sender.commit(request));
+      NoriException refused = incomplete.get();
+      if (refused != null) throw refused;
+      var versions = new HashMap<ByteString, Version>();
+      if (!writes.all().isEmpty() || !ownChecks.isEmpty()) {
+        Request<TxnResponse> request = TxnCodec.raw(commitMessage());
+        TxnRequest message = request.txn().message();
+        List<TxnWriteResult> results = checkCommitted(message, sender.commit(request)).writes();
+        for (int i = 0; i < results.size(); i++) versions.put(message.getWrites(i).getKey(), results.get(i).version());
+      }
+      shouldWarn.set(true);
+      return versions;
     } finally {
       lock.unlock();
     }
@@ -165,36 +234,48 @@ final class TransactRun implements ScanSource {
         message.addChecks((found.isEmpty() ? Check.absent(key) : Check.version(key, found.get().version())).message));
     // The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
     message.addAllChecks(ownChecks);
+    for (ByteString key : writes.touched) message.addChecks(Check.present(key).message);
     for (Scanned page : pages) message.addUnchanged(page.covered);
     if (message.getChecksCount() + pages.size() + message.getWritesCount() <= TxnCodec.OPERATIONS_MAX) return message;
-    throw NoriException.invalid("The transaction has " + message.getChecksCount() + " keys read or checked, "
-        + pages.size() + " pages scanned and " + message.getWritesCount() + " writes; the limit is "
-        + TxnCodec.OPERATIONS_MAX + " in all. Nothing was written");
+    throw refusal("The transaction has " + message.getChecksCount() + " keys read or checked, " + pages.size()
+        + " pages scanned and " + message.getWritesCount() + " writes",
+        "The limit is " + TxnCodec.OPERATIONS_MAX + " in all", null);
   }
 
-  private void checkCommitted(TxnRequest request, TxnResponse response) {
+  private TxnResult checkCommitted(TxnRequest request, TxnResponse response) {
     int index = response.getFailure().getIndex();
     if (response.getFailure().getReason() == Reason.REASON_CHANGED && index >= 0 && index < pages.size()) {
       String why = "The range or a leader has changed, or the run exceeded its limit of 10 s";
       throw conflict(describe(pages.get(index).request) + ": " + why);
     }
     TxnResult result = TxnCodec.decode(request, response);
-    if (result.isCommitted()) return;
+    if (result.isCommitted()) return result;
     TxnFailure failed = result.failure().orElseThrow();
     String key = "key " + Bytes.quote(Bytes.of(failed.keyBytes()));
+    String untouchable = "The touched " + key + " does not exist";
     throw switch (failed.reason()) {
       case BOUNDS -> rejected(Code.OUT_OF_RANGE, "The increment of " + key + " would leave its bounds", result);
-      case ABSENT -> rejected(Code.VERSION_MISMATCH, "The touched " + key + " does not exist", result);
+      case ABSENT -> rejected(Code.VERSION_MISMATCH, untouchable, result);
       case CHECK -> {
         if (index < reads.size()) yield conflict(key);
+        if (index >= reads.size() + ownChecks.size()) yield rejected(Code.VERSION_MISMATCH, untouchable, result);
         boolean exists = request.getChecks(index).getKind() == TxnCheck.Kind.KIND_ABSENT;
         yield rejected(exists ? Code.ALREADY_EXISTS : Code.VERSION_MISMATCH, "The check of " + key + " failed", result);
       }
     };
   }
 
-  private static NoriException rejected(Code code, String reason, TxnResult result) {
-    return NoriException.rejected(code, reason + ", so nothing was written", result);
+  private NoriException rejected(Code code, String reason, TxnResult result) {
+    return NoriException.rejected(code, reason + notCommitted(), result);
+  }
+
+  NoriException refusal(String reason, @Nullable String advice, @Nullable Throwable cause) {
+    return new NoriException(Code.INVALID_ARGUMENT, reason + notCommitted() + " " + advice, cause);
+  }
+
+  private String notCommitted() {
+    String own = ownWrites.describe();
+    return own.isEmpty() ? ", so nothing was written through tx." : ", so the transaction did not commit." + own;
   }
 
   private static NoriException conflict(String subject) {
@@ -207,6 +288,7 @@ final class TransactRun implements ScanSource {
   }
 
   private static String describe(ScanRequest range) {
+    if (range.getEndInclusive() && range.getStart().equals(range.getEnd())) return describe(List.of(range.getEnd()));
     return (range.getPrefix().isEmpty() ? "all keys" : "prefix " + Bytes.quote(range.getPrefix()))
         + (range.hasStart() ? " from " + Bytes.quote(range.getStart()) : "")
         + (range.hasEnd() ? " to " + Bytes.quote(range.getEnd()) : "");

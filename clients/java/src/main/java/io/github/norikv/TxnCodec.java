@@ -176,7 +176,7 @@ final class TxnCodec {
         || write instanceof Touch touch && touch.ifVersion != null;
   }
 
-  private static TxnResponse parse(ByteString encoded) {
+  static TxnResponse parse(ByteString encoded) {
     try {
       return TxnResponse.parseFrom(encoded);
     } catch (InvalidProtocolBufferException e) {

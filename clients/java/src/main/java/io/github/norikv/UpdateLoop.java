@@ -21,7 +21,9 @@ final class UpdateLoop<T> {
   /** Converts the key's final state to the caller's result. */
   private final Function<Optional<Entry>, T> finish;
   private final Request<Optional<Entry>> get;
+  private final int maxAttempts;
   private final long deadline;
+  private final OwnWrites ownWrites;
   private final @Nullable String traceparent = Tracing.traceparent();
   private int conflicts;
 
@@ -35,9 +37,11 @@ final class UpdateLoop<T> {
   private boolean isCancelled;
 
   UpdateLoop(Session session, ByteString key, Function<Optional<Entry>, UpdateAction> decide,
-      Function<Optional<Entry>, T> finish, Consistency consistency, long timeoutMs) {
+      Function<Optional<Entry>, T> finish, Consistency consistency, long timeoutMs, int maxAttempts) {
     this.session = session;
     this.key = key;
+    this.maxAttempts = maxAttempts;
+    ownWrites = new OwnWrites(session);
     this.decide = decide.andThen(Update::required);
     this.finish = finish;
     // A stale read would fail the condition for as long as the replica lags.
@@ -46,9 +50,18 @@ final class UpdateLoop<T> {
   }
 
   T run() {
+    try {
+      return repeat();
+    } finally {
+      ownWrites.end();
+    }
+  }
+
+  private T repeat() {
     while (true) {
+      ownWrites.beginReads();
       Optional<Entry> found = session.start(get, deadline, traceparent).await();
-      Write write = decide.apply(found).toWrite(key, found);
+      Write write = callFunction(found);
       if (write == null) return finish.apply(found);
       try {
         return resultOf(write, session.start(Request.write(write), deadline, traceparent).await());
@@ -60,16 +73,26 @@ final class UpdateLoop<T> {
     }
   }
 
+  private @Nullable Write callFunction(Optional<Entry> found) {
+    return ownWrites.runFunction(() -> decide.apply(found).toWrite(key, found));
+  }
+
   CompletableFuture<T> runAsync() {
+    future.whenComplete((result, failure) -> ownWrites.end());
+    read();
+    return future;
+  }
+
+  private void read() {
+    ownWrites.beginReads();
     startStep(get, (found, failure) -> {
       if (failure != null) future.settle(null, failure);
       else write(found);
     });
-    return future;
   }
 
   private void write(Optional<Entry> found) {
-    Write write = decide.apply(found).toWrite(key, found);
+    Write write = callFunction(found);
     if (write == null) {
       future.settle(finish.apply(found), null);
       return;
@@ -77,7 +100,7 @@ final class UpdateLoop<T> {
     startStep(Request.write(write), (written, failure) -> {
       if (failure == null) future.settle(resultOf(write, written), null);
       else if (!isConflict(failure)) future.settle(null, failure);
-      else CompletableFuture.delayedExecutor(backoff(), TimeUnit.NANOSECONDS, Runnable::run).execute(this::runAsync);
+      else CompletableFuture.delayedExecutor(backoff(), TimeUnit.NANOSECONDS, Runnable::run).execute(this::read);
     });
   }
 
@@ -86,7 +109,7 @@ final class UpdateLoop<T> {
     lock.lock();
     try {
       if (isCancelled) return;
-      started = session.startAsync(request, deadline, traceparent);
+      started = ownWrites.runForCallers(() -> session.startAsync(request, deadline, traceparent));
       step = started;
     } finally {
       lock.unlock();
@@ -115,13 +138,30 @@ final class UpdateLoop<T> {
     return failure instanceof NoriException e && (e.code() == Code.VERSION_MISMATCH || e.code() == Code.ALREADY_EXISTS);
   }
 
-  /** Full jitter, which spreads contending callers best. Throws if the deadline would pass first. */
+  /** Counts a conflict, and throws if the call must end. The delay has full jitter, which spreads callers best. */
   private long backoff() {
     long mostMs = Math.min(BACKOFF_MAX_MS, 4L << Math.min(conflicts++, 10));
+    ownWrites.checkConflict(written -> written.bytes().equals(key) && !written.isTouch(), this::await, "The update",
+        "Its result was not. Only return the new value, or use transact and write through tx");
+    if (conflicts == maxAttempts) throw gaveUp(Code.CONFLICT, "with maxAttempts " + maxAttempts, "maxAttempts");
     long delay = ThreadLocalRandom.current().nextLong(mostMs * Time.MS);
     if (Time.now() + delay < deadline) return delay;
-    throw NoriException.timedOut("The update was not applied: other writers changed the key " + conflicts
-        + " times before its deadline. Retry, or raise the timeout");
+    throw timedOut();
+  }
+
+  private void await(CompletableFuture<?> write) {
+    UnfinishedWork.await(write, () -> {
+      if (Time.now() >= deadline) throw timedOut();
+    });
+  }
+
+  private NoriException timedOut() {
+    return gaveUp(Code.DEADLINE_EXCEEDED, "before its deadline", "the timeout");
+  }
+
+  private NoriException gaveUp(Code code, String limit, String option) {
+    return new NoriException(code, "The update was not applied: key " + Bytes.quote(key) + " changed " + conflicts
+        + " times " + limit + "." + ownWrites.describe() + " Retry, or raise " + option, null);
   }
 
   private T resultOf(Write write, WriteResult written) {

@@ -10,6 +10,7 @@ import java.util.Objects;
  * <pre>{@code ValueCodec<Show> shows = ValueCodec.of(gson::toJson, json -> gson.fromJson(json, Show.class));}</pre>
  *
  * <p>A conversion that throws or returns null causes {@link NoriException.Code#INVALID_ARGUMENT}, which names the key.
+ * So does a value that is a future, or a collection with one.
  *
  * @param <T> the type of the objects
  */
@@ -53,7 +54,10 @@ public final class ValueCodec<T> {
   }
 
   ByteString encode(ByteString key, T value) {
-    return convert("encode", key, value, each -> Bytes.of(encoder.apply(Objects.requireNonNull(each, "it is null"))));
+    return convert("encode", key, value, each -> {
+      UnfinishedWork.refuseFutures(Objects.requireNonNull(each, "it is null"));
+      return Bytes.of(encoder.apply(each));
+    });
   }
 
   T decode(ByteString key, ByteString value) {

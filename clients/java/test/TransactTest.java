@@ -1,0 +1,275 @@
+package io.github.norikv;
+
+import static io.github.norikv.Checks.builder;
+import static io.github.norikv.Checks.check;
+import static io.github.norikv.Checks.fails;
+import static io.github.norikv.Checks.inThread;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.github.norikv.NoriException.Code;
+import io.github.norikv.ScriptedNode.Row;
+import io.github.norikv.v1.GetResponse;
+import io.github.norikv.v1.TxnFailure.Reason;
+import io.github.norikv.v1.TxnResponse;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.SubmissionPublisher;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** Futures, threads and calls on the client inside the functions of transactions and updates. */
+final class TransactTest {
+  private TransactTest() {}
+
+  /** Finds no key, and applies every write. */
+  private static void serve(Row row) {
+    if (!isTxn(row)) {
+      row.succeed();
+      return;
+    }
+    var written = io.github.norikv.v1.TxnWriteResult.newBuilder().setVersion(ScriptedNode.VERSION.toMessage()).build();
+    row.respond(TxnResponse.newBuilder().setView(Bytes.of("view"))
+        .addAllReads(Collections.nCopies(row.txn().getReadsCount(), GetResponse.getDefaultInstance()))
+        .addAllWrites(Collections.nCopies(row.txn().getWritesCount(), written)));
+  }
+
+  private static boolean isTxn(Row row) {
+    return row.frame().getKinds().byteAt(row.at()) >= 5;
+  }
+
+  /** Rejects each write that depends on a read. */
+  private static void conflict(Row row) {
+    if (isTxn(row) && row.txn().getChecksCount() > 0) row.reject(Reason.REASON_CHECK, 0);
+    else if (!isTxn(row) && !row.isGet()) row.refuse(Code.ALREADY_EXISTS);
+    else serve(row);
+  }
+
+  private static Object readAndWrite(NoriTransaction tx, Runnable between) {
+    tx.get("key");
+    between.run();
+    tx.put("order", "");
+    return "";
+  }
+
+  private static void says(NoriException error, String pattern) {
+    check(error.getMessage().matches(".*" + pattern + ".*"), pattern + " in " + error.getMessage());
+  }
+
+  private static CompletableFuture<Void> later(Runnable task) {
+    return CompletableFuture.runAsync(task, CompletableFuture.delayedExecutor(30, TimeUnit.MILLISECONDS));
+  }
+
+  private static <T extends Runnable> T started(T task) {
+    later(task);
+    return task;
+  }
+
+  static void theCommitWaitsForTheFuturesInTheResult(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
+    List<Function<Runnable, Object>> forms = List.of(
+        TransactTest::later,
+        credit -> later(credit).minimalCompletionStage(),
+        credit -> started(new FutureTask<>(credit, null)),
+        credit -> completedFuture(credit).thenApply(TransactTest::later),
+        credit -> List.of("", later(credit)),
+        credit -> new Object[] {null, Map.of("", Optional.of(Map.entry("", later(credit))))},
+        credit -> {
+          Object[] cycle = {null, later(credit)};
+          cycle[0] = cycle;
+          return cycle;
+        },
+        credit -> {
+          var thread = new Thread(() -> later(credit).join());
+          thread.start();
+          return thread;
+        });
+    try (NoriClient db = builder(node).connect()) {
+      for (var form : forms) {
+        var committed = db.transactWithVersionsAsync(tx -> {
+          tx.put("debit", "");
+          return form.apply(() -> tx.put("credit", ""));
+        }).join();
+        check(committed.version("debit").isPresent() && committed.version("credit").isPresent(), "both are written");
+      }
+    }
+  }
+
+  static void aFailedOrStalledFutureCommitsNothing(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      Function<Object, NoriTransaction.Work<Object, RuntimeException>> returning = result -> tx -> {
+        tx.put("debit", "");
+        return result;
+      };
+      Function<Throwable, Throwable> thrownFor = failure -> db
+          .transactAsync(returning.apply(CompletableFuture.failedFuture(failure))).handle((r, e) -> e).join();
+      var unchecked = new IllegalStateException();
+      check(thrownFor.apply(unchecked) == unchecked, "the future's exception is the function's");
+      check(thrownFor.apply(new IOException()) instanceof CompletionException e && e.getCause() instanceof IOException,
+          "a checked one is wrapped");
+      var stalled = returning.apply(new CompletableFuture<>());
+      fails(Code.DEADLINE_EXCEEDED, () -> db.withTimeout(Duration.ofMillis(50)).transact(stalled));
+      check(node.rows.isEmpty(), "nothing is sent");
+
+      node.onRow = row -> row.refuse(Code.CONFLICT);
+      var runs = new AtomicInteger();
+      db.transact(tx -> runs.incrementAndGet() == 1 ? later(() -> tx.get("key")) : null);
+      check(runs.get() == 2, "a conflict in a future causes a rerun");
+    }
+  }
+
+  static void aLazyResultIsRefused(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
+    List<Function<NoriTransaction, Object>> forms = List.of(tx -> Stream.of("credit").peek(tx::delete),
+        tx -> IntStream.of(1), tx -> List.of(1).iterator(), tx -> List.of(1).spliterator(), NoriTransaction::scan,
+        tx -> new SubmissionPublisher<>(), tx -> List.of(completedFuture(Stream.empty())));
+    try (NoriClient db = builder(node).connect()) {
+      for (var form : forms) {
+        says(fails(Code.INVALID_ARGUMENT, db.transactAsync(tx -> {
+          tx.put("debit", "");
+          return form.apply(tx);
+        })), "unfinished work.*nothing was written");
+      }
+      ValueCodec<Object> codec = ValueCodec.of(Object::toString, text -> text);
+      for (Object value : List.of(completedFuture(1), Map.of("owner", completedFuture(1)))) {
+        says(fails(Code.INVALID_ARGUMENT, () -> db.compute("key", found -> UpdateAction.put(value, codec))), "future");
+      }
+    }
+  }
+
+  static void aRefusalOnAnotherThreadPreventsTheCommit(ScriptedNode node) {
+    node.onRow = TransactTest::serve;
+    ValueCodec<String> broken = ValueCodec.of(value -> null, text -> null);
+    List<Consumer<NoriTransaction>> refused = List.of(tx -> tx.get("hits"), tx -> tx.getAll(List.of("hits")),
+        tx -> tx.getWithExpiry("hits"), tx -> tx.scan().page(), tx -> tx.get("debit", broken), tx -> tx.get(""),
+        tx -> tx.put("credit", "", broken), tx -> tx.put("", ""));
+    try (NoriClient db = builder(node).connect()) {
+      for (var use : refused) {
+        says(fails(Code.INVALID_ARGUMENT, () -> db.transactVoid(tx -> {
+          tx.increment("hits");
+          tx.put("debit", "");
+          inThread(() -> use.accept(tx)).exceptionally(lost -> null).join();
+        })), "another thread, so nothing was written");
+        check(db.transactWithVersions(tx -> {
+          tx.increment("hits");
+          tx.put("debit", "");
+          return fails(Code.INVALID_ARGUMENT, () -> use.accept(tx));
+        }).version("debit").isPresent(), "the function may catch it on its own thread");
+      }
+    }
+  }
+
+  static void aThreadThatOutlivesTheFunctionPreventsTheCommit(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      var ended = new CompletableFuture<Void>();
+      ValueCodec<String> slow = ValueCodec.of(value -> {
+        ended.complete(null);
+        return node.next().key();
+      }, text -> text);
+      node.onRow = TransactTest::serve;
+      var late = new CompletableFuture<CompletableFuture<Void>>();
+      says(fails(Code.INVALID_ARGUMENT, () -> db.transactVoid(tx -> {
+        tx.put("debit", "");
+        late.complete(inThread(() -> tx.put("credit", "", slow)));
+        ended.join();
+      })), "still used tx.*nothing was written");
+      node.onRow = node.rows::add;
+      db.getAsync("resume");
+      says((NoriException) late.join().handle((result, e) -> e.getCause()).join(), "may have been committed");
+    }
+  }
+
+  static void everyFormStopsAtItsSecondConflictWithItself(ScriptedNode node) {
+    node.onRow = TransactTest::conflict;
+    try (NoriClient client = builder(node).connect()) {
+      NoriClient db = client.withMaxAttempts(3);
+      List<Runnable> writes = List.of(() -> client.increment("key"), () -> db.incrementAsync("key").join(),
+          () -> db.transactAsync(tx -> {
+            tx.put("key", "");
+            return null;
+          }).join(),
+          () -> db.computeAsync("other", found -> {
+            db.increment("key");
+            return UpdateAction.keep();
+          }).join());
+      for (Runnable write : writes) {
+        var runs = new AtomicInteger();
+        Function<Optional<Entry>, String> change = found -> {
+          runs.incrementAndGet();
+          write.run();
+          return "";
+        };
+        Runnable between = () -> change.apply(Optional.empty());
+        for (NoriException error : List.of(fails(Code.INVALID_ARGUMENT, () -> db.update("key", change)),
+            fails(Code.INVALID_ARGUMENT, db.updateAsync("key", change)),
+            fails(Code.INVALID_ARGUMENT, () -> db.transact(tx -> readAndWrite(tx, between))),
+            fails(Code.INVALID_ARGUMENT, db.transactAsync(tx -> readAndWrite(tx, between))))) {
+          says(error, "\"key\".*were applied\\..*tx");
+        }
+        check(runs.get() == 8, "each call runs twice");
+      }
+      NoriException error = fails(Code.CONFLICT, db.transactAsync(tx -> readAndWrite(tx, () -> db.increment("log"))));
+      says(error, "maxAttempts 3\\. The function's writes .*\"log\", were applied. Conflict on key \"key\"");
+    }
+  }
+
+  static void aWriteInFlightCountsUnlessItIsRejected(ScriptedNode node) {
+    try (NoriClient db = builder(node).connect()) {
+      for (boolean isApplied : List.of(true, false)) {
+        var call = db.withMaxAttempts(2).transactAsync(tx -> readAndWrite(tx, () -> db.putAsync("key", "")));
+        for (int run = 0; run < 2; run++) {
+          serve(node.next());
+          Row put = node.next();
+          node.next().reject(Reason.REASON_CHECK, 0);
+          later(() -> {}).join();
+          if (isApplied) put.succeed();
+          else put.refuse(Code.PERMISSION_DENIED);
+        }
+        says(fails(isApplied ? Code.INVALID_ARGUMENT : Code.CONFLICT, call), isApplied ? "were applied" : "nothing");
+      }
+    }
+  }
+
+  static void otherCallersNeverCount(ScriptedNode node) {
+    node.onRow = TransactTest::conflict;
+    var pool = new ForkJoinPool(1);
+    try (NoriClient client = builder(node).connect(); NoriClient other = builder(node).connect()) {
+      NoriClient db = client.withMaxAttempts(3);
+      Runnable write = () -> db.increment("key");
+      Runnable inQueuedTask = () -> {
+        pool.execute(write);
+        ForkJoinTask.helpQuiesce();
+      };
+      for (Runnable rival : List.of(() -> other.increment("key"), () -> inThread(write).join(), inQueuedTask)) {
+        pool.submit(() -> {
+          says(fails(Code.CONFLICT, () -> db.transact(tx -> readAndWrite(tx, rival))), "wrote nothing through tx");
+          check(OwnWrites.track(db.session, Request.put(Put.of("key", ""))) == null, "the thread keeps nothing");
+        }).join();
+      }
+      pool.submit(() -> fails(Code.INVALID_ARGUMENT, () -> db.transact(tx -> readAndWrite(tx, write)))).join();
+    } finally {
+      pool.shutdown();
+    }
+  }
+
+  static void aReadAtTheDeadlineReportsItsCause(ScriptedNode node) {
+    try (NoriClient client = builder(node).connect()) {
+      NoriClient db = client.withTimeout(Duration.ofMillis(300));
+      // A call that starts too late for its read has nothing to report.
+      Checks.eventually("the error names the silent node", () -> fails(Code.DEADLINE_EXCEEDED,
+          db.transactAsync(tx -> tx.scan().count())).getMessage().contains("no response from " + node.address));
+    }
+  }
+}

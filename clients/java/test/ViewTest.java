@@ -211,7 +211,8 @@ final class ViewTest {
   static void aSnapshotIsClosedAfterACancelledOpeningOrAFailedPage(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       db.snapshotAsync().cancel(true);
-      serve(node.next());
+      Row explicit = node.next();
+      serve(explicit);
       expectClose(node);
 
       Thread caller = Thread.currentThread();
@@ -227,7 +228,9 @@ final class ViewTest {
 
       var entries = db.scan().snapshot().iterator();
       var scanning = inThread(() -> fails(Code.COMPACTED, entries::hasNext));
-      serve(node.next());
+      Row implicit = node.next();
+      check(implicit.txn().getImplicit() && !explicit.txn().getImplicit(), "only a scan's snapshot may be displaced");
+      serve(implicit);
       node.next().refuse(Code.COMPACTED);
       expectClose(node);
       scanning.join();
@@ -240,17 +243,24 @@ final class ViewTest {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var pages = new SnapshotPages(new ScanSource.Direct(db.session, Checks.PATIENCE.toMillis()), timer, null);
-      var entries = new Scan(() -> pages, null, ScanRequest.getDefaultInstance(), 9).iterator();
+      var entries = new Scan(() -> pages, null, ScanRequest.getDefaultInstance(), 99).iterator();
       entries.next();
       var renewals = new AtomicInteger();
       node.onRow = row -> {
         if (row.key().equals("\0")) renewals.incrementAndGet();
         serve(row);
       };
-      timer.advance(RENEWAL.multipliedBy(30));
-      entries.next();
-      timer.advance(RENEWAL.multipliedBy(41));
-      eventually("it renews for ten minutes after each entry", () -> renewals.get() == 70);
+      for (int i = 0; i < 6; i++) {
+        timer.advance(RENEWAL.dividedBy(3));
+        entries.next();
+      }
+      eventually("a busy scan renews every 15 s", () -> renewals.get() == 2);
+      timer.advance(RENEWAL.multipliedBy(39));
+      check(!timer.isIdle(), "an idle one goes on for ten minutes");
+      timer.advance(RENEWAL.multipliedBy(2));
+      // The node receives the renewals before this request.
+      db.scan().limit(1).count();
+      check(renewals.get() >= 2 + 13 && renewals.get() <= 2 + 30, "every 20 to 45 s: " + renewals);
       check(timer.isIdle() && entries.hasNext(), "and then stops");
     }
   }

@@ -198,7 +198,7 @@ public final class NoriClient implements AutoCloseable {
    */
   @CheckReturnValue
   public NoriSnapshot snapshot() {
-    return new NoriSnapshot(session, timeoutMs, SnapshotView.open(session, timeoutMs, Tracing.traceparent()));
+    return new NoriSnapshot(session, timeoutMs, SnapshotView.open(session, timeoutMs, false, Tracing.traceparent()));
   }
 
   /**

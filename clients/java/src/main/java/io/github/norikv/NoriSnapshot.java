@@ -26,7 +26,8 @@ public final class NoriSnapshot extends ReadView implements AutoCloseable {
   static CompletableFuture<NoriSnapshot> openAsync(Session session, long timeoutMs) {
     var future = new OperationFuture<NoriSnapshot>(NoriException::cancelled);
     String traceparent = Tracing.traceparent();
-    var opening = session.startAsync(SnapshotView.opening(session, traceparent), Time.after(timeoutMs), traceparent);
+    var opening =
+        session.startAsync(SnapshotView.opening(session, false, traceparent), Time.after(timeoutMs), traceparent);
     opening.whenComplete((view, failure) -> {
       if (failure != null) future.settle(null, failure);
       else if (!future.settle(new NoriSnapshot(session, timeoutMs, view), null)) view.close();

@@ -27,13 +27,14 @@ final class SnapshotView {
     session.snapshots.add(this);
   }
 
-  static Request<SnapshotView> opening(Session session, @Nullable String traceparent) {
-    return TxnCodec.raw(TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT))
+  /** @param isImplicit whether it serves one scan, so that a node may end it to make room for another */
+  static Request<SnapshotView> opening(Session session, boolean isImplicit, @Nullable String traceparent) {
+    return TxnCodec.raw(TxnRequest.newBuilder().setOpenView(ViewKind.VIEW_KIND_SNAPSHOT).setImplicit(isImplicit))
         .map(response -> new SnapshotView(session, ViewRequests.opened(response), traceparent));
   }
 
-  static SnapshotView open(Session session, long timeoutMs, @Nullable String traceparent) {
-    var operation = session.start(opening(session, traceparent), Time.after(timeoutMs), traceparent);
+  static SnapshotView open(Session session, long timeoutMs, boolean isImplicit, @Nullable String traceparent) {
+    var operation = session.start(opening(session, isImplicit, traceparent), Time.after(timeoutMs), traceparent);
     if (operation.awaitDone()) return operation.await();
     CompletableFuture.supplyAsync(operation::await, Callbacks::execute).thenAccept(SnapshotView::close);
     throw NoriException.interrupted();

@@ -116,7 +116,7 @@ const ALL: readonly TestedClient[] = [
     name: 'Java',
     toolchain: JAVA,
     driver: ['java', '@clients/java/target/driver.args'],
-    without: ['setJson', 'composition'],
+    without: ['setJson'],
   },
 ];
 

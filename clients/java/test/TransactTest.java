@@ -237,7 +237,7 @@ final class TransactTest {
           if (isApplied) put.succeed();
           else put.refuse(Code.PERMISSION_DENIED);
         }
-        says(fails(isApplied ? Code.INVALID_ARGUMENT : Code.CONFLICT, call), isApplied ? "were applied" : "nothing");
+        says(fails(isApplied ? Code.INVALID_ARGUMENT : Code.CONFLICT, call), isApplied ? "were applied" : "Any writes");
       }
     }
   }
@@ -254,7 +254,7 @@ final class TransactTest {
       };
       for (Runnable rival : List.of(() -> other.increment("key"), () -> inThread(write).join(), inQueuedTask)) {
         pool.submit(() -> {
-          says(fails(Code.CONFLICT, () -> db.transact(tx -> readAndWrite(tx, rival))), "wrote nothing through tx");
+          says(fails(Code.CONFLICT, () -> db.transact(tx -> readAndWrite(tx, rival))), "Any writes .* remain");
           check(OwnWrites.track(db.session, Request.put(Put.of("key", ""))) == null, "the thread keeps nothing");
         }).join();
       }

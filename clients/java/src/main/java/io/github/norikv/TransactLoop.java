@@ -196,12 +196,13 @@ final class TransactLoop implements TransactRun.Sender {
     return gaveUp(Code.DEADLINE_EXCEEDED, "within " + timeoutMs + " ms", request);
   }
 
-  /** The function may have used the client on another thread, so the message speaks only for {@code tx}. */
   private NoriException gaveUp(Code code, String limit, @Nullable NoriException request) {
     NoriException latest = conflict;
     String reason = latest == null ? "Its function did not return in time" : latest.getMessage();
     if (request != null) reason = (latest == null ? "" : reason + ". Then a request failed: ") + request.getMessage();
     String own = ownWrites.describe();
+    // The function may have caused the conflicts itself, on a thread whose writes are not tracked.
+    if (own.isEmpty() && latest != null) own = " Any writes that its function made through the client remain.";
     String outcome = own.isEmpty() ? ", and wrote nothing through tx." : "." + own;
     return new NoriException(code, "The transaction did not commit " + limit + outcome + " " + reason,
         request == null ? latest : request);

@@ -1,9 +1,11 @@
 """The conformance driver (see clients/README.md). The first argument selects ``asyncio`` or ``threads``."""
 
 import asyncio
+import contextvars
 import glob
 import inspect
 import json
+import math
 import os
 import re
 import sys
@@ -22,6 +24,7 @@ THREADS = 64
 WAITING_OPS = ("watchNext", "lock", "lockLost")
 """These may never end, so they occupy no pooled thread and do not delay the exit."""
 OUTPUT = threading.Lock()
+DRIVER_FIELDS = ("action", "catch", "fail", "json", "name", "op", "outside", "try", "type", "versionsOf")
 
 
 def encode(value: bytes) -> str:
@@ -52,7 +55,7 @@ def arguments(request: Request) -> Request:
             given[name] = [operation(each) for each in value]
         elif name == "checks":
             given[name] = [norikv.Check(**arguments(each)) for each in value]
-        elif name not in ("action", "catch", "fail", "json", "name", "op", "try", "type"):
+        elif name not in DRIVER_FIELDS:
             given[snake_case(name)] = value
     return given
 
@@ -76,6 +79,14 @@ def invoke(db: Any, op: str, request: Request) -> Any:
             raise CallbackError("the function failed")
         return str(1 if entry is None else int(entry.value) + 1)
 
+    async def increment_after_outside(entry: Optional[Entry]) -> Any:
+        await resolved(invoke(db, request["outside"]["op"], request["outside"]))
+        return increment(entry)
+
+    if op == "update" and "outside" in request:
+        return db.update(function=lambda entry: adapted(db, increment_after_outside(entry)), **arguments(request))
+    if op in JSON_OPS:
+        return adapted(db, JSON_OPS[op](db, **arguments(request | {"timeoutMs": None})))
     if op in ("snapshot", "transact"):
         return Steps(db, request).start(op)
     if op == "putJson":
@@ -110,6 +121,42 @@ def run_blocking(coroutine: Any) -> Any:
         return end.value
 
 
+def adapted(db: Any, coroutine: Any) -> Any:
+    return run_blocking(coroutine) if isinstance(db, Client) else coroutine
+
+
+async def set_json(db: Any, key: bytes, field: str, to: Any, via: str) -> None:
+    def changed(record: Request) -> Request:
+        return record | {field: [1, math.nan] if to == "nan" else to}
+
+    async def rewrite(target: Any) -> None:
+        await resolved(target.put_json(key, changed(await resolved(target.get_json(key)))))
+
+    if via == "update":
+        await resolved(db.update_json(key, changed))
+    else:
+        await resolved(db.transact(lambda tx: adapted(db, rewrite(tx))) if via == "transact" else rewrite(db))
+
+
+async def scan_json(db: Any, prefix: bytes) -> list[Any]:
+    return [entry.json() for entry in await resolved(db.scan(prefix=prefix))]
+
+
+async def watch_json(db: Any, prefix: bytes) -> list[Any]:
+    watch, changes = db.watch(prefix=prefix, initial=True), []
+    try:
+        while True:
+            batch = await resolved(next_of(watch))
+            changes += batch.changes
+            if batch.synced:
+                return [change.json() for change in sorted(changes, key=lambda change: change.key)]
+    finally:
+        await resolved(watch.close())
+
+
+JSON_OPS: dict[str, Callable[..., Any]] = {"setJson": set_json, "scanJson": scan_json, "watchJson": watch_json}
+
+
 class Steps:
     """A ``snapshot`` or ``transact`` request (see clients/views.md)."""
 
@@ -118,10 +165,10 @@ class Steps:
         self.options = arguments(request)
         self.steps = self.options.pop("steps")
         self.runs = 0
-        self.adapt = run_blocking if isinstance(db, Client) else lambda coroutine: coroutine
+        self.versions_of = request.get("versionsOf")
 
     def start(self, op: str) -> Any:
-        return self.adapt(self.snapshot() if op == "snapshot" else self.transact())
+        return adapted(self.db, self.snapshot() if op == "snapshot" else self.transact())
 
     async def snapshot(self) -> Request:
         snapshot = await resolved(self.db.snapshot(**self.options))
@@ -132,8 +179,12 @@ class Steps:
 
     async def transact(self) -> Request:
         try:
-            results = await resolved(self.db.transact(lambda tx: self.adapt(self.run(tx)), **self.options))
-            return {"results": results, "runs": self.runs}
+            options = self.options | {"with_versions": self.versions_of is not None}
+            results = await resolved(self.db.transact(lambda tx: adapted(self.db, self.run(tx)), **options))
+            if self.versions_of is None:
+                return {"results": results, "runs": self.runs}
+            versions = [results.versions.get(b64decode(key)) for key in self.versions_of]
+            return {"results": results.result, "runs": self.runs, "versions": [each and str(each) for each in versions]}
         except Exception as error:
             return {"error": failed(error)["error"] | {"runs": self.runs}}
 
@@ -151,22 +202,33 @@ class Steps:
 
     async def step(self, view: Any, op: str, step: Request) -> Request:
         if op == "outside":
-            if self.runs == 1 or step.get("always"):
-                await resolved(invoke(self.db, step["request"]["op"], step["request"]))
+            if self.runs in step.get("inRuns", [1]) or step.get("always"):
+                await self.outside(step["request"], step.get("detached", False))
         elif op == "add":
             key = b64decode(step["key"])
             view.put_json(key, await resolved(view.get_json(key, 0)) + int(step["by"]))
         else:
             result = await resolved(invoke(view, op, step))
-            if op in ("get", "getMany", "scan", "count"):
+            if op in ("get", "getMany", "scan", "page", "count"):
                 return ENCODERS[op](result)
         return {}
+
+    async def outside(self, request: Request, is_detached: bool) -> None:
+        async def execute() -> None:
+            await resolved(invoke(self.db, request["op"], request))
+
+        start = run_blocking if isinstance(self.db, Client) else asyncio.ensure_future
+        await resolved(contextvars.Context().run(start, execute()) if is_detached else execute())
+
+
+def next_of(watch: Any) -> Any:
+    return next(watch) if isinstance(watch, norikv.Watch) else watch.__anext__()
 
 
 def next_batch(name: str) -> Any:
     if isinstance(watch := WATCHES[name], NoriError):
         raise watch
-    return next(watch) if isinstance(watch, norikv.Watch) else watch.__anext__()
+    return next_of(watch)
 
 
 HANDLE_OPS: dict[str, Callable[[str], Any]] = {
@@ -262,6 +324,8 @@ ENCODERS: dict[str, Callable[[Any], Request]] = {
     "page": lambda page: present(entries=[scanned(entry) for entry in page.entries], cursor=page.cursor),
     "putJson": written,
     "getJson": lambda value: {"json": value},
+    "scanJson": lambda values: {"json": values},
+    "watchJson": lambda values: {"json": values},
     "snapshot": dict,
     "transact": dict,
     "touch": lambda is_found: {"found": is_found},

@@ -2,9 +2,16 @@
 
 import asyncio
 import contextlib
+import contextvars
+import dataclasses
+import itertools
 import multiprocessing
+import random
+import re
+import threading
 import time
 import unittest
+import warnings
 from typing import Any
 from unittest import mock
 
@@ -129,6 +136,11 @@ class SnapshotTest(ViewsTest):
         with self.db.snapshot() as snapshot:
             self.assertEqual(snapshot.get_many(self.keys), self.db.get_many(self.keys))
 
+    def test_only_the_snapshot_of_a_scan_is_implicit(self) -> None:
+        self.db.snapshot().close()
+        self.db.count(prefix=self.key, snapshot=True)
+        self.assertEqual([request.implicit for request in self.requests() if request.open_view], [False, True])
+
     def test_the_option_is_never_ignored(self) -> None:
         self.assertRaises(norikv.UnimplementedError, self.connect(HELD).count, snapshot=True)
         self.assertRaises(InvalidArgumentError, self.db.scan, snapshot=True, consistency="stale")
@@ -221,6 +233,14 @@ class TransactTest(ViewsTest):
         self.assertRaisesRegex(InvalidArgumentError, "after its", self.db.transact(lambda tx: tx).get, self.a)
 
     def test_any_exception_of_the_function_reaches_the_caller(self) -> None:
+        @dataclasses.dataclass(frozen=True)
+        class SoldOut(Exception):
+            show: int
+
+        for method in (lambda db, function: db.transact(function), lambda db, function: db.update(self.a, function)):
+            function = mock.Mock(side_effect=SoldOut(7))
+            self.assertRaises(SoldOut, method, self.db, function)
+            self.assertRaises(SoldOut, self.run_async, lambda db: method(db, function))  # noqa: B023
         for raised in (StopIteration(), KeyboardInterrupt(), norikv.ConflictError("CONFLICT", "of another call")):
             function = mock.Mock(side_effect=raised)
             with self.assertRaises(type(raised)) as caught:
@@ -241,6 +261,197 @@ class TransactTest(ViewsTest):
 
         self.db.transact(double)
         self.assertEqual(self.values(), [2, 2, 2])
+
+
+class OwnReadsTest(ViewsTest):
+    def test_reads_agree_with_a_sorted_map(self) -> None:
+        def check(tx: norikv.Transaction) -> dict[str, tuple[str, int]]:
+            model = dict(stored)
+            for _ in range(25):
+                key, hours, choice = rng.choice(keys), rng.randrange(3), rng.randrange(7)
+                if choice == 0:
+                    tx.put(key, value := str(rng.random()), ttl=hours * HOUR or None)
+                    model[key] = (value, hours)
+                elif choice == 1:
+                    tx.put(key, "kept", keep_ttl=True)
+                    model[key] = ("kept", model.get(key, ("", 0))[1])
+                elif choice == 2:
+                    tx.delete(key)
+                    model.pop(key, None)
+                elif choice == 3 and key in model:
+                    tx.touch(key, ttl=hours * HOUR or None)
+                    model[key] = (model[key][0], hours)
+                elif choice == 4:
+                    self.assertEqual((entry := tx.get(key, with_expiry=True)) and state(entry), model.get(key))
+                else:
+                    after, end = sorted(rng.sample([self.key, *keys, self.key + "~"], 2))
+                    bounds, limit, reverse = {"start_after": after, "end": end}, rng.randint(1, 6), choice == 5
+                    expected = sorted((each for each in model.items() if after < each[0] < end), reverse=reverse)
+                    scan = tx.scan(**bounds, limit=limit, reverse=reverse, with_expiry=True)
+                    self.assertEqual([(entry.key_text, state(entry)) for entry in scan], expected[:limit])
+                    self.assertEqual(tx.count(**bounds), len(expected))
+                    entries, cursor = tx.page(**bounds, limit=limit, reverse=reverse, keys_only=True)
+                    self.assertEqual([entry.key_text for entry in entries], [key for key, _ in expected[:limit]])
+                    self.assertEqual(cursor is not None, len(expected) > limit)
+            return model
+
+        def state(entry: norikv.Entry) -> tuple[str, int]:
+            return entry.text, round((entry.expires_at - time.time()) / HOUR) if entry.expires_at else 0
+
+        rng, keys = random.Random(1), [f"{self.key}:{name}" for name in "abcdefgh"]
+        stored = dict.fromkeys(self.keys, ("1", 0))
+        for _ in range(12):
+            stored = self.db.transact(check)
+            scan = self.db.scan(prefix=self.key, with_expiry=True)
+            self.assertEqual({entry.key_text: state(entry) for entry in scan}, stored)
+
+    def test_a_running_scan_does_not_see_later_writes(self) -> None:
+        def read(tx: norikv.Transaction) -> list[bytes]:
+            tx.put(self.c, "before")
+            scan = tx.scan(prefix=self.key)
+            next(scan)
+            tx.put(self.c, "after")
+            return [entry.value for entry in scan]
+
+        result, versions = self.db.transact(read, with_versions=True)
+        self.assertEqual((result, len(versions)), ([b"1", b"before"], 1))
+        self.assertEqual(versions[self.c], self.db.get(self.c).version)
+
+
+class UnfinishedTest(ViewsTest):
+    def assert_refused(self, pattern: str, function: Any, kind: type = InvalidArgumentError) -> None:
+        async def run(tx: norikv.AsyncTransaction) -> Any:
+            tx.delete(self.a)
+            return await function(tx)
+
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+            self.assertRaisesRegex(kind, pattern, self.run_async, lambda db: db.transact(run))
+        self.assertEqual(self.values(), [1, 1, 1])
+
+    def test_a_read_that_was_never_awaited_prevents_the_commit(self) -> None:
+        async def forgetful(tx: norikv.AsyncTransaction) -> None:
+            if tx.get(self.key):
+                tx.delete(self.b)
+
+        async def returns_coroutines(tx: norikv.AsyncTransaction) -> Any:
+            return [forgetful(tx)]
+
+        self.assert_refused(r"never awaited tx.get\(", forgetful)
+        self.assert_refused("returned a coroutine", returns_coroutines)
+
+    def test_a_failed_or_unfinished_task_prevents_the_commit(self) -> None:
+        async def refused(tx: norikv.AsyncTransaction) -> None:
+            tx.increment(self.b)
+            await asyncio.wait([asyncio.create_task(tx.get(self.b))])
+
+        async def credit(tx: norikv.AsyncTransaction) -> None:
+            tx.delete(self.b)
+            await asyncio.sleep(HOUR)
+
+        async def unfinished(tx: norikv.AsyncTransaction) -> None:
+            await asyncio.wait([asyncio.create_task(credit(tx))], timeout=0)
+
+        self.assert_refused("Read first", refused)
+        self.assert_refused("before one of its tasks", unfinished)
+
+    def test_a_caught_read_and_cancelled_or_returned_tasks_allow_the_commit(self) -> None:
+        async def add(tx: norikv.AsyncTransaction, key: str) -> None:
+            tx.put_json(key, await tx.get_json(key) + 1)
+
+        async def careful(tx: norikv.AsyncTransaction) -> Any:
+            tx.increment(self.a)
+            with self.assertRaises(InvalidArgumentError):
+                await asyncio.create_task(tx.get(self.a))
+            asyncio.create_task(tx.count(prefix=self.key)).cancel()
+            return [asyncio.create_task(add(tx, key)) for key in (self.b, self.c)] + [tx.put(self.key, "")]
+
+        self.run_async(lambda db: db.transact(careful))
+        self.assertEqual(self.values(), [2, 2, 2])
+
+    def test_a_result_that_is_unfinished_work_prevents_the_commit(self) -> None:
+        def started(thread: threading.Thread) -> threading.Thread:
+            thread.start()
+            return thread
+
+        done = threading.Event()
+        self.addCleanup(done.set)
+        for result in (
+            lambda _: self.threads.submit(done.wait),
+            lambda _: [self.threads.submit(done.wait)],
+            lambda _: started(threading.Thread(target=done.wait)),
+            lambda tx: map(tx.delete, self.keys),
+        ):
+            with self.assertRaisesRegex(InvalidArgumentError, "returned a.*was not applied"):
+                self.db.transact(lambda tx: tx.delete(self.a) or result(tx))  # noqa: B023
+        self.assertEqual(self.values(), [1, 1, 1])
+
+    def test_a_timeout_after_a_conflict_keeps_the_cause_of_the_read(self) -> None:
+        def read(tx: Any) -> Any:
+            if not is_rerun.is_set():
+                is_rerun.set()
+                tx.get(self.a)
+                self.threads.submit(self.db.put, self.a, "2").result()
+                return tx.delete(self.b)
+            with mock.patch("norikv._dispatcher.Dispatcher.take", return_value=None):
+                return tx.count(prefix=self.key)
+
+        def names_both() -> bool:
+            is_rerun.clear()
+            with self.assertRaises(norikv.DeadlineExceededError) as caught:
+                self.db.transact(read, timeout=next(timeouts))
+            return bool(re.search("Conflict on key.*waiting to be sent", caught.exception.message))
+
+        # The first run must fit into the timeout.
+        is_rerun, timeouts = threading.Event(), itertools.count(0.5)
+        eventually(names_both)
+
+
+class OwnWritesTest(ViewsTest):
+    def test_writes_of_a_task_count_and_those_of_a_concurrent_caller_do_not(self) -> None:
+        async def body(db: norikv.AsyncClient) -> None:
+            async def charge(tx: norikv.AsyncTransaction) -> None:
+                tx.put_json(self.b, await tx.get_json(self.a))
+                await asyncio.gather(db.increment(self.a))
+
+            async def add(tx: norikv.AsyncTransaction) -> None:
+                tx.put_json(self.c, await tx.get_json(self.c) + 1)
+                await db.increment(self.key)
+
+            with self.assertRaisesRegex(InvalidArgumentError, f"{self.a}.*were applied"):
+                await db.transact(charge)
+            await asyncio.gather(*(db.transact(add) for _ in range(8)))
+
+        self.run_async(body)
+        self.assertEqual(self.values(), [3, 1, 9])
+
+    def test_a_thread_counts_only_with_the_context_of_the_function(self) -> None:
+        def attempt(in_context: Any) -> None:
+            def charge(tx: norikv.Transaction) -> None:
+                tx.put_json(self.b, tx.get_json(self.a))
+                self.threads.submit(in_context(), self.db.increment, self.a).result()
+
+            self.db.transact(charge, max_attempts=3)
+
+        self.assertRaisesRegex(InvalidArgumentError, "were applied", attempt, lambda: contextvars.copy_context().run)
+        self.assertRaisesRegex(norikv.ConflictError, "is 3.*any writes", attempt, lambda: contextvars.Context().run)
+        self.assertEqual(self.values(), [6, 1, 1])
+
+    def test_writes_that_cannot_have_caused_the_conflict_do_not_count(self) -> None:
+        def run(tx: norikv.Transaction) -> None:
+            self.db.put(self.a, "1")
+            tx.get_many([self.a, self.b, self.key])
+            self.db.touch(self.a, ttl=HOUR)
+            self.db.batch([norikv.Delete(self.key)])
+            self.db.transact(lambda inner: inner.delete(self.key))
+            self.db.txn(checks=[norikv.Check(self.a, absent=True)], writes=[norikv.Put(self.a, "")])
+            self.assertRaises(norikv.ConditionError, self.db.put, self.a, "", if_absent=True)
+            other.increment(self.b)
+            tx.delete(self.c)
+
+        other = self.connect()
+        with self.assertRaisesRegex(norikv.ConflictError, "writes through the client were applied"):
+            self.db.transact(run, max_attempts=3)
 
 
 class ClientTest(ViewsTest):

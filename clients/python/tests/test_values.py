@@ -1,14 +1,22 @@
 """JSON values, cursors and the write buffer, without a node."""
 
+import contextlib
+import dataclasses
 import itertools
+import json
 import math
 import pickle
+import random
 import unittest
+from decimal import Decimal
+from typing import Any
 
 import norikv
 from norikv import Delete, Increment, InvalidArgumentError, Put, Touch
 from norikv._arguments import to_json
 from norikv._cursors import apply_cursor, encode_cursor
+from norikv._foreign_errors import add_note, contextmanager
+from norikv._json import _encode_at
 from norikv._rows import scan_request
 from norikv._transactions import _encode_write, out_of_range
 from norikv._write_buffer import WriteBuffer
@@ -28,8 +36,43 @@ class ValuesTest(unittest.TestCase):
         for value in (math.nan, {"a": [math.inf]}, {1}, b"", cycle, norikv.KEEP):
             self.assertRaisesRegex(InvalidArgumentError, "'culprit'", to_json, "culprit", value)
 
+    def test_a_value_without_a_json_form_names_the_path(self) -> None:
+        for value, expected in (
+            ({"items": [1, {"unit price": math.nan}]}, '$.items[1]["unit price"] is nan'),
+            ({"roles": {"admin"}}, "$.roles has the type set"),
+            ([Decimal("0.1")], "$[0] has the type Decimal"),
+            ({"votes": {"1": 5, 1: 1}}, 'two keys of $.votes become "1"'),
+            ({None: 1, "null": 2}, 'two keys of $ become "null"'),
+            ({1e22: 1, "1e+22": 2}, "two keys of $"),
+            ({(1, 2): 1}, "a key of $ has the type tuple"),
+        ):
+            with self.assertRaises(InvalidArgumentError) as caught:
+                to_json("a", value)
+            self.assertIn(expected, caught.exception.message)
+        self.assertEqual(to_json("a", [{1: 2}, {"1": 2}]), b'[{"1":2},{"1":2}]')
+
+    def test_numbers_beyond_int_and_float_are_written_back(self) -> None:
+        text = b'{"a":[%s,-1.5E+400,0.5,12345678901234567890]}' % (b"9" * 5000)
+        value = norikv.Entry(b"a", text, VERSION).json()
+        self.assertEqual(to_json("a", value), text)
+        self.assertEqual(list(map(type, value["a"][2:])), [float, int])
+        self.assertEqual(to_json("a", 10**5000), b"1" + b"0" * 5000)
+
+    def test_both_encoders_agree(self) -> None:
+        def draw(depth: int) -> Any:
+            items = [draw(depth - 1) for _ in range(rng.randrange(4) if depth else 0)]
+            keys = rng.sample(["a", 'é"\n', "", 7, -0.5, False, None], len(items))
+            scalars = [None, True, rng.getrandbits(80) - 2**79, rng.uniform(-1, 1) * 1e30, "\0😀"]
+            return rng.choice([items, tuple(items), dict(zip(keys, items)), rng.choice(scalars)])
+
+        rng = random.Random(1)
+        for value in (draw(3) for _ in range(300)):
+            self.assertEqual(
+                _encode_at(value, "$", set()), json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+            )
+
     def test_an_undecodable_value_names_its_key(self) -> None:
-        for value in (b"", b"NaN", b"[-Infinity]", b"[" * 10**6, "1".encode("utf-16")):
+        for value in (b" ", b"NaN", b"[-Infinity]", b"[" * 10**6, "1".encode("utf-16")):
             entry = norikv.Entry(b"culprit", value, VERSION)
             for each in (entry, norikv.Change("put", *entry, None)):
                 self.assertRaisesRegex(InvalidArgumentError, "'culprit'", each.json)
@@ -64,6 +107,9 @@ class ValuesTest(unittest.TestCase):
             ("touch", "keep"): Put("a", "2", ttl=1),
             ("touch", "touch"): Touch("a", ttl=2),
             ("add", "add"): Increment("a", 3, ttl=1),
+            ("add", "bounded"): Increment("a", 2, min=0, ttl=1),
+            ("bounded", "add"): Increment("a", 3, min=2),
+            ("bounded", "bounded"): Increment("a", 2, min=1),
         }
         for first, second in itertools.product(writes, writes):
             with self.subTest(first=first, second=second):
@@ -75,6 +121,42 @@ class ValuesTest(unittest.TestCase):
                     self.assertRaisesRegex(InvalidArgumentError, "Read first", buffer.add, writes[second](2))
                 expected = merged.get((first, second), writes[first](1))
                 self.assertEqual(list(map(_encode_write, buffer.all())), [_encode_write(expected)])
+                self.assertEqual(bool(buffer.touched), first == "touch" and second in ("put", "keep", "delete"))
+
+    def test_merged_increments_accept_the_values_that_they_accept_in_sequence(self) -> None:
+        def accepts(value: int, *increments: Any) -> bool:
+            for each in increments:
+                value += each.by
+                if (each.min is not None and value < each.min) or (each.max is not None and value > each.max):
+                    return False
+            return True
+
+        bounds = [(None, None), (0, None), (None, 3), (1, 2)]
+        increments = [Increment("a", by, min=low, max=high) for by in (-2, 3) for low, high in bounds]
+        for pair in itertools.product(increments, increments):
+            buffer, expected = WriteBuffer(), [value for value in range(-9, 9) if accepts(value, *pair)]
+            buffer.add(pair[0])
+            if expected:
+                buffer.add(pair[1])
+                self.assertEqual([value for value in range(-9, 9) if accepts(value, *buffer.all())], expected)
+            else:
+                self.assertRaisesRegex(InvalidArgumentError, "bounds of both", buffer.add, pair[1])
+
+    def test_a_frozen_exception_passes_through_the_clients_guards(self) -> None:
+        @dataclasses.dataclass(frozen=True)
+        class Frozen(Exception):
+            pass
+
+        @contextmanager
+        def guard() -> Any:
+            with contextlib.suppress(KeyError):
+                yield
+
+        for raised in (Frozen(), StopIteration()):
+            with self.assertRaises(type(raised)) as caught, guard():
+                add_note(raised, "a note")
+                raise raised
+            self.assertIs(caught.exception, raised)
 
 
 if __name__ == "__main__":

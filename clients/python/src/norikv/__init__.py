@@ -26,7 +26,20 @@ from ._sync import Client
 from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
 from ._transactions import Check, Increment, Rejection, Touch, TxnResult, WriteResult
-from ._types import DELETE, KEEP, Consistency, CounterEntry, Deletion, Entry, KeyEntry, Page, UpdateAction, Version
+from ._types import (
+    DELETE,
+    KEEP,
+    Committed,
+    Consistency,
+    CounterEntry,
+    Deletion,
+    Entry,
+    KeyEntry,
+    Page,
+    UpdateAction,
+    Version,
+    Versions,
+)
 from ._watch import AsyncWatch, Watch
 
 __version__ = "0.3.0"
@@ -43,6 +56,7 @@ __all__ = [
     "Check",
     "Client",
     "ClusterMismatchError",
+    "Committed",
     "CompactedError",
     "ConditionError",
     "ConflictError",
@@ -75,6 +89,7 @@ __all__ = [
     "UnimplementedError",
     "UpdateAction",
     "Version",
+    "Versions",
     "Watch",
     "WatchBatch",
     "WriteResult",

@@ -21,6 +21,7 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
+from ._reruns import ENCLOSING, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._scheduler import Task
 from ._snapshots import client_pages, open_snapshot
@@ -30,6 +31,7 @@ from ._transact import Transact
 from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
 from ._types import (
     Bytes,
+    Committed,
     Consistency,
     CounterEntry,
     Deletion,
@@ -41,6 +43,7 @@ from ._types import (
     Version,
     VersionLike,
     Written,
+    decode_json,
 )
 from ._waiting import Acquiring, deadline_after, wait_async
 from ._watch import AsyncWatch
@@ -104,7 +107,7 @@ class AsyncClient(Core):
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = await self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
-        return default if entry is None else entry.json()
+        return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
     async def get_many(
@@ -156,7 +159,7 @@ class AsyncClient(Core):
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
 
-        :raises InvalidArgumentError: the value has no JSON form, such as NaN or a set
+        :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
         return await self.put(
             key,
@@ -176,6 +179,7 @@ class AsyncClient(Core):
         *,
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
+        max_attempts: Optional[int] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Entry: ...
 
@@ -187,6 +191,7 @@ class AsyncClient(Core):
         *,
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
+        max_attempts: Optional[int] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Optional[Entry]: ...
 
@@ -198,6 +203,7 @@ class AsyncClient(Core):
         *,
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
+        max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
@@ -207,8 +213,11 @@ class AsyncClient(Core):
         Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
+
+        :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
-        return await self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout)), function)
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout))
+        return await self._update(update, function)
 
     @explained
     async def update_json(
@@ -218,16 +227,22 @@ class AsyncClient(Core):
         *,
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
+        max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
-        return await self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout), is_json=True), function)
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout), is_json=True)
+        return await self._update(update, function)
 
     async def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
-        while True:
-            value = function(await self._drive(update.read()))
-            if await self._drive(update.write(await value if inspect.isawaitable(value) else value)):
-                return update.entry
+        with update.reruns:
+            while True:
+                current = await self._drive(update.read())
+                with update.reruns.in_function():
+                    value = function(current)
+                    value = await value if inspect.isawaitable(value) else value
+                if await self._drive(update.write(value)):
+                    return update.entry
 
     @explained
     async def delete(
@@ -477,38 +492,95 @@ class AsyncClient(Core):
 
     @overload
     async def transact(
-        self, function: Callable[[AsyncTransaction], Awaitable[Result]], *, timeout: Optional[Seconds] = ...
+        self,
+        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[False] = ...,
+        timeout: Optional[Seconds] = ...,
     ) -> Result: ...
 
     @overload
     async def transact(
-        self, function: Callable[[AsyncTransaction], Result], *, timeout: Optional[Seconds] = ...
+        self,
+        function: Callable[[AsyncTransaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[False] = ...,
+        timeout: Optional[Seconds] = ...,
     ) -> Result: ...
+
+    @overload
+    async def transact(
+        self,
+        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[True],
+        timeout: Optional[Seconds] = ...,
+    ) -> "Committed[Result]": ...
+
+    @overload
+    async def transact(
+        self,
+        function: Callable[[AsyncTransaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[True],
+        timeout: Optional[Seconds] = ...,
+    ) -> "Committed[Result]": ...
+
+    @overload
+    async def transact(
+        self,
+        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: bool,
+        timeout: Optional[Seconds] = ...,
+    ) -> "Union[Result, Committed[Result]]": ...
+
+    @overload
+    async def transact(
+        self,
+        function: Callable[[AsyncTransaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: bool,
+        timeout: Optional[Seconds] = ...,
+    ) -> "Union[Result, Committed[Result]]": ...
 
     @explained
     async def transact(
         self,
-        function: Callable[[AsyncTransaction], Union[Awaitable[Result], Result]],
+        function: Callable[[AsyncTransaction], Any],
         *,
+        max_attempts: Optional[int] = None,
+        with_versions: bool = False,
         timeout: Optional[Seconds] = None,
-    ) -> Result:
+    ) -> Any:
         """Runs ``function(tx)`` as one strictly serializable transaction, and returns its result.
 
         ``function`` runs again if something that it has read changes before the commit, so it should have no other
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         and cancels the function.
 
+        With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
+
         :raises ConditionError: a ``tx.check`` does not hold
-        :raises DeadlineExceededError: the transaction did not commit in time, and wrote nothing
+        :raises ConflictError: each of ``max_attempts`` runs had a conflict
+        :raises DeadlineExceededError: the transaction did not commit in time
+        :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        transact = Transact(function, self._scope(timeout))
-        while True:
-            self._ready_engine()
-            with transact.running() as run:
-                result: Result = await call_function(function, self, transact, run)
-            if await self._drive(transact.finish(run)):
-                return result
+        transact = Transact(self, function, max_attempts, with_versions, self._scope(timeout))
+        with transact.reruns:
+            while True:
+                self._ready_engine()
+                with transact.running() as run:
+                    result = await call_function(function, self, transact, run)
+                if await self._drive(transact.finish(run)):
+                    return transact.result(run, result)
 
     @explained
     async def txn(
@@ -724,11 +796,15 @@ class AsyncClient(Core):
         if bridge is None or bridge.loop is not loop or bridge.engine is not engine:
             bridge = self._bridge = LoopBridge(loop, engine)
             self._fetch_tokens_in(loop)
+        own = track(self, call) if ENCLOSING.get() else None
         try:
             await bridge.submit(call)
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)
             raise
+        finally:
+            if own is not None:
+                own.end()
         return call
 
 

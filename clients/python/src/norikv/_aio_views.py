@@ -1,22 +1,25 @@
 """The snapshots and transactions of the asyncio client."""
 
 import asyncio
+import contextlib
+import functools
 import inspect
-from collections.abc import AsyncIterator, Callable, Generator, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable
 from typing import Any, Literal, Optional, Protocol, Union, overload
 
-from ._arguments import to_key
+from ._arguments import to_flag, to_key
 from ._options import explained
 from ._plans import Plan, Result
 from ._requests import Pages, check_keys
+from ._reruns import ENCLOSING
 from ._rows import scan_request
 from ._snapshots import SnapshotView
-from ._transact import Run, Transact, finished
+from ._transact import Run, Transact, is_unseen, items_of
 from ._tx_writes import TxWrites
-from ._types import Bytes, Entry, KeyEntry, Page, Seconds
+from ._types import Bytes, Entry, KeyEntry, Page, Seconds, decode_json
 from ._views import View
 
-_READ_GRACE = 0.1
+_TASK_GRACE = 0.05
 
 
 class _Client(Protocol):
@@ -40,7 +43,7 @@ class _Reader:
     async def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = await self.get(key, timeout=timeout)
-        return default if entry is None else entry.json()
+        return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
     async def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
@@ -221,38 +224,104 @@ class Buffered:
 class AsyncTransaction(_Reader, TxWrites[Buffered]):
     """The argument of a ``transact`` function. Writes are buffered until the function returns.
 
-    Gets see its puts and deletes. Scan and count a range before you write in it. Reads return no expiry, and take no
-    ``timeout`` of their own.
+    Reads see the puts and deletes that were made before they began. They take no ``timeout`` of their own.
     """
 
     _view: Run
     _buffered = Buffered()
+
+    @explained
+    async def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+        """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
+        if to_flag("with_expiry", with_expiry):
+            return await self._client._drive(self._view.get_with_expiry(to_key(key), timeout))
+        return await super().get(key, timeout=timeout)
+
+
+def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:
+    @functools.wraps(read)
+    def call(tx: "_WatchedTransaction", *args: Any, **kwargs: Any) -> Any:
+        coroutine = read(tx, *args, **kwargs)
+        if not tx._view.has_ended:
+            tx._reads.append(coroutine)
+        tx._note_task()
+        return coroutine
+
+    return call
+
+
+class _WatchedTransaction(AsyncTransaction):
+    """Notes the coroutines and tasks that use it, so that a run with a forgotten ``await`` does not commit."""
+
+    get = _watched(AsyncTransaction.get)
+    get_json = _watched(AsyncTransaction.get_json)
+    get_many = _watched(AsyncTransaction.get_many)
+    page = _watched(AsyncTransaction.page)
+    count = _watched(AsyncTransaction.count)
+
+    def __init__(self, client: _Client, run: Run) -> None:
+        super().__init__(client, run)
+        self._reads: list[Coroutine[Any, Any, Any]] = []
+        self._tasks: dict[asyncio.Future[Any], None] = {}
+        run.on_use = self._note_task
+
+    def _note_task(self) -> None:
+        # A task that existed before the function, such as a worker, need not end with it.
+        if self._view.reruns in ENCLOSING.get():
+            # The function may also use tx in another thread, which has no event loop.
+            with contextlib.suppress(RuntimeError):
+                if (task := asyncio.current_task()) is not None:
+                    self._tasks[task] = None
+
+    def _check_awaited(self) -> None:
+        """Fails the run if the function cannot have seen the outcome of a read or of a task."""
+        run = self._view
+        for read in self._reads:
+            if inspect.getcoroutinestate(read) == inspect.CORO_CREATED:
+                run.fail_unfinished(f"never awaited tx.{read.__name__}(…)", "Add await")  # type: ignore[attr-defined]
+        for task in self._tasks:
+            if not task.done():
+                run.fail_unfinished("returned before one of its tasks that use tx", "Await or cancel that task")
+            elif run.failure is None and not task.cancelled() and is_unseen(task):
+                task.result()
 
 
 async def call_function(
     function: Callable[[AsyncTransaction], Any], client: _Client, transact: Transact, run: Run
 ) -> Any:
     """Calls the function of ``transact`` in a task of its own, so that it cannot suppress the caller's cancellation."""
+    tx = _WatchedTransaction(client, run)
 
     async def call() -> Any:
         try:
-            result = function(AsyncTransaction(client, run))
-            while inspect.isawaitable(result):
-                result = await result
-            return finished(result)
+            with transact.reruns.in_function():
+                result = function(tx)
+                while inspect.isawaitable(result):
+                    result = await result
+                if returned := [each for each in items_of(result) if asyncio.isfuture(each) and not each.done()]:
+                    await asyncio.gather(*returned)
+            run.end()
+            run.check_finished(result)
+            return result
         finally:
-            run.has_ended = True
+            run.end()
 
     task = asyncio.create_task(call())
     try:
         await asyncio.wait((task,), timeout=transact.time_left())
         if not task.done() and run.pending:
             # The read is about to time out too, and its error names the cause.
-            await asyncio.wait((task,), timeout=_READ_GRACE)
+            await client._drive(run.settle())
         if not task.done():
-            raise transact.timed_out()
+            raise transact.timed_out(run)
     except BaseException:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
         raise
-    return task.result()
+    result = task.result()
+    await client._drive(run.settle())
+    if not all(each.done() for each in tx._tasks):
+        # A task that was cancelled needs a moment to end.
+        await asyncio.wait(tx._tasks, timeout=min(_TASK_GRACE, transact.time_left()))
+    tx._check_awaited()
+    return result

@@ -1,12 +1,12 @@
 """Checks and converts the arguments of both clients."""
 
-import json
 import math
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Optional, TypeVar
 
 from ._errors import InvalidArgumentError
+from ._json import encode
 from ._types import Bytes, Consistency, Deletion, Entry, Seconds, Version, VersionLike, checked_version, quoted
 
 KEY_BYTES_MAX = 1024
@@ -45,12 +45,10 @@ def to_key(given: Bytes) -> bytes:
 
 def to_json(key: Bytes, value: object) -> bytes:
     try:
-        text = json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
-    except (TypeError, ValueError, RecursionError) as cause:
-        message = f"The value for key {quoted(to_key(key))} has no JSON form ({cause}); it was not written"
-        raise InvalidArgumentError("INVALID_ARGUMENT", message) from cause
-    # A lone surrogate becomes its JSON escape.
-    return text.encode(errors="backslashreplace")
+        return encode(value)
+    except (ValueError, RecursionError) as cause:
+        message = f"The value for key {quoted(to_key(key))} has no JSON form, and was not written: {cause}"
+        raise InvalidArgumentError("INVALID_ARGUMENT", message) from None
 
 
 def to_bound(name: str, given: Bytes) -> bytes:

@@ -42,7 +42,7 @@ class Change(NamedTuple):
 
     def json(self) -> Any:
         """Parses the value, or returns ``None`` without one. Raises ``InvalidArgumentError`` for invalid JSON."""
-        return None if self.value is None else decode_json(self.key, self.value)
+        return decode_json(self.key, self.value) if self.value else None
 
 
 class WatchBatch(NamedTuple):

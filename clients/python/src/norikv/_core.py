@@ -1,6 +1,5 @@
 """The base of the blocking and the asyncio client."""
 
-import contextlib
 import math
 import os
 import sys
@@ -14,6 +13,7 @@ from ._cluster_id import parse_cluster_id
 from ._endpoints import Endpoints
 from ._engine import Engine, Sessions, Settings, Timer
 from ._errors import error
+from ._foreign_errors import add_note, contextmanager
 from ._lease import Lease
 from ._operations import Call, Scope
 from ._process import this_process
@@ -110,7 +110,7 @@ class Core:
         engine = self._ready_engine()
         (task.engine if isinstance(task, Lease) else engine).start(task)
 
-    @contextlib.contextmanager
+    @contextmanager
     def _acquiring(self, key: Bytes, ttl: Seconds, value: Bytes, scope: Scope, waits: bool) -> Iterator[Lease]:
         """Starts to acquire a lock. If the caller's wait fails or is interrupted, the lock is not kept."""
         self._ready_engine()
@@ -124,8 +124,8 @@ class Core:
 
     def _interrupted(self, engine: Engine, call: Call, interruption: BaseException) -> None:
         """Withdraws the call of a caller that was cancelled, or interrupted by a signal or a gevent timeout."""
-        if engine.dispatcher.withdraw(call) and hasattr(interruption, "add_note"):
-            interruption.add_note("OUTCOME_UNKNOWN: a NoriKV write had been sent, and may or may not be applied")
+        if engine.dispatcher.withdraw(call):
+            add_note(interruption, "OUTCOME_UNKNOWN: a NoriKV write had been sent, and may or may not be applied")
 
     def _close(self) -> list[Timer]:
         process = this_process()

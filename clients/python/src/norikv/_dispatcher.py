@@ -1,6 +1,5 @@
 """Queues, routes, retries and ends the operations of one session."""
 
-import contextlib
 import math
 import threading
 import time
@@ -14,6 +13,7 @@ from typing import Any, Optional
 from ._admission import Admission
 from ._cluster_id import is_successor
 from ._errors import NoriError, closed_error, copy_error, error
+from ._foreign_errors import contextmanager
 from ._frames import FRAME_BYTES, FRAME_ROWS
 from ._health import STALL, transfer_time
 from ._nodes import Node, Nodes, Stream
@@ -81,7 +81,7 @@ class Dispatcher:
         """Advances only in ticks, so it stops while this process is paused."""
         self._was_used = False
 
-    @contextlib.contextmanager
+    @contextmanager
     def _changing(self) -> Iterator[None]:
         """Holds the lock for a change that may end calls, and then wakes their callers."""
         ended: list[Call] = []

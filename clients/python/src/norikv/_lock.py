@@ -1,7 +1,6 @@
 """The locks of both clients. They differ only in how the holder waits."""
 
 import asyncio
-import contextlib
 import logging
 import math
 import threading
@@ -10,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, Literal, Optional
 
 from ._errors import ConditionError, NoriError
+from ._foreign_errors import contextmanager
 from ._lease import Lease
 from ._process import this_process
 from ._transactions import Check
@@ -74,7 +74,7 @@ class _Holder:
         self._delete = delete
         self._is_released = False
 
-    @contextlib.contextmanager
+    @contextmanager
     def _releasing(self, is_quiet: bool) -> Iterator[bool]:
         """Stops the renewals, and yields whether to delete the key. Failing to delete a lost lock is no error."""
         is_due = not self._is_released and self._lease.engine.process is this_process()

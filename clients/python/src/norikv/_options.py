@@ -27,6 +27,7 @@ _FORMS = {
     "connect_timeout": ("connect_timeout=seconds", "connecttimeoutms socketconnecttimeout"),
     "max_staleness": ("max_staleness=seconds", "maxstalenessms"),
     "progress_interval": ("progress_interval=seconds", "progressintervalms"),
+    "max_attempts": ("max_attempts=count, which includes the first run", "attempts retries maxretries retrylimit"),
     "endpoints": ('endpoints="host:port"', "host port url address hosts"),
 }
 """For each option: its right form, and its names elsewhere in lower case without underscores."""

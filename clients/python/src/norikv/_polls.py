@@ -1,9 +1,9 @@
 """Decides which lock waiters of a client poll, so that their polls cannot crowd out its renewals."""
 
 import bisect
-import contextlib
 from collections.abc import Callable, Iterator
 
+from ._foreign_errors import contextmanager
 from ._scheduler import Task
 
 _OPEN_MAX = 512
@@ -18,7 +18,7 @@ class Polls:
         self._queues: dict[bytes, list[tuple[int, int, Task]]] = {}
         self._open = self._bytes = 0
 
-    @contextlib.contextmanager
+    @contextmanager
     def queued(self, key: bytes, ticket: int, waiter: Task) -> Iterator[Callable[[], bool]]:
         """Yields a function that says whether the waiter has to poll. The waiter is woken when that becomes true."""
         queue, place = self._queues.setdefault(key, []), (ticket, id(waiter), waiter)
@@ -32,7 +32,7 @@ class Polls:
             if not queue:
                 del self._queues[key]
 
-    @contextlib.contextmanager
+    @contextmanager
     def reserve(self, size: int) -> Iterator[bool]:
         """Yields whether there is room for a poll that the leader may hold."""
         if self._open and (self._open >= _OPEN_MAX or self._bytes + size > _BYTES_MAX):

@@ -5,6 +5,7 @@ from typing import Optional
 
 from ._arguments import to_bound, to_flag
 from ._errors import NoriError, copy_error, error
+from ._foreign_errors import add_note
 from ._messages import ScanRequest
 from ._operations import Call, Scope
 from ._plans import Plan
@@ -56,5 +57,5 @@ class PrefixDelete:
             failure = copy_error(raised, f"{progress}: ")
             failure.deleted = self.deleted
             raise failure from None
-        if raised is not None and hasattr(raised, "add_note"):
-            raised.add_note(progress)
+        if raised is not None:
+            add_note(raised, progress)

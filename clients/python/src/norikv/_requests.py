@@ -10,9 +10,10 @@ from ._cursors import apply_cursor, encode_cursor
 from ._errors import ConditionError, NoriError, copy_error, error
 from ._operations import Scope, jittered
 from ._plans import Plan, send
+from ._reruns import Reruns
 from ._rows import Delete, Get, Put, Row, Scan, ScanPage
 from ._transactions import to_row
-from ._types import DELETE, INTEGER_MAX, KEEP, Bytes, Entry, KeyEntry, Page, Seconds
+from ._types import DELETE, INTEGER_MAX, KEEP, Bytes, Entry, KeyEntry, Page, Seconds, decode_json, quoted
 
 SCAN_PAGE = 1000
 KEYS_PAGE = 10_000
@@ -90,10 +91,12 @@ class Update:
 
     def __init__(
         self,
+        client: object,
         key: Bytes,
         function: Callable[..., object],
         ttl: Optional[Seconds],
         keep_ttl: bool,
+        max_attempts: Optional[int],
         scope: Scope,
         is_json: bool = False,
     ) -> None:
@@ -107,18 +110,21 @@ class Update:
         self._is_json = is_json
         self.entry: Optional[Entry] = None
         """The entry that was last read or written."""
-        self._conflicts = 0
+        self.reruns = Reruns(client, max_attempts, "update", "Return the new value, or use transact and its tx")
 
     def read(self) -> Plan[Any]:
         """Returns the argument of the function."""
+        self.reruns.start_reading()
         self.entry = yield from send(Get(self._key, "lease", None), self._scope)
-        return self.entry.json() if self.entry and self._is_json else self.entry
+        return decode_json(self._key, self.entry.value) if self.entry and self._is_json else self.entry
 
     def write(self, value: Any) -> Plan[bool]:
         """Stores the result of the function. Returns ``False`` if the key has changed since ``read``."""
         if value is None:
-            advice = "return the new value, norikv.KEEP or norikv.DELETE. Nothing was written"
-            raise error("INVALID_ARGUMENT", f"The function passed to update returned None; {advice}")
+            advice = "return the new value, norikv.KEEP or norikv.DELETE"
+            raise error(
+                "INVALID_ARGUMENT", f"The function passed to update returned None; {advice}. {self.reruns.outcome()}"
+            )
         version = None if self.entry is None else self.entry.version
         if value is KEEP or (value is DELETE and version is None):
             return True
@@ -139,18 +145,20 @@ class Update:
                 self.entry = Entry(self._key, put.value, (yield from send(to_row(put), self._scope)))
             return True
         except ConditionError:
-            self._conflicts += 1
+            pass
+        conflict = f"Conflict on key {quoted(self._key)}"
+        self.reruns.count_conflict(conflict, lambda key, is_touch: key == self._key and not is_touch)
         yield self._backoff()
         return False
 
     def _backoff(self) -> float:
         """Returns the seconds to wait after a conflict."""
-        delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self._conflicts)
+        delay = jittered(_UPDATE_DELAY_MIN, _UPDATE_DELAY_MAX, self.reruns.conflicts)
         if time.monotonic() + delay < self._scope.deadline:
             return delay
         message = (
-            f"update could not finish within {self._scope.timeout:g} s: other writers changed the key "
-            f"{self._conflicts} times. The update was not applied"
+            f"update could not finish within {self._scope.timeout:g} s: other writes changed key {quoted(self._key)} "
+            f"{self.reruns.conflicts} times. {self.reruns.outcome()}"
         )
         raise error("DEADLINE_EXCEEDED", message)
 

@@ -33,7 +33,7 @@ class _Lifetime(Task):
     Callers only set a flag to close it. So a finalizer or a cancelled task can do that, even before the view arrives.
     """
 
-    def __init__(self, engine: Engine, scope: Scope) -> None:
+    def __init__(self, engine: Engine, scope: Scope, is_implicit: bool) -> None:
         super().__init__(engine.scheduler)
         self.view = b""
         self.closed: Optional[NoriError] = None
@@ -42,6 +42,7 @@ class _Lifetime(Task):
         """The IDs of the unfinished scans. A reference would keep a dropped scan alive."""
         self.idle_renewals = 0
         self._engine = engine
+        self._is_implicit = is_implicit
         self._scope = scope
 
     @property
@@ -57,7 +58,8 @@ class _Lifetime(Task):
         self.close(closed_error())
 
     def run(self) -> Steps:
-        self.view = opened_view((yield from self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT")))
+        opening = self._send(self._scope.timeout, open_view="VIEW_KIND_SNAPSHOT", implicit=self._is_implicit)
+        self.view = opened_view((yield from opening))
         self.notify()
         due = self.scheduler.clock() + _RENEW_INTERVAL
         while self.closed is None:
@@ -120,9 +122,10 @@ class SnapshotView:
             yield Until(self.lifetime, lambda: self.lifetime.is_ended, time.monotonic() + _CLOSE_TIMEOUT)
 
 
-def open_snapshot(client: Core, scope: Scope) -> Plan[SnapshotView]:
+def open_snapshot(client: Core, scope: Scope, is_implicit: bool = False) -> Plan[SnapshotView]:
+    """An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle."""
     engine = client._ready_engine()
-    lifetime = _Lifetime(engine, scope)
+    lifetime = _Lifetime(engine, scope, is_implicit)
     snapshot = SnapshotView(client, lifetime)
     try:
         client._start(lifetime)
@@ -148,7 +151,7 @@ class _SnapshotPages(Pages):
 
     def _fetch(self) -> Plan[ScanPage]:
         if self._view is None:
-            self._view = yield from open_snapshot(self._client, self._scope)
+            self._view = yield from open_snapshot(self._client, self._scope, is_implicit=True)
         self._request.view = self._view.token()
         page = yield from super()._fetch()
         if self._owns_view and not page.next_token:

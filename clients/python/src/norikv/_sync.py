@@ -19,15 +19,17 @@ from ._options import explained
 from ._plans import Plan, Result, Until
 from ._prefix_delete import PrefixDelete
 from ._requests import Pages, Update, check_batch, check_keys, check_results
+from ._reruns import ENCLOSING, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._snapshots import client_pages, open_snapshot
 from ._sync_views import Snapshot, Transaction
 from ._tls import Tls
 from ._tokens import Token
-from ._transact import Transact, finished
+from ._transact import Transact
 from ._transactions import Check, Increment, Txn, TxnResult, Write, incremented, to_row, touched, touching
 from ._types import (
     Bytes,
+    Committed,
     Consistency,
     CounterEntry,
     Deletion,
@@ -39,6 +41,7 @@ from ._types import (
     Version,
     VersionLike,
     Written,
+    decode_json,
 )
 from ._waiting import deadline_after, wait
 from ._watch import Watch
@@ -112,7 +115,7 @@ class Client(Core):
     ) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = self.get(key, consistency=consistency, max_staleness=max_staleness, timeout=timeout)
-        return default if entry is None else entry.json()
+        return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
     def get_many(
@@ -164,7 +167,7 @@ class Client(Core):
     ) -> Version:
         """Like :meth:`put`, but stores the value as JSON.
 
-        :raises InvalidArgumentError: the value has no JSON form, such as NaN or a set
+        :raises InvalidArgumentError: the value has a part without a JSON form, such as NaN or a set
         """
         return self.put(
             key,
@@ -184,6 +187,7 @@ class Client(Core):
         *,
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
+        max_attempts: Optional[int] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Entry: ...
 
@@ -195,6 +199,7 @@ class Client(Core):
         *,
         ttl: Optional[Seconds] = ...,
         keep_ttl: bool = ...,
+        max_attempts: Optional[int] = ...,
         timeout: Optional[Seconds] = ...,
     ) -> Optional[Entry]: ...
 
@@ -206,6 +211,7 @@ class Client(Core):
         *,
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
+        max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Replaces a value with ``function(entry)`` atomically, and returns the stored entry.
@@ -215,8 +221,11 @@ class Client(Core):
         Without ``ttl`` or ``keep_ttl``, the key no longer expires. ``timeout`` covers all attempts.
 
         ``function`` may return ``norikv.DELETE`` or ``norikv.KEEP``. The result is ``None`` if the key is then absent.
+
+        :raises ConflictError: ``function`` has run ``max_attempts`` times, and the key has changed each time
         """
-        return self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout)), function)
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout))
+        return self._update(update, function)
 
     @explained
     def update_json(
@@ -226,16 +235,21 @@ class Client(Core):
         *,
         ttl: Optional[Seconds] = None,
         keep_ttl: bool = False,
+        max_attempts: Optional[int] = None,
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Like :meth:`update`, but ``function`` gets the parsed value or ``None``, and its result is stored as JSON."""
-        return self._update(Update(key, function, ttl, keep_ttl, self._scope(timeout), is_json=True), function)
+        update = Update(self, key, function, ttl, keep_ttl, max_attempts, self._scope(timeout), is_json=True)
+        return self._update(update, function)
 
     def _update(self, update: Update, function: Callable[[Any], object]) -> Optional[Entry]:
-        while True:
-            value = function(self._drive(update.read()))
-            if self._drive(update.write(value)):
-                return update.entry
+        with update.reruns:
+            while True:
+                current = self._drive(update.read())
+                with update.reruns.in_function():
+                    value = function(current)
+                if self._drive(update.write(value)):
+                    return update.entry
 
     @explained
     def delete(
@@ -477,25 +491,69 @@ class Client(Core):
         """
         return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout))))
 
+    @overload
+    def transact(
+        self,
+        function: Callable[[Transaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[False] = ...,
+        timeout: Optional[Seconds] = ...,
+    ) -> Result: ...
+
+    @overload
+    def transact(
+        self,
+        function: Callable[[Transaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: Literal[True],
+        timeout: Optional[Seconds] = ...,
+    ) -> "Committed[Result]": ...
+
+    @overload
+    def transact(
+        self,
+        function: Callable[[Transaction], Result],
+        *,
+        max_attempts: Optional[int] = ...,
+        with_versions: bool,
+        timeout: Optional[Seconds] = ...,
+    ) -> "Union[Result, Committed[Result]]": ...
+
     @explained
-    def transact(self, function: Callable[[Transaction], Result], *, timeout: Optional[Seconds] = None) -> Result:
+    def transact(
+        self,
+        function: Callable[[Transaction], Result],
+        *,
+        max_attempts: Optional[int] = None,
+        with_versions: bool = False,
+        timeout: Optional[Seconds] = None,
+    ) -> Any:
         """Runs ``function(tx)`` as one strictly serializable transaction, and returns its result.
 
         ``function`` runs again if something that it has read changes before the commit, so it should have no other
         effects. An exception from it propagates, and nothing is written. ``timeout`` covers all runs,
         but does not interrupt the function.
 
+        With ``with_versions``, the result is a :class:`Committed`, which also has the version of each written key.
+
         :raises ConditionError: a ``tx.check`` does not hold
-        :raises DeadlineExceededError: the transaction did not commit in time, and wrote nothing
+        :raises ConflictError: each of ``max_attempts`` runs had a conflict
+        :raises DeadlineExceededError: the transaction did not commit in time
+        :raises InvalidArgumentError: ``function`` left work unfinished, or changes its own reads through the client
         :raises OutcomeUnknownError: the transaction may or may not have been applied
         """
-        transact = Transact(function, self._scope(timeout))
-        while True:
-            self._ready_engine()
-            with transact.running() as run:
-                result = finished(function(Transaction(self, run)))
-            if self._drive(transact.finish(run)):
-                return result
+        transact = Transact(self, function, max_attempts, with_versions, self._scope(timeout))
+        with transact.reruns:
+            while True:
+                self._ready_engine()
+                with transact.running() as run, transact.reruns.in_function():
+                    result = function(Transaction(self, run))
+                    run.end()
+                    run.check_finished(result)
+                if self._drive(transact.finish(run)):
+                    return transact.result(run, result)
 
     @explained
     def txn(
@@ -687,6 +745,7 @@ class Client(Core):
         engine = self._ready_engine()
         call.notify, call.waiter = _release, threading.Lock()
         call.waiter.acquire()
+        own = track(self, call) if ENCLOSING.get() else None
         try:
             engine.submit((call,))
             if not call.waiter.acquire(timeout=max(0, call.scope.deadline - time.monotonic())):
@@ -694,6 +753,9 @@ class Client(Core):
         except BaseException as interruption:
             self._interrupted(engine, call, interruption)
             raise
+        finally:
+            if own is not None:
+                own.end()
         return call
 
 

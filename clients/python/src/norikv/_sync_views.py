@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import Any, Literal, Optional, Protocol, Union, overload
 
-from ._arguments import to_key
+from ._arguments import to_flag, to_key
 from ._options import explained
 from ._plans import Plan, Result
 from ._requests import Pages, check_keys
@@ -11,7 +11,7 @@ from ._rows import scan_request
 from ._snapshots import SnapshotView
 from ._transact import Run
 from ._tx_writes import TxWrites
-from ._types import Bytes, Entry, KeyEntry, Page, Seconds
+from ._types import Bytes, Entry, KeyEntry, Page, Seconds, decode_json
 from ._views import View
 
 
@@ -36,7 +36,7 @@ class _Reader:
     def get_json(self, key: Bytes, default: Any = None, *, timeout: Optional[Seconds] = None) -> Any:
         """Reads and parses a JSON value. Returns ``default`` if the key does not exist."""
         entry = self.get(key, timeout=timeout)
-        return default if entry is None else entry.json()
+        return default if entry is None else decode_json(entry.key, entry.value)
 
     @explained
     def get_many(self, keys: Iterable[Bytes], *, timeout: Optional[Seconds] = None) -> list[Optional[Entry]]:
@@ -210,9 +210,15 @@ class Snapshot(_Reader):
 class Transaction(_Reader, TxWrites[None]):
     """The argument of a ``transact`` function. Writes are buffered until the function returns.
 
-    Gets see its puts and deletes. Scan and count a range before you write in it. Reads return no expiry, and take no
-    ``timeout`` of their own.
+    Reads see the puts and deletes that were made before they began. They take no ``timeout`` of their own.
     """
 
     _view: Run
     _buffered = None
+
+    @explained
+    def get(self, key: Bytes, *, with_expiry: bool = False, timeout: Optional[Seconds] = None) -> Optional[Entry]:
+        """Reads a key. Only with ``with_expiry`` does the entry have ``expires_at``; a touch is then a conflict too."""
+        if to_flag("with_expiry", with_expiry):
+            return self._client._drive(self._view.get_with_expiry(to_key(key), timeout))
+        return super().get(key, timeout=timeout)

@@ -1,30 +1,43 @@
 """The logic of ``transact``, for both clients. clients/views.md has its rules."""
 
-import contextlib
+import asyncio
 import inspect
 import os
 import random
 import threading
 import time
-from collections.abc import Callable, Iterator
-from typing import Any, Optional, Union
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
+from typing import Any, Optional, Union, cast
 
-from ._errors import ConflictError, DeadlineExceededError, NoriError, copy_error, error
+from ._arguments import to_flag
+from ._errors import ConflictError, DeadlineExceededError, InvalidArgumentError, NoriError, copy_error, error
+from ._foreign_errors import contextmanager
+from ._messages import ScanRequest
 from ._operations import Call, Scope
-from ._plans import Plan, Result, Until, send
-from ._requests import Pages
+from ._plans import Plan, Until, send
+from ._requests import KEYS_PAGE, Pages
+from ._reruns import Reruns
 from ._rows import Scan, ScanPage, read_expiry, read_version
 from ._scheduler import Notifier
 from ._transactions import TXN_OPERATIONS_MAX, Check, Write, out_of_range
-from ._types import Entry, KeyEntry, Seconds, quoted
+from ._types import Committed, Entry, KeyEntry, Seconds, Version, Versions, quoted
 from ._views import ViewTxn, opened_view, read_in_parts
-from ._write_buffer import WriteBuffer
+from ._write_buffer import UNCOMMITTED, Overlay, WriteBuffer, is_covered, is_in_scan
 
 # The nodes let rivals take turns, so a long backoff would only starve the calls that have waited longest.
 _IMMEDIATE_RERUNS = 3
 _BACKOFF_MAX_MS = 20
 _OPEN_HOLD_MAX = 10.0
 _KEYS_NAMED_MAX = 5
+_READ_GRACE = 1.0
+"""A read in flight has the same deadline as the call, and needs a moment to report why it failed."""
+_LAZY = (GeneratorType, AsyncGeneratorType, map, filter)
+
+
+class UnfinishedError(InvalidArgumentError, TypeError):
+    """The function has returned before its work was done."""
 
 
 class Transact:
@@ -33,36 +46,46 @@ class Transact:
     Only a conflict starts another run. It proves that nothing was written, so the call commits at most once.
     """
 
-    def __init__(self, function: Callable[..., object], scope: Scope) -> None:
+    def __init__(
+        self,
+        client: object,
+        function: Callable[..., object],
+        max_attempts: Optional[int],
+        with_versions: bool,
+        scope: Scope,
+    ) -> None:
         if not callable(function):
             raise TypeError(f"transact takes a function with the argument tx, not {type(function).__name__}")
+        remedy = "Write through tx, and pass tx to helpers instead of nesting transact"
+        self.reruns = Reruns(client, max_attempts, "transaction", remedy)
         self.scope = scope
+        self._with_versions = to_flag("with_versions", with_versions)
         self._conflict = ""
-        self._conflicts = 0
         self._commit_time = 0.0
 
-    @contextlib.contextmanager
+    @contextmanager
     def running(self) -> Iterator["Run"]:
-        run = Run(self.scope)
+        run = Run(self.scope, self.reruns)
         try:
             yield run
         except Exception as raised:
-            if isinstance(run.failure, DeadlineExceededError):
-                self._explain_timeout(raised)
+            self._explain_timeout(raised, run)
             # After a conflict, the function's own exception may only wrap it.
             if not isinstance(run.failure, ConflictError):
                 raise
         finally:
-            run.has_ended = True
+            run.end()
+            run.on_use = None
 
     def finish(self, run: "Run") -> Plan[bool]:
         """Commits a run. Returns ``False`` if the function must run again."""
         try:
             yield from run.settle()
+            run.check_failure()
             if run.checks or run.writes.all():
                 # A commit that the deadline interrupts has an unknown outcome, so stop while the outcome is certain.
                 if self.time_left() <= min(4 * self._commit_time, self.scope.timeout / 4):
-                    raise self.timed_out()
+                    raise self.timed_out(run)
                 sent_at = time.monotonic()
                 try:
                     yield from run.commit()
@@ -70,38 +93,47 @@ class Transact:
                     self._commit_time = max(self._commit_time, time.monotonic() - sent_at)
             return True
         except ConflictError as conflict:
-            self._conflicts += 1
-            self._conflict = f"{conflict.message} (conflicts: {self._conflicts})"
+            self._conflict = conflict.message
         except NoriError as failure:
-            self._explain_timeout(failure)
+            self._explain_timeout(failure, run)
             raise
-        if (doublings := self._conflicts - _IMMEDIATE_RERUNS) > 0:
+        self.reruns.count_conflict(self._conflict, run.has_read)
+        if (doublings := self.reruns.conflicts - _IMMEDIATE_RERUNS) > 0:
             yield random.uniform(0, min(2**doublings, _BACKOFF_MAX_MS)) / 1000
         if self.time_left() <= 0:
-            raise self.timed_out()
+            raise self.timed_out(run)
         return False
+
+    def result(self, run: "Run", result: Any) -> Any:
+        return Committed(result, Versions(run.versions)) if self._with_versions else result
 
     def time_left(self) -> float:
         return self.scope.deadline - time.monotonic()
 
-    def timed_out(self) -> NoriError:
-        what = f"The transaction did not commit within {self.scope.timeout:g} s, and wrote nothing"
-        return error("DEADLINE_EXCEEDED", f"{what}. {self._conflict or 'Its function did not return in time'}")
+    def timed_out(self, run: "Run") -> NoriError:
+        return self._timeout(None if isinstance(run.failure, ConflictError) else run.failure, bool(run.pending))
 
-    def _explain_timeout(self, raised: Exception) -> None:
-        if self._conflict and isinstance(raised, DeadlineExceededError):
-            raise type(raised)(raised.code, self.timed_out().message) from None
+    def _timeout(self, failure: Optional[NoriError], is_reading: bool = False) -> NoriError:
+        """Keeps the message and the details of the request that has failed."""
+        conflict = self._conflict and f"{self._conflict} (conflicts: {self.reruns.conflicts})"
+        state = "A read got no response" if is_reading else "Its function did not return in time"
+        why = ". ".join(filter(None, (conflict, failure.message if failure else None))) or state
+        message = f"The transaction did not commit within {self.scope.timeout:g} s. {why}. {self.reruns.outcome()}"
+        kind = type(failure) if isinstance(failure, DeadlineExceededError) else DeadlineExceededError
+        return kind("DEADLINE_EXCEEDED", message, retry_after=failure.retry_after if failure else None)
+
+    def _explain_timeout(self, raised: Exception, run: "Run") -> None:
+        """Adds the conflicts and the outcome to the timeout of a request."""
+        failure = run.failure
+        if isinstance(failure, DeadlineExceededError) and raised.args == failure.args:
+            raise self._timeout(failure) from None
 
 
-def finished(result: Result) -> Result:
-    """Rejects the result of a function whose body has not run. The call would otherwise commit nothing, silently."""
-    if inspect.isawaitable(result):
-        if inspect.iscoroutine(result):
-            result.close()
-        raise TypeError("The blocking client cannot await the function of transact; use def, or norikv.connect")
-    if inspect.isgenerator(result) or inspect.isasyncgen(result):
-        raise TypeError("The function of transact returned a generator, which would run too late; return a list")
-    return result
+def items_of(result: object) -> Iterable[object]:
+    """Returns the members of a result that is a plain collection."""
+    if type(result) is dict:
+        return result.values()
+    return cast(Iterable[object], result) if type(result) in (list, tuple, set) else ()
 
 
 class Run(Notifier):
@@ -115,8 +147,9 @@ class Run(Notifier):
     - A run with a failed request never commits, even if the function has caught the error.
     """
 
-    def __init__(self, scope: Scope) -> None:
+    def __init__(self, scope: Scope, reruns: Reruns) -> None:
         super().__init__()
+        self.reruns = reruns
         self.writes = WriteBuffer()
         self.checks: list[Check] = []
         """The function's own conditions."""
@@ -125,24 +158,79 @@ class Run(Notifier):
         self.has_ended = False
         self.pending: set[object] = set()
         """The reads in flight."""
+        self.versions: dict[bytes, Version] = {}
+        """What the commit has written."""
+        self.on_use: Optional[Callable[[], None]] = None
+        """Called by each thread or task that uses the run."""
         self._scope = scope
         self._pid = os.getpid()
         self._view = b""
+        self._adding = threading.RLock()
         self._fetching = threading.Lock()
         self._wanted: dict[bytes, None] = {}
         self._reads: dict[bytes, Optional[Entry]] = {}
         self._ranges: list[tuple[Any, str]] = []
         """What each page has covered, and the description of its scan."""
+        self._is_in_failed_read: Callable[[bytes], bool] = lambda _: False
+
+    def end(self) -> None:
+        """From now on, a write of another thread is refused. It cannot slip in behind the commit."""
+        with self._adding:
+            self.has_ended = True
+
+    def add(self, part: Union[Write, Check]) -> None:
+        self.check_usable()
+        with self._adding:
+            self._check_running()
+            if isinstance(part, Check):
+                self.checks.append(part)
+            else:
+                self.writes.add(part)
 
     def check_usable(self, timeout: Optional[Seconds] = None) -> None:
-        """Use after the end also prevents a commit that has not been sent, which would lack the late writes."""
-        if self.has_ended:
-            message = "tx was used after its transaction ended. Finish all its uses inside the function"
-            self.failure = self.failure or error("INVALID_ARGUMENT", message)
-            raise error("INVALID_ARGUMENT", message)
-        self._check_failure()
+        self._check_running()
+        self.check_failure()
+        if self.on_use is not None:
+            self.on_use()
         if timeout is not None:
             raise error("INVALID_ARGUMENT", "A read in a transaction has no timeout of its own; pass it to transact")
+
+    def _check_running(self) -> None:
+        """Use after the end also prevents a commit that has not been sent, which would lack the late writes."""
+        if self.has_ended:
+            what, remedy = "tx was used after its transaction ended", "Finish all its uses inside the function"
+            self.failure = self.failure or error("INVALID_ARGUMENT", f"{what}. {self.reruns.outcome()}. {remedy}")
+            others = "The other writes may have been committed, unless transact fails too"
+            raise error("INVALID_ARGUMENT", f"{what}, so this call had no effect. {others}. {remedy}")
+
+    def check_finished(self, result: object) -> None:
+        """Fails the run if the function's result is work that has not been done, or that has failed."""
+        if isinstance(result, _LAZY):
+            self.fail_unfinished("returned a generator or another lazy iterator", "Consume it inside, as with list(…)")
+        elif inspect.isawaitable(result):
+            remedy = "The blocking client cannot await; use def, or norikv.connect"
+            self.fail_unfinished("returned an awaitable", remedy)
+        for each in (result, *items_of(result)):
+            if isinstance(each, CoroutineType) and inspect.getcoroutinestate(each) == inspect.CORO_CREATED:
+                each.close()
+                self.fail_unfinished("returned a coroutine that was never awaited", "Await it inside")
+            elif isinstance(each, threading.Thread) and each.is_alive():
+                self.fail_unfinished("returned a running thread", "Join it inside")
+            elif isinstance(each, (Future, asyncio.Future)):
+                if not each.done():
+                    self.fail_unfinished("returned an unfinished future", "Wait for its result inside")
+                elif self.failure is None and not each.cancelled() and is_unseen(each):
+                    each.result()
+
+    def fail_unfinished(self, what: str, remedy: str) -> None:
+        message = f"The function of transact {what}. {self.reruns.outcome()}. {remedy}"
+        self.failure = self.failure or UnfinishedError("INVALID_ARGUMENT", message)
+
+    def has_read(self, key: bytes, is_touch: bool) -> bool:
+        """Whether a write of this key since the first read makes the run conflict. A touch keeps the version."""
+        if (key in self._reads and not is_touch) or self._is_in_failed_read(key):
+            return True
+        return any(is_covered(covered, key) for covered, _ in self._ranges)
 
     def get(self, keys: list[bytes], timeout: Optional[Seconds]) -> Plan[list[Optional[Entry]]]:
         self.check_usable(timeout)
@@ -153,18 +241,23 @@ class Run(Notifier):
                 yield from self._fetch(lambda: all(key in self._reads for key in missing))
         return [own[key] if key in own else self._reads[key] for key in keys]
 
+    def get_with_expiry(self, key: bytes, timeout: Optional[Seconds]) -> Plan[Optional[Entry]]:
+        """A touch keeps the version, so the check of a get could not protect an expiry. The range of a scan does."""
+        pages = self.pages(ScanRequest(start=key, end=key, end_inclusive=True, with_expiry=True), 1, timeout)
+        while (page := (yield from pages.next())) is not None:
+            for found in cast(list[Entry], page):
+                entry = found._replace(version=cast(Version, None)) if found.version == UNCOMMITTED else found
+                entry.expires_at = found.expires_at
+                return entry
+        return None
+
     def pages(self, request: Any, limit: Optional[int], timeout: Optional[Seconds]) -> Pages:
         self.check_usable(timeout)
-        if request.with_expiry:
-            raise error("INVALID_ARGUMENT", "A read in a transaction returns no expiry; omit with_expiry")
         return _RunPages(self, request, limit, self._scope)
 
     def page(self, request: Any) -> Plan[ScanPage]:
-        if not request.token:
-            self.check_usable()
-            self.writes.check_outside(request)
         subject = _describe_range(request)
-        with self._reading(), self._requesting(subject):
+        with self._reading(), self._requesting(subject, lambda key: is_in_scan(request, key)):
             yield from self._fetch(lambda: bool(self._view), request.prefix or request.start)
             request.view = self._view
             page: ScanPage = yield from send(Scan(request), self._scope)
@@ -174,45 +267,50 @@ class Run(Notifier):
             return page
 
     def settle(self) -> Plan[None]:
-        """Waits for the reads that the function has left behind. Raises if the run cannot commit."""
+        """Waits for the reads that the function has left behind."""
         if self.pending:
-            yield Until(self, lambda: not self.pending or self.failure is not None, self._scope.deadline)
+            deadline = self._scope.deadline + _READ_GRACE
+            yield Until(self, lambda: not self.pending or self.failure is not None, deadline)
             # Code that has waited for these reads may now try to write, which fails the run.
             yield 0.001
-        self._check_failure()
 
     def commit(self) -> Plan[None]:
         read = [
             Check(key, version=each.version) if each else Check(key, absent=True) for key, each in self._reads.items()
         ]
         # The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
-        checks, writes, unchanged = read + self.checks, self.writes.all(), [covered for covered, _ in self._ranges]
+        checks = [*read, *self.checks, *(Check(key, present=True) for key in self.writes.touched)]
+        writes, unchanged = self.writes.all(), [covered for covered, _ in self._ranges]
         if len(checks) + len(writes) + len(unchanged) > TXN_OPERATIONS_MAX:
             message = (
                 f"The transaction has {len(checks)} keys read or checked, {len(unchanged)} pages scanned and "
-                f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. Nothing was written"
+                f"{len(writes)} writes; the limit is {TXN_OPERATIONS_MAX} in all. {self.reruns.outcome()}"
             )
             raise error("INVALID_ARGUMENT", message)
-        response = yield from send(ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged), self._scope)
+        try:
+            response = yield from send(ViewTxn(checks, (), writes, view=self._view, unchanged=unchanged), self._scope)
+        except DeadlineExceededError as failure:
+            self.failure = failure
+            raise
         if response.HasField("failure"):
-            raise self._explain(response.failure, checks, writes)
+            raise self._explain(response.failure, checks, len(read), writes)
+        self.versions = {write.key: read_version(result.version) for write, result in zip(writes, response.writes)}
 
-    def _explain(self, failure: Any, checks: list[Check], writes: list[Write]) -> NoriError:
-        current = read_version(failure.current) if failure.HasField("current") else None
+    def _explain(self, failure: Any, checks: list[Check], read_count: int, writes: list[Write]) -> NoriError:
+        current, outcome = read_version(failure.current) if failure.HasField("current") else None, self.reruns.outcome()
         if failure.reason == failure.REASON_CHANGED:
             why = "The range or a leader has changed, or the run exceeded its limit of 10 s"
             return error("CONFLICT", f"Conflict on {self._ranges[failure.index][1]}: {why}")
-        if failure.reason == failure.REASON_CHECK:
-            check = checks[failure.index]
-            if failure.index < len(checks) - len(self.checks):
-                return error("CONFLICT", f"Conflict on key {quoted(check.key)}")
-            message = f"The check of key {quoted(check.key)} does not hold. Nothing was written"
-            return error("ALREADY_EXISTS" if check.absent else "VERSION_MISMATCH", message, current=current)
-        key = quoted(writes[failure.index].key)
+        key = quoted((checks if failure.reason == failure.REASON_CHECK else writes)[failure.index].key)
+        if failure.reason == failure.REASON_CHECK and failure.index < read_count:
+            return error("CONFLICT", f"Conflict on key {key}")
+        if failure.reason == failure.REASON_CHECK and failure.index < read_count + len(self.checks):
+            code = "ALREADY_EXISTS" if checks[failure.index].absent else "VERSION_MISMATCH"
+            return error(code, f"The check of key {key} does not hold. {outcome}", current=current)
         if failure.reason == failure.REASON_BOUNDS:
-            message = f"The increment of key {key} would leave its bounds. Nothing was written"
+            message = f"The increment of key {key} would leave its bounds. {outcome}"
             return out_of_range(message, current, read_expiry(failure.expires_at_ms))
-        return error("VERSION_MISMATCH", f"The touched key {key} does not exist. Nothing was written")
+        return error("VERSION_MISMATCH", f"The touched key {key} does not exist. {outcome}")
 
     def _fetch(self, is_done: Callable[[], bool], scan_prefix: bytes = b"") -> Plan[None]:
         """Opens the view and gets the wanted keys, unless another caller makes ``is_done`` true first."""
@@ -225,7 +323,7 @@ class Run(Notifier):
             try:
                 keys = [key for key in self._wanted.copy() if key not in self._reads]
                 if keys:
-                    with self._requesting(_describe_keys(keys)):
+                    with self._requesting(_describe_keys(keys), set(keys).__contains__):
                         self._reads.update(zip(keys, (yield from read_in_parts(keys, self._read))))
                     for key in keys:
                         del self._wanted[key]
@@ -238,6 +336,7 @@ class Run(Notifier):
     def _read(self, keys: list[bytes], scan_prefix: bytes = b"") -> Plan[Any]:
         if self._view:
             return (yield from send(ViewTxn(reads=keys, view=self._view), self._scope))
+        self.reruns.start_reading()
         row = ViewTxn(reads=keys, open_view="VIEW_KIND_TRANSACTION", scan_prefix=scan_prefix)
         call = Call((row,), self._scope)
         # Rivals that open their views on one node take turns there. That wait must not be mistaken for a stall.
@@ -247,28 +346,28 @@ class Run(Notifier):
         self._view = opened_view(response)
         return response
 
-    @contextlib.contextmanager
+    @contextmanager
     def _reading(self) -> Iterator[None]:
         self.pending.add(read := object())
         try:
             yield
         finally:
             self.pending.discard(read)
-            if self.has_ended:
-                self.notify()
+            self.notify()
 
-    @contextlib.contextmanager
-    def _requesting(self, subject: str) -> Iterator[None]:
+    @contextmanager
+    def _requesting(self, subject: str, contains: Callable[[bytes], bool]) -> Iterator[None]:
         """Makes the first error of a request the failure of the run."""
-        self._check_failure()
+        self.check_failure()
         try:
             yield
         except NoriError as failure:
             prefix = f"Conflict on {subject}: " if isinstance(failure, ConflictError) else ""
-            self.failure = self.failure or copy_error(failure, prefix)
+            if self.failure is None:
+                self.failure, self._is_in_failed_read = copy_error(failure, prefix), contains
             raise copy_error(self.failure) from None
 
-    def _check_failure(self) -> None:
+    def check_failure(self) -> None:
         if self._pid != os.getpid():
             raise error("CLIENT_CLOSED", "The transaction belongs to the parent process. Start another one here")
         if self.failure is not None:
@@ -279,14 +378,36 @@ class _RunPages(Pages):
     def __init__(self, run: Run, request: Any, limit: Optional[int], scope: Scope) -> None:
         super().__init__(request, limit, scope)
         self._run = run
+        self._overlay: Optional[Overlay] = None
+
+    def next(self) -> Plan[Optional[ScanPage]]:
+        request = self._request
+        if self._overlay is None:
+            self._run.check_usable()
+            self._overlay = Overlay(request, self._run.writes)
+            if self._overlay.writes and request.count_only:
+                # Only the keys show whether a put adds one.
+                request.count_only, request.keys_only = False, True
+        return super().next()
 
     def _fetch(self) -> Plan[ScanPage]:
-        return self._run.page(self._request)
+        assert self._overlay is not None
+        self._request.limit = min(self._request.limit + self._overlay.delete_count(), KEYS_PAGE)
+        page = yield from self._run.page(self._request)
+        self._overlay.apply(page)
+        if self._limit is not None:
+            del page[self._limit - self._key_count :]
+        return page
 
     def entries(self, page: ScanPage) -> Iterator[Union[Entry, KeyEntry]]:
         for entry in page:
             self._run.check_usable()
             yield entry
+
+
+def is_unseen(future: object) -> bool:
+    """Whether nobody may have retrieved the exception of a future. Only those of asyncio have this private flag."""
+    return getattr(future, "_log_traceback", True)
 
 
 def _describe_keys(keys: list[bytes]) -> str:
@@ -295,5 +416,7 @@ def _describe_keys(keys: list[bytes]) -> str:
 
 
 def _describe_range(request: Any) -> str:
+    if request.end_inclusive:
+        return f"key {quoted(request.end)}"
     parts = (("with prefix", request.prefix), ("from", request.start), ("to", request.end))
     return "all keys" + "".join(f" {name} {quoted(bound)}" for name, bound in parts if bound)

@@ -138,13 +138,13 @@ class Txn:
         )
         self.revision = 2 if any(isinstance(write, Put) and write.keep_ttl for write in writes) else 1
         self._checked = [check.key for check in checks]
-        self._written = {write.key: write for write in writes}
-        if len(self._written) < len(writes):
+        self.written = {write.key: write for write in writes}
+        if len(self.written) < len(writes):
             keys = [write.key for write in writes]
             twice = next(key for key in keys if keys.count(key) > 1)
             raise error("INVALID_ARGUMENT", f"The transaction writes the key {twice!r} twice; combine these writes")
         self.writes = bool(writes)
-        self.key = next(iter(self._checked or self._reads or self._written), b"")
+        self.key = next(iter(self._checked or self._reads or self.written), b"")
         """The first key. Empty if the transaction is, which then needs no request."""
         self._request: bytes = request.SerializeToString()
         self.size = len(self.key) + len(self._request)
@@ -161,7 +161,7 @@ class Txn:
         if response.HasField("failure"):
             failure = response.failure
             reason = _REASONS[failure.reason]
-            key = (self._checked if reason == "check" else list(self._written))[failure.index]
+            key = (self._checked if reason == "check" else list(self.written))[failure.index]
             current = read_version(failure.current) if failure.HasField("current") else None
             rejection = Rejection(reason, failure.index, key, current)
             if reason == "bounds":
@@ -175,7 +175,7 @@ class Txn:
                 result.value if isinstance(write, Increment) else None,
                 read_expiry(result.expires_at_ms),
             )
-            for write, result in zip(self._written.values(), response.writes)
+            for write, result in zip(self.written.values(), response.writes)
         ]
         return TxnResult(reads, writes)
 

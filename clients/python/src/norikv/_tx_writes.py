@@ -54,11 +54,9 @@ class TxWrites(Generic[Result]):
         """Adds a condition, such as ``lock.check``. If it does not hold, ``transact`` raises ``ConditionError``."""
         if not isinstance(check, Check):
             raise TypeError(f"check takes lock.check or a norikv.Check, not {type(check).__name__}")
-        self._view.check_usable()
-        self._view.checks.append(copy.copy(check))
+        self._view.add(copy.copy(check))
         return self._buffered
 
     def _write(self, write: Write) -> Result:
-        self._view.check_usable()
-        self._view.writes.add(write)
+        self._view.add(write)
         return self._buffered

@@ -4,11 +4,12 @@ Two exceptions are defined here and exported by ``_errors``: errors carry versio
 """
 
 import enum
-import json
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, NoReturn, Optional, TypeVar, Union, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, Optional, TypeVar, Union, cast
+
+from ._json import decode
 
 INTEGER_MAX = 2**53 - 1
 
@@ -75,17 +76,9 @@ def decode_text(key: bytes, content: bytes) -> str:
         raise
 
 
-def _reject_constant(name: str) -> NoReturn:
-    raise ValueError(f"JSON has no {name}")
-
-
-_JSON = json.JSONDecoder(parse_constant=_reject_constant)
-
-
 def decode_json(key: bytes, value: bytes) -> Any:
-    """Unlike ``json.loads``, rejects NaN and UTF-16, as the other SDKs do."""
     try:
-        return _JSON.decode(value.decode("utf-8-sig"))
+        return decode(value)
     except (ValueError, RecursionError) as cause:
         message = f"The value is not valid JSON at key {quoted(key)} ({cause}); read it as bytes"
         raise InvalidArgumentError("INVALID_ARGUMENT", message) from cause
@@ -115,8 +108,8 @@ class Entry(_EntryFields):
         return decode_text(self.key, self.key)
 
     def json(self) -> Any:
-        """Parses the value. Raises ``InvalidArgumentError`` if it is not JSON."""
-        return decode_json(self.key, self.value)
+        """Parses the value, or returns ``None`` if it is empty. Raises ``InvalidArgumentError`` if it is not JSON."""
+        return decode_json(self.key, self.value) if self.value else None
 
 
 class KeyEntry(NamedTuple):
@@ -132,6 +125,25 @@ class KeyEntry(NamedTuple):
         return decode_text(self.key, self.key)
 
 
+class Versions(Mapping[Bytes, Version]):
+    """The version of each key that a transaction has written. Iteration yields bytes; a lookup also takes ``str``."""
+
+    def __init__(self, versions: dict[bytes, Version]) -> None:
+        self._versions = versions
+
+    def __getitem__(self, key: Bytes) -> Version:
+        return self._versions[key.encode() if isinstance(key, str) else bytes(memoryview(key))]
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._versions)
+
+    def __len__(self) -> int:
+        return len(self._versions)
+
+    def __repr__(self) -> str:
+        return repr(self._versions)
+
+
 Item = TypeVar("Item")
 
 # At run time, a named tuple can be generic only from Python 3.11 on.
@@ -141,7 +153,17 @@ if TYPE_CHECKING:
         entries: list[Item]
         cursor: Optional[str]
 
+    class Committed(NamedTuple, Generic[Item]):
+        result: Item
+        versions: Versions
+
 else:
+
+    class Committed(NamedTuple):
+        """The result of ``transact`` with ``with_versions``: that of the function, and the versions of its writes."""
+
+        result: Any
+        versions: Versions
 
     class Page(NamedTuple):
         """The result of ``page``. The cursor selects the next page, is URL-safe, and is ``None`` on the last page."""

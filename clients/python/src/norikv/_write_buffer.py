@@ -1,33 +1,39 @@
-"""The writes of a callback transaction. clients/views.md has the rules for two writes of one key."""
+"""The writes of a callback transaction, and how its reads see them. clients/views.md has the rules."""
 
-import threading
-from typing import Any, Optional, cast
+import copy
+import time
+from typing import Any, Optional, Union, cast
 
-from ._errors import error
-from ._rows import Delete, Put
+from ._errors import NoriError, error
+from ._rows import Delete, Put, ScanPage
 from ._transactions import Increment, Touch, Write
-from ._types import Entry, Version, quoted
+from ._types import Entry, KeyEntry, Version, quoted
+
+UNCOMMITTED = Version(0, 0)
+"""The version of a buffered put in a scan. No stored entry has it."""
 
 
 class WriteBuffer:
-    """Holds one write per key."""
+    """Holds one write per key. A write is never modified once it is here, so readers need no lock."""
 
     def __init__(self) -> None:
         self._writes: dict[bytes, Write] = {}
-        self._lock = threading.Lock()
+        self.touched: list[bytes] = []
+        """The keys whose touch another write has replaced. They must still exist at the commit."""
 
     def all(self) -> list[Write]:
-        with self._lock:
-            return list(self._writes.values())
+        return list(self._writes.copy().values())
 
     def add(self, write: Write) -> None:
-        with self._lock:
-            earlier = self._writes.get(write.key)
-            if (merged := write if earlier is None else _merge(earlier, write)) is None:
-                first, second = type(earlier).__name__.lower(), type(write).__name__.lower()
-                what = f"The {second} of key {quoted(write.key)} cannot follow its {first} in one transaction"
-                raise error("INVALID_ARGUMENT", f"{what}. Read first, and then put the result")
-            self._writes[write.key] = merged
+        earlier = self._writes.get(write.key)
+        if (merged := write if earlier is None else _merge(copy.copy(earlier), write)) is None:
+            first, second = type(earlier).__name__.lower(), type(write).__name__.lower()
+            what = f"The {second} of key {quoted(write.key)} cannot follow its {first} in one transaction"
+            why = ", because no 64-bit value is within the bounds of both" if first == second else ""
+            raise error("INVALID_ARGUMENT", f"{what}{why}. Read first, and then put the result")
+        if isinstance(earlier, Touch) and not isinstance(merged, Touch):
+            self.touched.append(write.key)
+        self._writes[write.key] = merged
 
     def get(self, keys: list[bytes]) -> dict[bytes, Optional[Entry]]:
         """Returns the entries of those keys that were put or deleted."""
@@ -39,32 +45,74 @@ class WriteBuffer:
             elif isinstance(write, Delete):
                 found[key] = None
             elif isinstance(write, Increment):
-                message = f"The transaction has incremented key {quoted(key)}. Read first, and then increment"
-                raise error("INVALID_ARGUMENT", message)
+                raise _incremented(key)
         return found
 
-    def check_outside(self, request: Any) -> None:
-        """Raises if a ``ScanRequest`` covers a written key."""
-        for write in self.all():
-            if not isinstance(write, Touch) and _covers(request, write.key):
-                what = f"The transaction has written key {quoted(write.key)}, which this scan or count would miss"
-                raise error("INVALID_ARGUMENT", f"{what}. Read first, and then write")
+
+class Overlay:
+    """The writes that were buffered when a scan began, and that none of its pages has covered yet."""
+
+    def __init__(self, request: Any, buffer: WriteBuffer) -> None:
+        self._request = request
+        self._now = time.time()
+        self.writes = [
+            write
+            for write in buffer.all()
+            if is_in_scan(request, write.key) and (request.with_expiry or not isinstance(write, Touch))
+        ]
+        for write in self.writes if request.with_expiry or not (request.keys_only or request.count_only) else ():
+            if isinstance(write, Increment):
+                raise _incremented(write.key)
+
+    def delete_count(self) -> int:
+        return sum(isinstance(write, Delete) for write in self.writes)
+
+    def apply(self, page: ScanPage) -> None:
+        due = [write for write in self.writes if is_covered(page.covered, write.key)]
+        if not due:
+            return
+        self.writes = [write for write in self.writes if not is_covered(page.covered, write.key)]
+        entries: dict[bytes, Union[Entry, KeyEntry, None]] = {entry.key: entry for entry in page}
+        for write in due:
+            entries[write.key] = self._entry_after(write, entries.get(write.key))
+        page[:] = filter(None, (entries[key] for key in sorted(entries, reverse=self._request.reverse)))
+        page.key_count = len(page)
+
+    def _entry_after(self, write: Write, stored: Union[Entry, KeyEntry, None]) -> Union[Entry, KeyEntry, None]:
+        if isinstance(write, Delete) or (isinstance(write, Touch) and stored is None):
+            return None
+        if isinstance(write, Put) and write.keep_ttl:
+            expires_at = None if stored is None else stored.expires_at
+        else:
+            expires_at = self._now + write.ttl_ms / 1000 if write.ttl_ms and self._request.with_expiry else None
+        if self._request.keys_only:
+            return KeyEntry(write.key, expires_at)
+        entry = Entry(write.key, write.value, UNCOMMITTED) if isinstance(write, Put) else cast(Entry, stored)
+        entry.expires_at = expires_at
+        return entry
 
 
-def _covers(request: Any, key: bytes) -> bool:
+def is_in_scan(request: Any, key: bytes) -> bool:
     is_after_start = key > request.start if request.start_exclusive else key >= request.start
-    return key.startswith(request.prefix) and is_after_start and (not request.HasField("end") or key < request.end)
+    is_before_end = not request.HasField("end") or (key <= request.end if request.end_inclusive else key < request.end)
+    return key.startswith(request.prefix) and is_after_start and is_before_end
+
+
+def is_covered(covered: Any, key: bytes) -> bool:
+    return key >= covered["start"] and (not covered["end"] or key < covered["end"])
+
+
+def _incremented(key: bytes) -> NoriError:
+    message = f"The transaction has incremented key {quoted(key)}. Read first, and then increment"
+    return error("INVALID_ARGUMENT", message)
 
 
 def _merge(first: Write, second: Write) -> Optional[Write]:
     """Returns one of the writes, modified to have the effect of both. Returns ``None`` if that is impossible."""
-    if any(isinstance(each, Increment) and (each.min, each.max) != (None, None) for each in (first, second)):
-        return None
     if isinstance(second, Increment):
-        if not isinstance(first, Increment) or not -(2**63) <= first.by + second.by < 2**63:
-            return None
-        first.by += second.by
-        return first
+        return _add(first, second) if isinstance(first, Increment) else None
+    if isinstance(first, Increment) and (first.min, first.max) != (None, None):
+        return None
     if isinstance(second, Touch):
         if not isinstance(first, Put):
             return second if isinstance(first, Touch) else None
@@ -76,3 +124,14 @@ def _merge(first: Write, second: Write) -> Optional[Write]:
         second.ttl_ms = 0 if isinstance(first, Delete) else first.ttl_ms
         second.keep_ttl = isinstance(first, Put) and first.keep_ttl
     return second
+
+
+def _add(first: Increment, second: Increment) -> Optional[Increment]:
+    """The bounds of the first increment apply to a value that the second then moves."""
+    low, high = (None if bound is None else bound + second.by for bound in (first.min, first.max))
+    first.by += second.by
+    first.min = max((bound for bound in (low, second.min) if bound is not None), default=None)
+    first.max = min((bound for bound in (high, second.max) if bound is not None), default=None)
+    if first.min is not None and first.max is not None and first.min > first.max:
+        return None
+    return first if all(-(2**63) <= (number or 0) < 2**63 for number in (first.by, first.min, first.max)) else None

@@ -1,0 +1,153 @@
+"""Decides whether ``transact`` or an update may run its function again. clients/views.md has the rules."""
+
+import contextlib
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from typing import Any, NamedTuple, Optional
+
+from ._arguments import to_limit
+from ._errors import NoriError, error
+from ._foreign_errors import contextmanager
+from ._messages import TxnResponse
+from ._operations import Call
+from ._rows import Delete
+from ._transactions import Touch, Txn, TxnResult, Write
+from ._types import Deletion, quoted
+
+ENCLOSING: ContextVar[tuple["Reruns", ...]] = ContextVar("norikv_enclosing", default=())
+"""The calls whose functions run this code. A task inherits them from the code that has started it."""
+
+
+class _Key(NamedTuple):
+    key: bytes
+    is_touch: bool
+
+
+class OwnWrite:
+    """A call with writes that a function has made through its client."""
+
+    def __init__(self, call: Call, owners: list["Reruns"]) -> None:
+        self._writes = [_writes_of(operation.rows) for operation in call.operations]
+        self.keys = [_Key(write.key, isinstance(write, Touch)) for writes in self._writes for write in writes]
+        """What it has changed, or may have."""
+        self.is_pending = True
+        self._call = call
+        self._owners = owners
+        for owner in owners:
+            owner.writes[self] = None
+
+    def end(self) -> None:
+        outcomes = self._call.results
+        self.keys = [
+            _Key(write.key, isinstance(write, Touch))
+            for writes, outcome in zip(self._writes, outcomes)
+            for at, write in enumerate(writes)
+            if _may_have_changed(write, at, outcome)
+        ]
+        for owner in self._owners:
+            if self.keys:
+                owner.has_written = True
+                owner.is_certain &= not any(map(_is_unknown, outcomes))
+            else:
+                owner.writes.pop(self, None)
+        self.is_pending = False
+        # Do not keep the values alive.
+        del self._writes, self._call, self._owners
+
+
+def _writes_of(rows: Any) -> list[Write]:
+    return list(rows[0].written.values() if isinstance(rows[0], Txn) else rows)
+
+
+def _is_unknown(outcome: Any) -> bool:
+    return outcome is None or (isinstance(outcome, NoriError) and outcome.code in ("OUTCOME_UNKNOWN", "INTERNAL"))
+
+
+def _may_have_changed(write: Write, at: int, outcome: Any) -> bool:
+    if outcome is None or isinstance(outcome, NoriError):
+        return _is_unknown(outcome)
+    if isinstance(outcome, TxnResponse):
+        return not outcome.HasField("failure") and (not isinstance(write, Delete) or outcome.writes[at].deleted)
+    if isinstance(outcome, TxnResult):
+        return outcome.ok and outcome.writes[at].deleted is not False
+    result = outcome[at] if isinstance(outcome, list) else outcome
+    return not isinstance(result, Deletion) or result.deleted
+
+
+def track(client: object, call: Call) -> Optional[OwnWrite]:
+    """Attributes a call that is about to start to the functions that make it."""
+    owners = [each for each in ENCLOSING.get() if each.client is client]
+    return OwnWrite(call, owners) if owners and call.operations and call.operations[0].writes else None
+
+
+class Reruns:
+    """Counts the conflicts of one call, and finds those that its function has caused through the client.
+
+    Such a function would conflict in every run, and apply its write each time.
+    """
+
+    def __init__(self, client: object, max_attempts: Optional[int], subject: str, remedy: str) -> None:
+        self.client: Optional[object] = client
+        """``None`` once the call has ended."""
+        self.writes: dict[OwnWrite, None] = {}
+        """The function's writes through the client that the current run may have missed."""
+        self.has_written = False
+        self.is_certain = True
+        self.conflicts = 0
+        self._max_attempts = None if max_attempts is None else to_limit("max_attempts", max_attempts)
+        self._subject = subject
+        self._remedy = remedy
+        self._has_own_conflict = False
+
+    def __enter__(self) -> "Reruns":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.client = None
+
+    @contextmanager
+    def in_function(self) -> Iterator[None]:
+        token = ENCLOSING.set((*(each for each in ENCLOSING.get() if each.client is not None), self))
+        try:
+            yield
+        finally:
+            # The garbage collector closes an abandoned coroutine in any context.
+            with contextlib.suppress(ValueError):
+                ENCLOSING.reset(token)
+
+    def start_reading(self) -> None:
+        """A run begins to read, and will see the writes that have ended."""
+        for write in self.writes.copy():
+            if not write.is_pending:
+                self.writes.pop(write, None)
+
+    def count_conflict(self, conflict: str, has_read: Callable[[bytes, bool], bool]) -> None:
+        """Raises if the call must end. ``has_read`` says whether a write or touch of a key affects the run."""
+        self.conflicts += 1
+        own = next((each.key for write in self.writes.copy() for each in write.keys if has_read(*each)), None)
+        if own is not None:
+            if self._has_own_conflict:
+                message = (
+                    f"The {self._subject} has twice conflicted with its function's own write of key {quoted(own)} "
+                    f"through the client. Those writes {self._applied()}, but the {self._subject} was not. "
+                )
+                raise error("INVALID_ARGUMENT", message + self._remedy)
+            self.is_certain &= not self._is_pending()
+            self._has_own_conflict = self.has_written = True
+            # A slow write must not count again for the next run.
+            self.writes.clear()
+        if self.conflicts == self._max_attempts:
+            raise error("CONFLICT", f"{conflict}, and max_attempts is {self.conflicts}. {self.outcome()}")
+
+    def outcome(self) -> str:
+        """Says what a failed call has written. Another thread or client may have written for it unnoticed."""
+        outcome = f"The {self._subject} was not applied"
+        if self.has_written or self._is_pending():
+            return f"{outcome}, but its function's writes through the client {self._applied()}"
+        return f"{outcome}; any writes of its function through the client were" if self.conflicts else outcome
+
+    def _is_pending(self) -> bool:
+        return any(write.is_pending for write in self.writes.copy())
+
+    def _applied(self) -> str:
+        return "were applied" if self.is_certain and not self._is_pending() else "were applied, or may have been"

@@ -63,14 +63,14 @@ func (c *Client) IncrementWithExpiry(
 		return 0, time.Time{}, err
 	}
 	if !result.Succeeded {
-		return 0, txn.counterExpiry, txn.outOfBounds(result.Failure)
+		return 0, txn.counterExpiry, txn.outOfBounds(result.Failure, "Nothing was written")
 	}
 	return result.Writes[0].Value, result.Writes[0].ExpiresAt, nil
 }
 
-func (t *Txn) outOfBounds(failure TxnFailure) *Error {
+func (t *Txn) outOfBounds(failure TxnFailure, outcome string) *Error {
 	by := t.request.Writes[failure.Index].By
-	message := fmt.Sprintf("Adding %d to %q would take it outside its bounds. Nothing was written", by, failure.Key)
+	message := fmt.Sprintf("Adding %d to %q would take it outside its bounds. %s", by, failure.Key, outcome)
 	err := &Error{Code: ErrOutOfRange, Message: message, Current: failure.Current, ExpiresAt: t.counterExpiry}
 	if !err.ExpiresAt.IsZero() {
 		err.RetryAfter = max(time.Millisecond, time.Until(err.ExpiresAt))

@@ -55,7 +55,10 @@ func (c *Client) deleteEach(ctx context.Context, entries []*norikvpb.ScanEntry) 
 	for i, entry := range entries {
 		rows[i] = row{kind: kindDelete, key: string(entry.Key)}
 	}
-	for _, o := range c.runEach(ctx, rows, operation{}) {
+	own := c.trackRows(ctx, rows)
+	deletes := c.runEach(ctx, rows, operation{})
+	own.end(func(at int) (bool, error) { return deletes[at].outcome(0) })
+	for _, o := range deletes {
 		switch {
 		case o.failure == nil && o.rows[0].found:
 			existed++

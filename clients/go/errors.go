@@ -67,7 +67,7 @@ const (
 	// [WatchRequest.Initial] and no cursor. It also means that a [Snapshot] has ended or is lost; open a new one.
 	ErrCompacted Code = "COMPACTED"
 	// ErrConflict means that what a [Tx] reads has changed since its first read. Return it from the function, which
-	// [Client.Transact] then runs again.
+	// [Client.Transact] then runs again. From a transaction or an update, it means that [MaxAttempts] was reached.
 	ErrConflict Code = "CONFLICT"
 	// ErrLocked means that [Client.TryLock] has found the lock held.
 	ErrLocked Code = "LOCKED"

@@ -3,18 +3,34 @@ package norikv
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"unicode/utf8"
 )
 
-// DecodeJSON parses the value into target, like [json.Unmarshal]. A failure is an [ErrInvalidArgument] that names the
-// key, and wraps the error of the json package.
+// DecodeJSON parses the value into target, like [encoding/json.Unmarshal]. A failure is an [ErrInvalidArgument] that
+// names the key, and wraps the error of the json package. An empty value, such as that of a lock, zeroes the target.
+//
+// An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
+//
+// On the goroutine of the function of a transaction or an update, it first zeroes the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
+	if e.Key != "" && e.Value == nil && e.Version == (Version{}) {
+		return invalid("The entry of key %q has no value to decode; scan without KeysOnly", e.Key)
+	}
+	if len(e.Value) == 0 || enclosingFunctions() > 0 {
+		resetTarget(target)
+	}
+	if len(e.Value) == 0 {
+		e.Value = []byte("null")
+	}
+	return e.decode(target)
+}
+
+func (e Entry) decode(target any) error {
 	// The json package would silently replace the invalid bytes.
 	if !utf8.Valid(e.Value) {
 		return invalid("The value of key %q is not valid UTF-8, so it is not JSON", e.Key)
 	}
-	if err := json.Unmarshal(bytes.TrimPrefix(e.Value, []byte("\ufeff")), target); err != nil {
+	if err := decodeJSON(bytes.TrimPrefix(e.Value, []byte("\ufeff")), target); err != nil {
 		failure := invalid("Cannot decode the value of key %q as JSON: %v", e.Key, err)
 		failure.cause = err
 		return failure
@@ -22,9 +38,10 @@ func (e Entry) DecodeJSON(target any) error {
 	return nil
 }
 
-// PutJSON is like [Put], but encodes the value with [json.Marshal].
+// PutJSON is like [Put], but encodes the value with [encoding/json.Marshal]. It refuses what that would lose: NaN,
+// invalid UTF-8, and a struct with content but without exported fields.
 func PutJSON(key string, value any, options ...PutOption) Operation {
-	encoded, err := json.Marshal(value)
+	encoded, err := encodeJSON(value)
 	put := Put(key, encoded, options...)
 	if err != nil {
 		failure := invalid("The value for key %q has no JSON form, and was not written: %v", key, err)
@@ -33,39 +50,43 @@ func PutJSON(key string, value any, options ...PutOption) Operation {
 	return put
 }
 
-// PutJSON is like [Client.Put], but encodes the value with [json.Marshal].
+// PutJSON is like [Client.Put], but encodes the value as [PutJSON] does.
 func (c *Client) PutJSON(ctx context.Context, key string, value any, options ...PutOption) (Version, error) {
 	return c.put(ctx, PutJSON(key, value, options...))
 }
 
-// PutJSON is like [Tx.Put], but encodes the value with [json.Marshal].
+// PutJSON is like [Tx.Put], but encodes the value as [PutJSON] does.
 func (tx *Tx) PutJSON(key string, value any, options ...PutOption) error {
 	return tx.write(PutJSON(key, value, options...))
 }
 
-// GetJSON is [Client.Get] followed by [Entry.DecodeJSON].
+// GetJSON reads a key and decodes it like [Entry.DecodeJSON]. It never zeroes the target, and refuses an empty value.
 func (c *Client) GetJSON(ctx context.Context, key string, target any, options ...ReadOption) error {
 	entry, err := c.Get(ctx, key, options...)
 	if err != nil {
 		return err
 	}
-	return entry.DecodeJSON(target)
+	return entry.decode(target)
 }
 
-// GetJSON is [Snapshot.Get] followed by [Entry.DecodeJSON].
+// GetJSON is like [Client.GetJSON].
 func (s *Snapshot) GetJSON(ctx context.Context, key string, target any) error {
 	entry, err := s.Get(ctx, key)
 	if err != nil {
 		return err
 	}
-	return entry.DecodeJSON(target)
+	return entry.decode(target)
 }
 
-// GetJSON is [Tx.Get] followed by [Entry.DecodeJSON].
+// GetJSON is like [Client.GetJSON], but first zeroes the target, also if the key is absent. A rerun would otherwise
+// keep the map entries and fields of an earlier run. Unexported fields and those tagged "-" stay as they are.
+//
+// A value that cannot be decoded fails the run. To handle one, use [Tx.Get] and [Entry.DecodeJSON].
 func (tx *Tx) GetJSON(key string, target any) error {
+	resetTarget(target)
 	entry, err := tx.Get(key)
 	if err != nil {
 		return err
 	}
-	return entry.DecodeJSON(target)
+	return tx.failIfRefused(entry.decode(target))
 }

@@ -73,11 +73,21 @@ func (c *Client) write(ctx context.Context, write Operation) (Result, error) {
 	}
 	s := c.newSingle(write.row)
 	defer c.free(s)
+	own := c.trackRows(ctx, s.row[:])
 	c.run(ctx, s.call)
+	own.end(s.operation.outcome)
 	if s.operation.failure != nil {
 		return Result{}, s.operation.failure
 	}
 	return s.row[0].result(), nil
+}
+
+// outcome reports whether a row of an ended put, delete or atomic batch has changed its key.
+func (o *operation) outcome(at int) (bool, error) {
+	if o.failure != nil {
+		return false, o.failure
+	}
+	return o.rows[at].kind == kindPut || o.rows[at].found, nil
 }
 
 func (r *row) result() Result {
@@ -195,7 +205,9 @@ func (c *Client) Atomic(ctx context.Context, operations ...Operation) ([]Result,
 			len(rows), o.bytes(), atomicRowsMax)
 	}
 	k.operations = []*operation{o}
+	own := c.trackRows(ctx, rows)
 	c.run(ctx, k)
+	own.end(o.outcome)
 	if o.failure != nil {
 		return nil, o.failure
 	}
@@ -242,6 +254,7 @@ func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 	if slices.ContainsFunc(rows, keepsTTL) {
 		plain = slices.DeleteFunc(slices.Clone(rows), keepsTTL)
 	}
+	own := c.trackRows(ctx, rows)
 	var txns sync.WaitGroup
 	positions := make([]int, 0, len(plain))
 	for i := range rows {
@@ -259,6 +272,7 @@ func (c *Client) writeEach(ctx context.Context, rows []row) []Result {
 		}
 	}
 	txns.Wait()
+	own.end(func(at int) (bool, error) { return rows[at].kind == kindPut || results[at].Deleted, results[at].Err })
 	return results
 }
 

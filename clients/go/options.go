@@ -6,7 +6,7 @@ import (
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
 
-// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion].
+// PutOption is [TTL], [KeepTTL], [IfAbsent] or [IfVersion], or for an update [MaxAttempts].
 type PutOption interface {
 	// The embedding lets TTL apply to increments.
 	IncrementOption

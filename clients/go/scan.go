@@ -129,6 +129,10 @@ func (s *scan) run(take pageFunc, fetch func() (*norikvpb.ScanResponse, error)) 
 			request.Limit = uint32(size)
 		}
 		page, err := fetch()
+		if err == nil && limit > 0 {
+			// In a transaction, buffered puts can make a page longer than requested.
+			page.Entries = page.Entries[:min(len(page.Entries), left)]
+		}
 		if err != nil || !take(page) || len(page.NextToken) == 0 {
 			return err
 		}

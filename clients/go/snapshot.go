@@ -47,7 +47,10 @@ type snapshotView struct {
 // overwritten values for it. ctx applies only to opening it.
 //
 // It fails with [ErrResourceExhausted] if too many are open, and with [ErrUnimplemented] if a node is too old.
-func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
+func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) { return c.snapshot(ctx, false) }
+
+// An implicit snapshot serves one scan. At their limit of snapshots, the nodes may end it if it is idle.
+func (c *Client) snapshot(ctx context.Context, isImplicit bool) (*Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, contextError(err, "nothing was sent")
 	}
@@ -55,7 +58,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	opened := make(chan error, 1)
 	go func() {
 		var err error
-		snapshot, err = c.openSnapshot(ctx)
+		snapshot, err = c.openSnapshot(ctx, isImplicit)
 		opened <- err
 	}()
 	select {
@@ -77,10 +80,11 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 }
 
 // openSnapshot ignores cancellation, because only the response lets the client close the snapshot.
-func (c *Client) openSnapshot(ctx context.Context) (*Snapshot, error) {
+func (c *Client) openSnapshot(ctx context.Context, isImplicit bool) (*Snapshot, error) {
 	detached, cancel := context.WithDeadline(context.WithoutCancel(ctx), c.deadlineOf(ctx))
 	defer cancel()
-	response, err := c.sendToView(detached, &norikvpb.TxnRequest{OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT})
+	request := &norikvpb.TxnRequest{OpenView: norikvpb.ViewKind_VIEW_KIND_SNAPSHOT, Implicit: isImplicit}
+	response, err := c.sendToView(detached, request)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +172,7 @@ func (c *Client) scanSnapshot(ctx context.Context, scan *scan, take pageFunc) er
 	if scan.isStale() {
 		return errStaleView
 	}
-	s, err := c.Snapshot(ctx)
+	s, err := c.snapshot(ctx, true)
 	if err != nil {
 		return err
 	}

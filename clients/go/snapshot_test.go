@@ -27,7 +27,7 @@ func (w *network) startSnapshotScan(ctx context.Context, tokens <-chan bool) <-c
 		}
 		return nil
 	})
-	w.serveTxn(openSnapshot, snapshotV)
+	w.serveTxn(openSnapshot+` implicit: true`, snapshotV)
 	n, frame := w.arrival()
 	if request := new(norikvpb.ScanRequest); proto.Unmarshal(frame.Scans[0], request) != nil || request.View == nil {
 		w.Errorf("the scan is %v", request)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,67 +28,159 @@ const (
 // One deadline covers all runs. Transact calls work on the caller's goroutine and cannot interrupt it; see
 // [Tx.Context]. It commits at most once, and repeats nothing after [ErrOutcomeUnknown]. A commit has up to 1,000 keys
 // read, pages scanned, checks and writes in all.
+//
+// Write through tx. If work changes what it has read through the client instead, each run applies that write again and
+// conflicts with it, so the second such conflict is an [ErrInvalidArgument].
 func (c *Client) Transact(ctx context.Context, work func(tx *Tx) error) error {
+	return c.TransactWithOptions(ctx, work)
+}
+
+// Transact is like [Client.TransactWithOptions], and returns the result of the run that has committed. With an error,
+// it returns the zero value. So work needs no variable outside it, in which an aborted run could leave data.
+//
+// An iterator or a channel as the result is an [ErrInvalidArgument], because its work would follow the commit.
+func Transact[T any](
+	ctx context.Context, c *Client, work func(tx *Tx) (T, error), options ...TransactOption,
+) (T, error) {
+	var result, zero T
 	if work == nil {
-		return invalid("The function of Transact is nil")
+		return zero, errNilFunction
+	}
+	err := c.TransactWithOptions(ctx, func(tx *Tx) (err error) {
+		result, err = work(tx)
+		if t := reflect.TypeOf(result); err == nil && t != nil && (t.Kind() == reflect.Chan || t.PkgPath() == "iter") {
+			return tx.use(func() error {
+				return invalid("The function of Transact returned the type %v. %s. Consume it inside",
+					t, tx.runs.outcome())
+			})
+		}
+		return err
+	}, options...)
+	if err != nil {
+		return zero, err
+	}
+	return result, nil
+}
+
+var errNilFunction = invalid("The function of Transact is nil")
+
+// TransactOption is [MaxAttempts] or [VersionsTo].
+type TransactOption interface{ applyToTransact(*transactCall) error }
+
+func (o AttemptsOption) applyToTransact(call *transactCall) error { return call.limit(o) }
+
+type versionsOption struct{ target *map[string]Version }
+
+// VersionsTo makes a transaction store a new map in target, with the version of each key that it has written. After an
+// error, the map is nil.
+func VersionsTo(target *map[string]Version) TransactOption { return versionsOption{target} }
+
+func (o versionsOption) applyToTransact(call *transactCall) error {
+	if o.target == nil {
+		return invalid("The target of VersionsTo is nil; pass the address of a map")
+	}
+	call.versions, *o.target = o.target, nil
+	return nil
+}
+
+// transactCall is the state that the runs of one transaction share.
+type transactCall struct {
+	*reruns
+	versions *map[string]Version
+	// conflict describes the latest conflict.
+	conflict string
+}
+
+// TransactWithOptions is [Client.Transact] with options.
+func (c *Client) TransactWithOptions(ctx context.Context, work func(tx *Tx) error, options ...TransactOption) error {
+	if work == nil {
+		return errNilFunction
+	}
+	const remedy = "Write through tx, and pass tx to helpers instead of nesting Transact"
+	call := &transactCall{reruns: newReruns(ctx, c.core, "transaction", remedy)}
+	defer call.end()
+	for _, option := range options {
+		if option == nil {
+			return errNilOption
+		}
+		if err := option.applyToTransact(call); err != nil {
+			return err
+		}
 	}
 	deadline := c.deadlineOf(ctx)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	functionCtx := context.WithValue(ctx, rerunsKey{}, call.reruns)
 	// A commit that the deadline interrupts has an unknown outcome, so none starts with less than reserve left.
 	reserve, reserveMax := time.Duration(0), time.Until(deadline)/4
-	var conflict error
-	conflicts := 0
-	givenUp := func(cause error) error {
-		where := "the transaction did not commit, and wrote nothing"
-		if conflict != nil {
-			where += fmt.Sprintf(". %s (conflicts: %d)", messageOf(conflict), conflicts)
-		}
-		return contextError(cause, where)
-	}
 	for ctx.Err() == nil {
 		if c.lifetime.Err() != nil {
 			return errClosed
 		}
-		tx := &Tx{client: c, ctx: ctx, opening: make(chan struct{}, 1)}
+		tx := &Tx{client: c, ctx: ctx, functionCtx: functionCtx, runs: call.reruns, opening: make(chan struct{}, 1)}
 		err := tx.run(work)
 		failure := tx.failure
+		var written []WriteResult
 		if err == nil && failure == nil && len(tx.writes.list)+len(tx.checks) > 0 {
 			sent := time.Now()
 			if deadline.Sub(sent) <= reserve {
-				return givenUp(context.DeadlineExceeded)
+				return call.givenUp(context.DeadlineExceeded, "")
 			}
-			failure = tx.commit()
+			written, failure = tx.commit()
 			reserve = max(reserve, min(4*time.Since(sent), reserveMax))
 		}
 		if err == nil {
 			err = failure
 		}
-		if conflict != nil && errors.Is(failure, ErrDeadlineExceeded) && errors.Is(err, failure) {
-			return givenUp(context.DeadlineExceeded)
+		if err == nil && call.versions != nil {
+			*call.versions = make(map[string]Version, len(written))
+			for i, result := range written {
+				(*call.versions)[tx.writes.list[i].row.key] = result.Version
+			}
+		}
+		if call.conflict != "" && errors.Is(failure, ErrDeadlineExceeded) && errors.Is(err, failure) {
+			timeout := call.givenUp(context.DeadlineExceeded, messageOf(failure))
+			timeout.unreachable = errors.Is(failure, ErrUnavailable)
+			return timeout
 		}
 		if !errors.Is(failure, ErrConflict) {
 			return err
 		}
-		conflict = failure
-		if conflicts++; conflicts > immediateReruns {
-			_ = c.sleep(ctx, rand.N(min(time.Millisecond<<min(conflicts-immediateReruns, 20), rerunDelayMax)))
+		call.conflict = messageOf(failure)
+		if err := call.countConflict(call.conflict, tx.hasRead); err != nil {
+			return err
+		}
+		if doublings := call.conflicts - immediateReruns; doublings > 0 {
+			_ = c.sleep(ctx, rand.N(min(time.Millisecond<<min(doublings, 20), rerunDelayMax)))
 		}
 	}
-	return givenUp(ctx.Err())
+	return call.givenUp(ctx.Err(), "")
+}
+
+// givenUp returns the error for the end of the context. lastRequest is the message of a request that it has ended.
+func (call *transactCall) givenUp(cause error, lastRequest string) *Error {
+	where := "the transaction did not commit. "
+	if call.conflict != "" {
+		where += fmt.Sprintf("%s (conflicts: %d). ", call.conflict, call.conflicts)
+	}
+	if lastRequest != "" {
+		where += lastRequest + ". "
+	}
+	return contextError(cause, where+call.outcome())
 }
 
 // Tx is one run of the function of [Client.Transact]. It is safe for concurrent use, but the function must wait for its
 // goroutines: any use after it has returned is an [ErrInvalidArgument].
 //
-// Writes are buffered until the function returns. Gets see its puts and deletes. Scan and count a range before you
-// write in it.
+// Writes are buffered until the function returns. Reads see the puts and deletes that were made before they began.
 //
-// After a failed request or an invalid write, all methods return that error and the run cannot commit. It is therefore
-// safe to ignore the result of a write.
+// After a failed request, a refused read or an invalid write, all methods return that error and the run cannot commit.
+// It is therefore safe to ignore the result of a write.
 type Tx struct {
 	client *Client
-	ctx    context.Context
+	runs   *reruns
+	// Writes with functionCtx count as the function's own. The commit, which uses ctx, does not.
+	ctx, functionCtx context.Context
 	// opening holds a token while a request may open the view. It guards view, which never changes once it is set.
 	opening chan struct{}
 	view    []byte
@@ -102,6 +196,10 @@ type Tx struct {
 	pages  []coveredPage
 	checks []Check
 	writes keyed[Operation]
+	// touched has the keys whose touch another write has replaced. They must still exist at the commit.
+	touched []string
+	// isInFailedRead reports whether the request that has failed the run asked for a key.
+	isInFailedRead func(key string) bool
 }
 
 // keyed holds one element per key, in the order of insertion.
@@ -128,25 +226,27 @@ func (k *keyed[T]) set(key string, element T) {
 	k.positions[key], k.list = len(k.list), append(k.list, element)
 }
 
-// Context returns the context of the Transact call, with the deadline of the transaction.
-func (tx *Tx) Context() context.Context { return tx.ctx }
+// Context returns the context of the Transact call, with the deadline of the transaction. On other goroutines, it also
+// identifies the function's writes through the client.
+func (tx *Tx) Context() context.Context { return tx.functionCtx }
 
-func (tx *Tx) run(work func(*Tx) error) error {
+func (tx *Tx) run(work func(*Tx) error) (err error) {
 	defer func() {
 		tx.mu.Lock()
 		defer tx.mu.Unlock()
 		tx.hasEnded = true
 		if tx.failure == nil && tx.inFlight > 0 {
 			// A commit would lack the writes that follow those reads.
-			tx.failure = invalid("The function of Transact returned while a goroutine was reading, so nothing was " +
-				"written. Wait for all goroutines inside the function")
+			tx.failure = invalid("The function of Transact returned while a goroutine was reading. %s. "+
+				"Wait for all goroutines inside the function", tx.runs.outcome())
 		}
 		if errors.Is(tx.failure, ErrConflict) {
 			// A panic may stem from the failed read. Any other will recur in the next run.
 			_ = recover()
 		}
 	}()
-	return work(tx)
+	tx.runs.call(func() { err = work(tx) })
+	return err
 }
 
 // use calls access with the lock held, unless the run has ended or failed.
@@ -154,7 +254,8 @@ func (tx *Tx) use(access func() error) error {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.hasEnded {
-		return invalid("The Tx was used after its transaction ended; finish all its uses inside the function")
+		return invalid("The Tx was used after its transaction ended, so this call had no effect. The other " +
+			"writes may have been committed, unless Transact fails too. Finish all uses inside the function")
 	}
 	if tx.failure != nil {
 		return tx.failure
@@ -162,10 +263,20 @@ func (tx *Tx) use(access func() error) error {
 	return access()
 }
 
-func (tx *Tx) commit() error {
-	if keys := len(tx.checks) + len(tx.reads.list); keys+len(tx.pages)+len(tx.writes.list) > txnOperationsMax {
-		return invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit is %d "+
-			"in all. Nothing was written", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax)
+// hasRead reports whether a write since the first read makes the ended run conflict. A touch keeps the version.
+func (tx *Tx) hasRead(write writtenKey) bool {
+	if _, wasRead := tx.reads.get(write.key); wasRead && !write.isTouch {
+		return true
+	}
+	return (tx.isInFailedRead != nil && tx.isInFailedRead(write.key)) ||
+		slices.ContainsFunc(tx.pages, func(page coveredPage) bool { return isCovered(page.covered, write.key) })
+}
+
+func (tx *Tx) commit() ([]WriteResult, error) {
+	keys := len(tx.reads.list) + len(tx.checks) + len(tx.touched)
+	if keys+len(tx.pages)+len(tx.writes.list) > txnOperationsMax {
+		return nil, invalid("The transaction has %d keys read or checked, %d pages scanned and %d writes; the limit "+
+			"is %d in all. %s", keys, len(tx.pages), len(tx.writes.list), txnOperationsMax, tx.runs.outcome())
 	}
 	txn := tx.client.Txn(tx.ctx).Then(tx.writes.list...)
 	for _, read := range tx.reads.list {
@@ -177,31 +288,34 @@ func (tx *Tx) commit() error {
 	}
 	// The function's own checks are last: one that stems from an outdated read must cause a rerun, not an error.
 	txn.If(tx.checks...)
+	for _, key := range tx.touched {
+		txn.If(Present(key))
+	}
 	txn.request.View = tx.view
 	for _, page := range tx.pages {
 		txn.request.Unchanged = append(txn.request.Unchanged, page.covered)
 	}
 	result, err := txn.Commit()
 	if err != nil || result.Succeeded {
-		return err
+		return result.Writes, err
 	}
-	return tx.explain(txn, result.Failure)
+	return nil, tx.explain(txn, result.Failure)
 }
 
 func (tx *Tx) explain(txn *Txn, failure TxnFailure) error {
-	code, format := ErrVersionMismatch, "The check of key %q does not hold. Nothing was written"
-	switch {
+	code, format := ErrVersionMismatch, "The check of key %q does not hold. %s"
+	switch own := failure.Index - len(tx.reads.list); {
 	case failure.Reason == reasonChanged:
 		return &Error{Code: ErrConflict, Message: "Conflict on " + tx.pages[failure.Index].keys.text() +
 			": The range or a leader has changed, or the run exceeded its limit of 10 s"}
 	case failure.Reason == ReasonBounds:
-		return txn.outOfBounds(failure)
-	case failure.Reason == ReasonAbsent:
-		format = "The touched key %q does not exist. Nothing was written"
-	case failure.Index < len(tx.reads.list):
-		code, format = ErrConflict, "Conflict on key %q"
-	case tx.checks[failure.Index-len(tx.reads.list)].kind == norikvpb.TxnCheck_KIND_ABSENT:
+		return txn.outOfBounds(failure, tx.runs.outcome())
+	case failure.Reason == ReasonAbsent || own >= len(tx.checks):
+		format = "The touched key %q does not exist. %s"
+	case own < 0:
+		return &Error{Code: ErrConflict, Message: fmt.Sprintf("Conflict on key %q", failure.Key)}
+	case tx.checks[own].kind == norikvpb.TxnCheck_KIND_ABSENT:
 		code = ErrAlreadyExists
 	}
-	return &Error{Code: code, Message: fmt.Sprintf(format, failure.Key), Current: failure.Current}
+	return &Error{Code: code, Message: fmt.Sprintf(format, failure.Key, tx.runs.outcome()), Current: failure.Current}
 }

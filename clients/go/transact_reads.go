@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
+	"slices"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
 )
@@ -25,21 +25,55 @@ type coveredPage struct {
 // after an increment of the key is an [ErrInvalidArgument].
 func (tx *Tx) Get(key string) (Entry, error) { return onlyEntry(tx.read([]string{key})) }
 
+// GetWithExpiry is like [Tx.Get], and sets [Entry.ExpiresAt]. A touch of the key is then a conflict too.
+func (tx *Tx) GetWithExpiry(key string) (Entry, error) {
+	if err := checkKey(key); err != nil {
+		return Entry{}, tx.failIfRefused(err)
+	}
+	// A touch keeps the version, so the check of a get could not protect an expiry. The range of a scan does.
+	request := &norikvpb.ScanRequest{Start: []byte(key), End: []byte(key), EndInclusive: true, WithExpiry: true}
+	s := &scan{keys: Range{Start: key, End: key, Limit: 1}, request: request}
+	results := make([]ReadResult, 1)
+	err := tx.runScan(tx.ctx, s, s.eachEntry(func(entry Entry, _ error) bool {
+		results[0] = ReadResult{entry, true}
+		return true
+	}))
+	return onlyEntry(results, tx.failIfRefused(err))
+}
+
 // GetMany is like [Tx.Get], but reads up to 1,000 keys per round trip. Missing keys are absent from the map.
 func (tx *Tx) GetMany(keys []string) (map[string]Entry, error) { return foundEntries(tx.read(keys)) }
 
-// Scan is like [Client.Scan], and takes [KeysOnly]. It is an [ErrInvalidArgument] if the transaction has written in the
-// range, but the loop may do so. Whole pages become conditions of the commit, so prefer a Limit to a break.
+// Scan is like [Client.Scan], and takes [KeysOnly] and [IncludeExpiry]. It sees the writes that were buffered when the
+// loop began, and a put has the zero Version. An incremented key in the range is an [ErrInvalidArgument], unless only
+// the keys are read. Whole pages become conditions of the commit, so prefer a Limit to a break.
 func (tx *Tx) Scan(keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
-	return scanIn(tx.ctx, tx, keys, options)
+	return func(yield func(Entry, error) bool) {
+		scanIn(tx.ctx, tx, keys, options)(func(entry Entry, err error) bool {
+			return yield(entry, tx.failIfRefused(err))
+		})
+	}
 }
 
 // Count is like [Client.Count], with the rules of [Tx.Scan].
-func (tx *Tx) Count(keys Range) (int64, error) { return countIn(tx.ctx, tx, keys, nil) }
+func (tx *Tx) Count(keys Range) (int64, error) {
+	count, err := countIn(tx.ctx, tx, keys, nil)
+	return count, tx.failIfRefused(err)
+}
 
 // Page is like [Client.Page], with the rules of [Tx.Scan].
 func (tx *Tx) Page(keys Range, cursor string, options ...ReadOption) (Page, error) {
-	return pageIn(tx.ctx, tx, keys, cursor, options)
+	page, err := pageIn(tx.ctx, tx, keys, cursor, options)
+	return page, tx.failIfRefused(err)
+}
+
+// failIfRefused returns err, and makes it the failure of the run. A function that ignored it would take the zero value
+// for the result of its read.
+func (tx *Tx) failIfRefused(err error) error {
+	if err != nil {
+		_ = tx.use(func() error { tx.failure = err; return nil })
+	}
+	return err
 }
 
 func (tx *Tx) read(keys []string) ([]ReadResult, error) {
@@ -50,7 +84,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 			write, _ := tx.writes.get(key)
 			switch earlier, wasRead := tx.reads.get(key); {
 			case write.row.kind == kindIncrement:
-				return invalid("The transaction has incremented key %q. Read first, and then increment", key)
+				return incremented(key)
 			case write.row.isPutOrDelete():
 				entry := Entry{Key: key, Value: write.row.value}
 				results = append(results, ReadResult{entry, write.row.kind == kindPut})
@@ -64,7 +98,7 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	})
 	if err == nil && len(missing) > 0 {
 		var fetched []ReadResult
-		err = tx.fetch(func() (err error) {
+		err = tx.fetch(func(key string) bool { return slices.Contains(missing, key) }, func() (err error) {
 			fetched, err = readInParts(missing, tx.send)
 			return namingConflict(err, func() string { return keysText(missing) })
 		}, func() {
@@ -78,11 +112,11 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	for i := range results {
 		results[i].Value = bytes.Clone(results[i].Value)
 	}
-	return results, err
+	return results, tx.failIfRefused(err)
 }
 
 // fetch calls request without the lock, and then record with it. An error of request fails the run.
-func (tx *Tx) fetch(request func() error, record func()) error {
+func (tx *Tx) fetch(asksFor func(key string) bool, request func() error, record func()) error {
 	if err := tx.use(func() error { tx.inFlight++; return nil }); err != nil {
 		return err
 	}
@@ -91,6 +125,8 @@ func (tx *Tx) fetch(request func() error, record func()) error {
 		tx.inFlight--
 		if tx.failure = err; err == nil {
 			record()
+		} else {
+			tx.isInFailedRead = asksFor
 		}
 		return err
 	})
@@ -108,6 +144,7 @@ func (tx *Tx) send(request *norikvpb.TxnRequest) (*norikvpb.TxnResponse, error) 
 		return tx.client.sendToView(tx.ctx, request)
 	}
 	defer func() { <-tx.opening }()
+	tx.runs.startReading()
 	request.OpenView = norikvpb.ViewKind_VIEW_KIND_TRANSACTION
 	response, err := tx.client.sendToView(tx.ctx, request)
 	tx.view = response.GetView()
@@ -118,19 +155,28 @@ func (tx *Tx) runScan(ctx context.Context, s *scan, take pageFunc) error {
 	if s.isStale() {
 		return errStaleView
 	}
-	if s.request.WithExpiry || s.inSnapshot {
-		return invalid("IncludeExpiry and InSnapshot do not apply in a transaction")
+	if s.inSnapshot {
+		return invalid("InSnapshot does not apply in a transaction, which already reads at one instant")
 	}
-	if err := tx.use(func() error { return tx.checkUnwritten(s) }); err != nil {
+	var own *overlay
+	err := tx.use(func() (err error) {
+		own, err = newOverlay(s.request, tx.writes.list)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return s.run(take, func() (page *norikvpb.ScanResponse, err error) {
-		err = tx.fetch(func() (err error) {
+		own.widenRequest()
+		err = tx.fetch(func(key string) bool { return isInScan(s.request, key) }, func() (err error) {
 			page, err = tx.fetchPage(ctx, s)
 			return namingConflict(err, s.keys.text)
 		}, func() {
 			tx.pages = append(tx.pages, coveredPage{s.keys, page.Covered})
 		})
+		if err == nil {
+			own.apply(page)
+		}
 		return page, err
 	})
 }
@@ -146,22 +192,6 @@ func (tx *Tx) fetchPage(ctx context.Context, s *scan) (*norikvpb.ScanResponse, e
 		return nil, &Error{Code: ErrInternal, Message: "The node did not report the range of a page"}
 	}
 	return page, err
-}
-
-func (tx *Tx) checkUnwritten(s *scan) error {
-	start, end := string(s.request.Start), string(s.request.End)
-	if s.request.StartExclusive {
-		start += "\x00"
-	}
-	for _, write := range tx.writes.list {
-		key := write.row.key
-		isInRange := strings.HasPrefix(key, s.keys.Prefix) && key >= start && (end == "" || key < end)
-		if isInRange && write.row.kind != kindTouch {
-			return invalid("The transaction has written key %q, which a scan or count of %s would miss. "+
-				"Read first, and then write", key, s.keys.text())
-		}
-	}
-	return nil
 }
 
 // namingConflict adds what was read to a conflict, and returns any other error unchanged.
@@ -184,6 +214,9 @@ func keysText(keys []string) string {
 }
 
 func (r Range) text() string {
+	if r.Start != "" && r.Start == r.End {
+		return fmt.Sprintf("key %q", r.Start)
+	}
 	text := "all keys"
 	if r.Prefix != "" {
 		text = fmt.Sprintf("prefix %q", r.Prefix)

@@ -3,8 +3,12 @@ package norikv
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"math/rand/v2"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -106,7 +110,7 @@ func TestTxCopiesValuesAndEndsWithItsFunction(t *testing.T) {
 	})
 }
 
-func TestAnIgnoredInvalidWriteFailsTheTransaction(t *testing.T) {
+func TestAnIgnoredInvalidReadOrWriteFailsTheTransaction(t *testing.T) {
 	simulate(t, oneNode, func(w *network) {
 		for _, write := range []func(*Tx){
 			func(tx *Tx) { tx.Put("", nil) },
@@ -114,6 +118,17 @@ func TestAnIgnoredInvalidWriteFailsTheTransaction(t *testing.T) {
 			func(tx *Tx) { tx.PutJSON("a", math.NaN()) },
 			func(tx *Tx) { tx.Check(Check{}) },
 			func(tx *Tx) { tx.Delete("a"); tx.Increment("a", 1) },
+			func(tx *Tx) { tx.Get("") },
+			func(tx *Tx) { tx.GetWithExpiry("") },
+			func(tx *Tx) { tx.Increment("a", 1); tx.GetMany([]string{"a"}) },
+			func(tx *Tx) { tx.Put("a", []byte("{")); tx.GetJSON("a", new(any)) },
+			func(tx *Tx) { tx.Count(Range{Limit: -1}) },
+			func(tx *Tx) { tx.Page(Range{}, "damaged") },
+			func(tx *Tx) {
+				tx.Increment("a", 1)
+				for range tx.Scan(Range{}) {
+				}
+			},
 		} {
 			result := w.transact(func(tx *Tx) error { write(tx); tx.Delete("b"); return nil })
 			wantCode(w.T, <-result, ErrInvalidArgument)
@@ -151,6 +166,111 @@ func TestTransactSendsNoCommitThatItsDeadlineWouldInterrupt(t *testing.T) {
 	})
 }
 
+func TestTransactReturnsOnlyTheResultOfACommittedRun(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		db := w.connect()
+		var versions map[string]Version
+		work := func(tx *Tx) (string, error) { return string(must(tx.Get("a")).Value), tx.Delete("b") }
+		result := returning(w, "1", func() (string, error) {
+			return Transact(w.Context(), db, work, VersionsTo(&versions))
+		})
+		w.serveTxn(openAndGetA, foundA)
+		w.serveTxn("", `writes {version {term: 1 index: 3}}`)
+		w.wantSuccess(<-result)
+		if !reflect.DeepEqual(versions, map[string]Version{"b": {1, 3}}) {
+			w.Errorf("got %v", versions)
+		}
+		result = start(func() error {
+			value, err := Transact(w.Context(), db, work, VersionsTo(&versions), MaxAttempts(1))
+			if value != "" || versions != nil {
+				w.Errorf("got %q and %v with an error", value, versions)
+			}
+			return err
+		})
+		w.serveTxn(openAndGetA, foundA)
+		w.failNext(conflict)
+		wantCode(w.T, <-result, ErrConflict)
+		_, err := Transact(w.Context(), db, func(tx *Tx) (any, error) { return tx.Scan(Range{}), tx.Delete("b") })
+		wantCode(w.T, err, ErrInvalidArgument)
+		w.wantNoFrames(time.Second)
+	})
+}
+
+func TestATimeoutAfterAConflictKeepsTheCauseOfTheRead(t *testing.T) {
+	simulate(t, oneNode, func(w *network) {
+		result := w.transact(func(tx *Tx) error { _, err := tx.Get("a"); return err })
+		w.failNext(conflict)
+		if err := <-result; !regexp.MustCompile(`Conflict on key "a".*no response`).MatchString(fmt.Sprint(err)) {
+			w.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestScansOverBufferedWritesAgreeWithASortedMap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	anyKey := func() string { return string(rune('a' + random.IntN(12))) }
+	for round := range 2000 {
+		stored, tx := map[string]string{}, new(Tx)
+		for range random.IntN(12) {
+			stored[anyKey()] = "stored"
+		}
+		model := maps.Clone(stored)
+		for i := range random.IntN(8) {
+			if key := anyKey(); i%2 == 0 {
+				model[key] = fmt.Sprint(i)
+				tx.Put(key, []byte(model[key]))
+			} else {
+				delete(model, key)
+				tx.Delete(key)
+			}
+		}
+		keys := Range{Start: anyKey(), End: anyKey() + "~", Limit: random.IntN(6), Reverse: round%2 == 0}
+		inOrder := func(entries map[string]string) []string {
+			sorted := slices.DeleteFunc(slices.Sorted(maps.Keys(entries)), func(key string) bool {
+				return key < keys.Start || key >= keys.End
+			})
+			if keys.Reverse {
+				slices.Reverse(sorted)
+			}
+			return sorted
+		}
+		s := must(newScan(keys, nil))
+		own := must(newOverlay(s.request, tx.writes.list))
+		left, rest := inOrder(stored), keys
+		var got, want []string
+		s.run(s.eachEntry(func(entry Entry, _ error) bool {
+			got = append(got, entry.Key+"="+string(entry.Value))
+			return true
+		}), func() (*norikvpb.ScanResponse, error) {
+			own.widenRequest()
+			page := new(norikvpb.ScanResponse)
+			page.Covered = &norikvpb.KeyRange{Start: []byte(rest.Start), End: []byte(rest.End)}
+			count := min(len(left), int(s.request.Limit), 1+random.IntN(4))
+			for _, key := range left[:count] {
+				page.Entries = append(page.Entries, &norikvpb.ScanEntry{Key: []byte(key), Value: []byte(stored[key])})
+			}
+			if count < len(left) && keys.Reverse {
+				rest.End = left[count-1]
+				page.Covered.Start, page.NextToken = []byte(rest.End), []byte{1}
+			} else if count < len(left) {
+				rest.Start = left[count-1] + "\x00"
+				page.Covered.End, page.NextToken = []byte(rest.Start), []byte{1}
+			}
+			left = left[count:]
+			own.apply(page)
+			return page, nil
+		})
+		for _, key := range inOrder(model) {
+			if keys.Limit == 0 || len(want) < keys.Limit {
+				want = append(want, key+"="+model[key])
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("round %d, %+v: got %v, want %v", round, keys, got, want)
+		}
+	}
+}
+
 func TestTwoWritesOfAKeyMergeOrAreRefused(t *testing.T) {
 	value, hour, refused := []byte("new"), TTL(time.Hour), Operation{}
 	keep, touch, add := Put("k", value, KeepTTL()), Touch("k", time.Hour), Increment("k", 1)
@@ -168,7 +288,11 @@ func TestTwoWritesOfAKeyMergeOrAreRefused(t *testing.T) {
 		{add, touch, refused},
 		{keep, add, refused},
 		{Increment("k", 1, Max(5)), Delete("k"), refused},
-		{add, Increment("k", 1, Min(0)), refused},
+		{add, Increment("k", 1, Min(0)), Increment("k", 2, Min(0))},
+		{Increment("k", -1, Min(0), Max(9)), Increment("k", 3, Min(1), Max(10)), Increment("k", 2, Min(3), Max(10))},
+		{Increment("k", 1, Min(0), Max(5)), Increment("k", -2, Min(0), Max(9)), Increment("k", -1, Min(0), Max(3))},
+		{Increment("k", 1, Min(5)), Increment("k", 1, Max(5)), refused},
+		{Increment("k", 1, Min(math.MaxInt64)), add, refused},
 		{add, Increment("k", math.MaxInt64), refused},
 	} {
 		merged, ok := mergeWrites(each[0], each[1])

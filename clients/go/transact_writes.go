@@ -1,13 +1,12 @@
 package norikv
 
 import (
-	"bytes"
 	"time"
 )
 
 // Put buffers a put of a copy of the value. The options are [TTL] and [KeepTTL].
 func (tx *Tx) Put(key string, value []byte, options ...PutOption) error {
-	return tx.write(Put(key, bytes.Clone(value), options...))
+	return tx.write(Put(key, append([]byte{}, value...), options...))
 }
 
 // Delete buffers a delete.
@@ -53,6 +52,9 @@ func (tx *Tx) buffer(write Operation) error {
 		if write, ok = mergeWrites(first, write); !ok {
 			return invalid("The transaction cannot combine its two writes of key %q. Read first, and write once", key)
 		}
+		if first.row.kind == kindTouch && write.row.kind != kindTouch {
+			tx.touched = append(tx.touched, key)
+		}
 	}
 	tx.writes.set(key, write)
 	return nil
@@ -61,13 +63,10 @@ func (tx *Tx) buffer(write Operation) error {
 // mergeWrites returns the write that has the effect of both, if there is one. A commit has one write per key.
 func mergeWrites(first, second Operation) (Operation, bool) {
 	switch kind := first.row.kind; {
-	case first.min != nil || first.max != nil || second.min != nil || second.max != nil:
+	case second.row.kind == kindIncrement && kind == kindIncrement:
+		return addIncrements(first, second)
+	case second.row.kind == kindIncrement || first.min != nil || first.max != nil:
 		return first, false
-	case second.row.kind == kindIncrement:
-		sum := first.by + second.by
-		overflows := (sum < first.by) != (second.by < 0)
-		first.by = sum
-		return first, kind == kindIncrement && !overflows
 	case second.row.kind == kindTouch:
 		first.row.ttlMs, first.row.keepsTTL = second.row.ttlMs, false
 		return first, kind == kindPut || kind == kindTouch
@@ -76,4 +75,26 @@ func mergeWrites(first, second Operation) (Operation, bool) {
 		return second, kind != kindIncrement
 	}
 	return second, true
+}
+
+// addIncrements keeps all bounds. Those of the first increment apply to a value that the second then moves.
+func addIncrements(first, second Operation) (Operation, bool) {
+	fits := true
+	moved := func(number int64) int64 {
+		sum := number + second.by
+		fits = fits && (sum < number) == (second.by < 0)
+		return sum
+	}
+	sum := Operation{row: first.row, by: moved(first.by), min: second.min, max: second.max}
+	if first.min != nil {
+		if bound := moved(*first.min); sum.min == nil || bound > *sum.min {
+			sum.min = &bound
+		}
+	}
+	if first.max != nil {
+		if bound := moved(*first.max); sum.max == nil || bound < *sum.max {
+			sum.max = &bound
+		}
+	}
+	return sum, fits && (sum.min == nil || sum.max == nil || *sum.min <= *sum.max)
 }

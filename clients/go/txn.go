@@ -200,12 +200,29 @@ func (t *Txn) Commit() (TxnResult, error) {
 		return TxnResult{}, invalid("The transaction has %d checks, reads and writes; the limit is %d",
 			count, txnOperationsMax)
 	}
-	kind := byte(kindReadOnlyTxn)
-	if len(request.Writes) > 0 {
-		kind = kindTxn
+	if len(request.Writes) == 0 {
+		return t.send(kindReadOnlyTxn)
 	}
+	own := t.client.trackWrite(t.ctx, t.writtenKeys)
+	result, err := t.send(kindTxn)
+	own.end(func(at int) (bool, error) {
+		isDelete := request.Writes[at].Kind == norikvpb.TxnWrite_KIND_DELETE
+		return result.Succeeded && (!isDelete || result.Writes[at].Deleted), err
+	})
+	return result, err
+}
+
+func (t *Txn) writtenKeys() []writtenKey {
+	keys := make([]writtenKey, len(t.request.Writes))
+	for i, write := range t.request.Writes {
+		keys[i] = writtenKey{string(write.Key), write.Kind == norikvpb.TxnWrite_KIND_TOUCH}
+	}
+	return keys
+}
+
+func (t *Txn) send(kind byte) (TxnResult, error) {
 	response := new(norikvpb.TxnResponse)
-	if err := t.client.exchange(t.ctx, kind, t.homeKey(), t.demands(), request, response); err != nil {
+	if err := t.client.exchange(t.ctx, kind, t.homeKey(), t.demands(), &t.request, response); err != nil {
 		return TxnResult{}, err
 	}
 	if response.Failure != nil {

@@ -26,17 +26,29 @@ var (
 //
 // Update writes only if the key is still as it was read. Otherwise it backs off and starts over, so change may run
 // several times and should have no side effects. One deadline covers all attempts. Update repeats nothing after
-// [ErrOutcomeUnknown].
+// [ErrOutcomeUnknown]. If change itself writes the key through the client, the second such conflict is an
+// [ErrInvalidArgument].
 //
 // If change returns an error, Update writes nothing and returns that error unchanged. A nil value is an
-// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL] and [KeepTTL]. Without either, the key
-// no longer expires. current has the key's expiry, but the returned entry does not.
+// [ErrInvalidArgument]; return []byte{} for an empty one. The options are [TTL], [KeepTTL] and [MaxAttempts].
+// Without one of the first two, the key no longer expires. current has the key's expiry, but the returned entry
+// does not.
 //
 // After [KeepKey], Update returns current. After [DeleteKey], it returns the zero Entry.
 func (c *Client) Update(
 	ctx context.Context, key string, change func(current Entry, found bool) ([]byte, error), options ...PutOption,
 ) (Entry, error) {
-	switch template := Put(key, nil, options...); {
+	runs := newReruns(ctx, c.core, "update", "Return the new value, or use Transact and its Tx")
+	defer runs.end()
+	var putOptions []PutOption
+	for _, option := range options {
+		if attempts, ok := option.(AttemptsOption); !ok {
+			putOptions = append(putOptions, option)
+		} else if err := runs.limit(attempts); err != nil {
+			return Entry{}, err
+		}
+	}
+	switch template := Put(key, nil, putOptions...); {
 	case template.err != nil:
 		return Entry{}, template.err
 	case template.row.hasCondition():
@@ -46,14 +58,18 @@ func (c *Client) Update(
 	}
 	ctx, cancel := context.WithDeadline(ctx, c.deadlineOf(ctx))
 	defer cancel()
-	for conflicts := 1; ; conflicts++ {
+	for {
+		runs.startReading()
 		current, err := c.Get(ctx, key)
 		found := err == nil
 		if !found && !errors.Is(err, ErrNotFound) {
 			return Entry{}, err
 		}
 		var stored Entry
-		switch value, outcome := change(current, found); {
+		var value []byte
+		var outcome error
+		runs.call(func() { value, outcome = change(current, found) })
+		switch {
 		case errors.Is(outcome, KeepKey), errors.Is(outcome, DeleteKey) && !found:
 			return current, nil
 		case errors.Is(outcome, DeleteKey):
@@ -61,15 +77,15 @@ func (c *Client) Update(
 		case outcome != nil:
 			return Entry{}, outcome
 		case value == nil:
-			return Entry{}, invalid("The function of Update returned nil, so nothing was written. " +
-				"Return []byte{} for an empty value, or norikv.KeepKey or norikv.DeleteKey as the error")
+			return Entry{}, invalid("The function of Update returned nil. %s. Return []byte{} for an empty value, "+
+				"or norikv.KeepKey or norikv.DeleteKey as the error", runs.outcome())
 		default:
 			condition := IfAbsent()
 			if found {
 				condition = IfVersion(current.Version)
 			}
 			stored = Entry{Key: key, Value: value}
-			stored.Version, err = c.Put(ctx, key, value, append([]PutOption{condition}, options...)...)
+			stored.Version, err = c.Put(ctx, key, value, append([]PutOption{condition}, putOptions...)...)
 		}
 		if err == nil {
 			return stored, nil
@@ -77,8 +93,12 @@ func (c *Client) Update(
 		if !errors.Is(err, ErrVersionMismatch) && !errors.Is(err, ErrAlreadyExists) {
 			return Entry{}, err
 		}
-		if err := c.sleep(ctx, backoffOf(conflicts, conflictMin, conflictMax)); err != nil {
-			where := fmt.Sprintf("the update was not applied, after %d conflicts with other writers", conflicts)
+		hasRead := func(write writtenKey) bool { return write.key == key && !write.isTouch }
+		if err := runs.countConflict(fmt.Sprintf("Conflict on key %q", key), hasRead); err != nil {
+			return Entry{}, err
+		}
+		if err := c.sleep(ctx, backoffOf(runs.conflicts, conflictMin, conflictMax)); err != nil {
+			where := fmt.Sprintf("other writes changed key %q %d times. %s", key, runs.conflicts, runs.outcome())
 			return Entry{}, contextError(err, where)
 		}
 	}

@@ -56,6 +56,15 @@ type request struct {
 	Absent   bool      `json:"absent"`
 	Present  bool      `json:"present"`
 
+	InRuns      []int    `json:"inRuns"`
+	Detached    bool     `json:"detached"`
+	Outside     *request `json:"outside"`
+	MaxAttempts *int     `json:"maxAttempts"`
+	VersionsOf  [][]byte `json:"versionsOf"`
+	Field       string   `json:"field"`
+	To          any      `json:"to"`
+	Via         string   `json:"via"`
+
 	Checks []check      `json:"checks"`
 	Reads  [][]byte     `json:"reads"`
 	Writes []request    `json:"writes"`
@@ -186,6 +195,11 @@ func (r request) context() (context.Context, context.CancelFunc) {
 var errCallback = errors.New("the function failed")
 
 func (r request) increment(current norikv.Entry, found bool) ([]byte, error) {
+	if r.Outside != nil {
+		if err := r.outside(*r.Outside, false); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case r.Fail:
 		return nil, errCallback
@@ -289,6 +303,10 @@ func perform(ctx context.Context, r request) (response, error) {
 		var value any
 		err := db.GetJSON(ctx, string(r.Key), &value)
 		return response{"json": value}, err
+	case "setJson":
+		return response{}, setJSON(ctx, db, r)
+	case "scanJson", "watchJson":
+		return listJSON(ctx, db, r)
 	case "putJson":
 		options, err := r.forPut()
 		if err != nil {
@@ -307,6 +325,9 @@ func perform(ctx context.Context, r request) (response, error) {
 		options, err := r.forPut()
 		if err != nil {
 			return nil, err
+		}
+		if r.MaxAttempts != nil {
+			options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
 		}
 		stored, err := db.Update(ctx, string(r.Key), r.increment, options...)
 		return response{"value": stored.Value, "version": stored.Version}, err

@@ -13,7 +13,11 @@ func got(entry norikv.Entry, err error) (response, error) {
 	if errors.Is(err, norikv.ErrNotFound) {
 		return response{"value": nil}, nil
 	}
-	return valueOf(entry), err
+	result := valueOf(entry)
+	if entry.Version == (norikv.Version{}) {
+		delete(result, "version")
+	}
+	return result, err
 }
 
 func (r request) gotMany(found map[string]norikv.Entry, err error) (response, error) {

@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	norikv "github.com/norikv/norikv/clients/go"
 )
 
 // runSteps passes the steps that depend on the view to inView.
-func runSteps(r request, isFirstRun bool, inView func(request) (response, error)) ([]response, error) {
+func runSteps(r request, run int, inView func(request) (response, error)) ([]response, error) {
 	results := []response{}
 	for _, step := range r.Steps {
 		result, err := response{}, error(nil)
@@ -18,9 +19,8 @@ func runSteps(r request, isFirstRun bool, inView func(request) (response, error)
 			err = errCallback
 		case step.Op != "outside":
 			result, err = inView(step)
-		case isFirstRun || step.Always:
-			step.Request.Client = r.Client
-			_, err = perform(context.Background(), *step.Request)
+		case step.Always || slices.Contains(step.InRuns, run) || (step.InRuns == nil && run == 1):
+			err = r.outside(*step.Request, step.Detached)
 		}
 		if known, ok := errors.AsType[*norikv.Error](err); ok && step.Catch {
 			result = response{"caught": known.Code}
@@ -32,13 +32,25 @@ func runSteps(r request, isFirstRun bool, inView func(request) (response, error)
 	return results, nil
 }
 
+// outside executes a request on the client. It passes no context, so only the goroutine identifies the caller.
+func (r request) outside(inner request, isDetached bool) error {
+	inner.Client = r.Client
+	if !isDetached {
+		_, err := perform(context.Background(), inner)
+		return err
+	}
+	done := make(chan error)
+	go func() { done <- r.outside(inner, false) }()
+	return <-done
+}
+
 func snapshot(ctx context.Context, db *norikv.Client, r request) (response, error) {
 	s, err := db.Snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Close()
-	results, err := runSteps(r, true, func(step request) (response, error) {
+	results, err := runSteps(r, 1, func(step request) (response, error) {
 		switch step.Op {
 		case "get":
 			return got(s.Get(ctx, string(step.Key)))
@@ -46,6 +58,8 @@ func snapshot(ctx context.Context, db *norikv.Client, r request) (response, erro
 			return step.gotMany(s.GetMany(ctx, stringsOf(step.Keys)))
 		case "scan":
 			return scanned(s.Scan(ctx, step.keyRange(), step.forScan()...))
+		case "page":
+			return paged(s.Page(ctx, step.keyRange(), step.Cursor, step.forScan()...))
 		case "count":
 			return counted(s.Count(ctx, step.keyRange()))
 		case "close":
@@ -57,26 +71,44 @@ func snapshot(ctx context.Context, db *norikv.Client, r request) (response, erro
 }
 
 func transact(ctx context.Context, db *norikv.Client, r request) (response, error) {
-	var results []response
+	var written map[string]norikv.Version
+	options := []norikv.TransactOption{norikv.VersionsTo(&written)}
+	if r.MaxAttempts != nil {
+		options = append(options, norikv.MaxAttempts(*r.MaxAttempts))
+	}
 	runs := 0
-	err := db.Transact(ctx, func(tx *norikv.Tx) (err error) {
+	results, err := norikv.Transact(ctx, db, func(tx *norikv.Tx) ([]response, error) {
 		runs++
-		results, err = runSteps(r, runs == 1, func(step request) (response, error) {
+		return runSteps(r, runs, func(step request) (response, error) {
 			switch step.Op {
 			case "get":
+				if step.WithExpiry {
+					return got(tx.GetWithExpiry(string(step.Key)))
+				}
 				return got(tx.Get(string(step.Key)))
 			case "getMany":
 				return step.gotMany(tx.GetMany(stringsOf(step.Keys)))
 			case "scan":
 				return scanned(tx.Scan(step.keyRange(), step.forScan()...))
+			case "page":
+				return paged(tx.Page(step.keyRange(), step.Cursor, step.forScan()...))
 			case "count":
 				return counted(tx.Count(step.keyRange()))
 			}
 			return response{}, step.buffer(tx)
 		})
-		return err
-	})
-	return response{"results": results, "runs": runs}, err
+	}, options...)
+	result := response{"results": results, "runs": runs}
+	if r.VersionsOf != nil {
+		versions := make([]any, len(r.VersionsOf))
+		for i, key := range r.VersionsOf {
+			if version, ok := written[string(key)]; ok {
+				versions[i] = version
+			}
+		}
+		result["versions"] = versions
+	}
+	return result, err
 }
 
 func (r request) buffer(tx *norikv.Tx) error {

@@ -1,0 +1,281 @@
+package norikv
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// These functions prevent the silent losses of encoding/json. clients/views.md has the rules.
+
+// exactDigitsMax is the length up to which a float64 keeps every integer.
+const exactDigitsMax = 15
+
+// decodeJSON is json.Unmarshal, but an any gets a json.Number if a float64 would change the digits of an integer.
+func decodeJSON(text []byte, target any) error {
+	if !hasLongNumber(text) || !json.Valid(text) {
+		return json.Unmarshal(text, target)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	err := decoder.Decode(target)
+	restoreFloats(reflect.ValueOf(target), visits{})
+	return err
+}
+
+func hasLongNumber(text []byte) bool {
+	digits := 0
+	for _, char := range text {
+		if char-'0' > 9 {
+			digits = 0
+		} else if digits++; digits > exactDigitsMax {
+			return true
+		}
+	}
+	return false
+}
+
+// visits holds the pointers, maps and slices that a walk has entered, so that it ends in spite of cycles.
+type visits map[visit]bool
+
+type visit struct {
+	address uintptr
+	length  int
+	of      reflect.Type
+}
+
+func (seen visits) isFirst(v reflect.Value) bool {
+	at := visit{of: v.Type()}
+	switch v.Kind() {
+	case reflect.Slice:
+		at.address, at.length = v.Pointer(), v.Len()
+	case reflect.Pointer, reflect.Map:
+		at.address = v.Pointer()
+	default:
+		return true
+	}
+	was := seen[at]
+	seen[at] = true
+	return !was
+}
+
+// restoreFloats replaces each json.Number in an any with a float64, unless that would change it.
+func restoreFloats(v reflect.Value, seen visits) {
+	if !v.IsValid() || decodesItself(v.Type()) || !seen.isFirst(v) {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Interface:
+		if number, ok := v.Interface().(json.Number); !ok {
+			restoreFloats(v.Elem(), seen)
+		} else if float, ok := floatOf(number); ok && v.CanSet() && v.NumMethod() == 0 {
+			v.Set(reflect.ValueOf(float))
+		}
+	case reflect.Pointer:
+		restoreFloats(v.Elem(), seen)
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && isComposite(v.Type().Elem()); i++ {
+			restoreFloats(v.Index(i), seen)
+		}
+	case reflect.Map:
+		for entries := v.MapRange(); isComposite(v.Type().Elem()) && entries.Next(); {
+			// The elements of a map cannot be changed in place.
+			element := reflect.New(v.Type().Elem()).Elem()
+			element.SetIterValue(entries)
+			restoreFloats(element, seen)
+			v.SetMapIndex(entries.Key(), element)
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if isJSONField(field) {
+				restoreFloats(value, seen)
+			}
+		}
+	}
+}
+
+func floatOf(number json.Number) (float64, bool) {
+	float, err := number.Float64()
+	if err != nil || len(number) <= exactDigitsMax || strings.ContainsAny(string(number), ".eE") {
+		return float, err == nil
+	}
+	written, _ := json.Marshal(float)
+	return float, string(written) == string(number)
+}
+
+// resetTarget zeroes what decoding can set. It keeps the fields that JSON ignores, and a pointer that an interface
+// holds, through which the caller chooses a type.
+func resetTarget(target any) {
+	if v := reflect.ValueOf(target); v.Kind() == reflect.Pointer && !v.IsNil() {
+		reset(v.Elem(), visits{})
+	}
+}
+
+func reset(v reflect.Value, seen visits) {
+	switch kind := v.Kind(); {
+	case kind == reflect.Struct && !(decodesItself(v.Type()) && v.CanSet()):
+		for field, value := range v.Fields() {
+			if isJSONField(field) {
+				reset(value, seen)
+			}
+		}
+	case kind == reflect.Interface && v.Elem().Kind() == reflect.Pointer && !v.Elem().IsNil():
+		if seen.isFirst(v.Elem()) {
+			reset(v.Elem().Elem(), seen)
+		}
+	case v.CanSet():
+		v.SetZero()
+	case kind == reflect.Pointer && !v.IsNil() && seen.isFirst(v):
+		// It is embedded, and its type is not exported.
+		reset(v.Elem(), seen)
+	}
+}
+
+// encodeJSON is json.Marshal, but also refuses what that would silently lose, and its error has the path.
+func encodeJSON(value any) ([]byte, error) {
+	text, err := json.Marshal(value)
+	// These are the traces of a struct without exported fields, and of invalid UTF-8.
+	if err == nil && !bytes.Contains(text, []byte("{}")) && !bytes.Contains(text, []byte(`\ufffd`)) {
+		return text, nil
+	}
+	switch loss := findLoss(reflect.ValueOf(value), visits{}); {
+	case loss == "":
+		return text, err
+	case err == nil:
+		return nil, fmt.Errorf("$%s", loss)
+	default:
+		return nil, fmt.Errorf("$%s (%w)", loss, err)
+	}
+}
+
+// findLoss returns the rest of the path to a part without a JSON form, followed by the reason, or else "".
+func findLoss(v reflect.Value, seen visits) string {
+	if !v.IsValid() || encodesItself(v) || !seen.isFirst(v) {
+		return ""
+	}
+	switch v.Kind() {
+	case reflect.Float32, reflect.Float64:
+		if float := v.Float(); math.IsNaN(float) || math.IsInf(float, 0) {
+			return fmt.Sprint(" is ", float)
+		}
+	case reflect.String:
+		if !utf8.ValidString(v.String()) {
+			return " is not valid UTF-8; use []byte"
+		}
+	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer:
+		return fmt.Sprint(" has the type ", v.Type())
+	case reflect.Interface, reflect.Pointer:
+		return findLoss(v.Elem(), seen)
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
+			if loss := findLoss(v.Index(i), seen); loss != "" {
+				return fmt.Sprintf("[%d]%s", i, loss)
+			}
+		}
+	case reflect.Map:
+		for key, element := range v.Seq2() {
+			if key.Kind() == reflect.String && !utf8.ValidString(key.String()) {
+				return " has a key that is not valid UTF-8"
+			}
+			if loss := findLoss(element, seen); loss != "" {
+				return pathStep(fmt.Sprint(key)) + loss
+			}
+		}
+	case reflect.Struct:
+		return findLossInStruct(v, seen)
+	}
+	return ""
+}
+
+func findLossInStruct(v reflect.Value, seen visits) string {
+	// The state of a mutex is no content.
+	isOpaque := v.Type().PkgPath() != "sync" || v.Type().Name() == "Map"
+	for field, value := range v.Fields() {
+		isOpaque = isOpaque && !field.IsExported() && !(field.Anonymous && hasExportedFields(field.Type))
+		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !isJSONField(field) || (strings.Contains(options, "omitzero") && value.IsZero()) {
+			continue
+		}
+		step := ""
+		if name != "" {
+			step = pathStep(name)
+		} else if !field.Anonymous || structOf(field.Type) == nil {
+			step = pathStep(field.Name)
+		} else if !hasExportedFields(field.Type) {
+			// Its fields are private state of v.
+			continue
+		}
+		if loss := findLoss(value, seen); loss != "" {
+			return step + loss
+		}
+	}
+	if isOpaque && !v.IsZero() {
+		return fmt.Sprintf(" has the type %v, which has no exported fields", v.Type())
+	}
+	return ""
+}
+
+var plainName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+func pathStep(name string) string {
+	if plainName.MatchString(name) {
+		return "." + name
+	}
+	return fmt.Sprintf("[%q]", name)
+}
+
+// isJSONField reports whether encoding/json reads and writes a field, or those that it embeds.
+func isJSONField(field reflect.StructField) bool {
+	return (field.IsExported() || (field.Anonymous && structOf(field.Type) != nil)) && field.Tag.Get("json") != "-"
+}
+
+// structOf returns the struct type that t is or points to, or nil.
+func structOf(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	return t
+}
+
+func hasExportedFields(t reflect.Type) bool {
+	if t = structOf(t); t != nil {
+		for _, field := range reflect.VisibleFields(t) {
+			if field.IsExported() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isComposite(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Interface, reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map, reflect.Struct:
+		return true
+	}
+	return false
+}
+
+func decodesItself(t reflect.Type) bool {
+	t = reflect.PointerTo(t)
+	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// encodesItself follows encoding/json, which calls a method of the pointer only on an addressable value.
+func encodesItself(v reflect.Value) bool {
+	t := v.Type()
+	if v.CanAddr() && t.Kind() != reflect.Pointer && t.Kind() != reflect.Interface {
+		t = reflect.PointerTo(t)
+	}
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}

@@ -1,39 +1,141 @@
-import { randomInt, randomUUID } from 'node:crypto';
+// A job queue for many producers and consumers. One hash tag keeps all its keys in one shard:
+//
+//   jobs:{NAME}:due:TIME:RANDOM   a job that waits until TIME, or whose lease ends at TIME
+//   jobs:{NAME}:dead:ID           a job that has used up its attempts
+//
+// A claim moves the first due job to a new key at the end of its lease. Other consumers therefore never look at jobs in
+// progress, and a job comes back by itself if its consumer dies. Only that claim knows the new key, so the key is also
+// the proof of the lease.
+import { randomUUID } from 'node:crypto';
 
 /**
  * @typedef {import('norikv-client').NoriClient} Db
- * @typedef {{ key: string, value: unknown, owner: string }} Job
+ * @typedef {import('norikv-client').Transaction} Tx
+ * @typedef {{ id: string, payload: unknown, attempts: number, error?: string }} StoredJob
+ * @typedef {StoredJob & { key: string }} Job
  */
 
-/** @type {(db: Db, value: unknown) => Promise<unknown>} The hash tag keeps a job, its lease and its result together. */
-export const enqueue = (db, value) => db.putJson(`jobs:open:{${Date.now()}-${randomUUID()}}`, value);
+/** A job is usually committed within this time after its producer read the clock. */
+const SETTLE_MS = 1000;
+/** Times are padded, so that they sort as text. */
+const TIME_DIGITS = 14;
 
-/** @type {(db: Db, leaseMs: number) => Promise<Job | undefined>} Leases one of the oldest jobs that are free. */
-export const claim = async (db, leaseMs) => {
-  let page;
-  do {
-    page = await db.page({ prefix: 'jobs:open:', as: 'json', limit: 32, cursor: page?.cursor });
-    // A random order keeps the consumers from all trying the same job.
-    for (const left = [...page.entries]; left.length > 0; ) {
-      const [{ key, value }] = left.splice(randomInt(left.length), 1);
-      const [lease, owner] = [key.replace('open', 'lease'), randomUUID()];
-      const isClaimed = await db.transact(async (tx) => {
-        const [job, holder] = await tx.getMany([key, lease]);
-        if (job && !holder) tx.put(lease, owner, { ttlMs: leaseMs });
-        return job && !holder;
+export class JobQueue {
+  #db;
+  #options;
+  /**
+   * Where claims start to scan. Finished jobs leave tombstones until a compaction, and a scan from the start of the
+   * queue would step over all of them. It is only a hint: `#sweep` finds the jobs that arrive below it.
+   */
+  #from;
+  #sweptAtMs = performance.now();
+
+  /**
+   * @param {Db} db
+   * @param {string} name
+   * @param {{ leaseMs?: number, attempts?: number, retryMs?: number, sweepMs?: number }} options
+   */
+  constructor(db, name, { leaseMs = 30_000, attempts = 5, retryMs = 1000, sweepMs = 10_000 } = {}) {
+    this.#db = db;
+    this.#options = { leaseMs, attempts, retryMs, sweepMs };
+    this.duePrefix = `jobs:{${name}}:due:`;
+    this.deadPrefix = `jobs:{${name}}:dead:`;
+    this.#from = this.duePrefix;
+  }
+
+  /**
+   * Adds a job if `tx` commits, and returns its ID. It reads nothing, so it causes no rerun.
+   * @param {Tx} tx
+   * @param {unknown} payload
+   */
+  enqueue(tx, payload, { delayMs = 0 } = {}) {
+    const id = randomUUID();
+    this.#schedule(tx, { id, payload, attempts: 0 }, delayMs);
+    return id;
+  }
+
+  /** @returns {Promise<Job | undefined>} the first due job, which is leased for `leaseMs` */
+  async claim() {
+    await this.#sweep();
+    for (;;) {
+      const { from, next, found, job } = await this.#db.transact(async (tx) => {
+        const from = this.#from;
+        const nowMs = Date.now();
+        const settled = this.#keyAt(nowMs - SETTLE_MS);
+        const range = { prefix: this.duePrefix, gte: min(from, settled), lt: this.#keyAt(nowMs + 1) };
+        const [first] = (await tx.page({ ...range, limit: 1, as: 'json' })).entries;
+        const job = first && this.#lease(tx, first.key, first.value);
+        return { from, next: min(first?.key ?? settled, settled), found: first !== undefined, job };
       });
-      if (isClaimed) return { key, value, owner };
+      // Do not undo a sweep that has lowered the bound meanwhile.
+      if (this.#from === from) this.#from = next;
+      if (job || !found) return job;
     }
-  } while (page.cursor);
-};
+  }
 
-/** @type {(db: Db, job: Job, result: unknown) => Promise<boolean>} False if the lease has expired. */
-export const complete = (db, { key, owner }, result) =>
-  db.transact(async (tx) => {
-    const lease = key.replace('open', 'lease');
-    if ((await tx.getString(lease)) !== owner) return false;
+  /**
+   * Removes the job, and commits the writes of `finish` with that.
+   * @param {Job} job
+   * @param {(tx: Tx) => unknown} finish
+   * @returns {Promise<boolean>} false if the job was claimed again, or is already settled. Nothing is written then.
+   */
+  complete(job, finish = () => {}) {
+    return this.#db.transact(async (tx) => {
+      if ((await tx.get(job.key)) === undefined) return false;
+      tx.delete(job.key);
+      await finish(tx);
+      return true;
+    });
+  }
+
+  /**
+   * Schedules another attempt, after a delay that doubles each time, or moves the job to the dead letters.
+   * @param {Job} job
+   * @param {unknown} error
+   * @returns {Promise<boolean>} as {@link complete}
+   */
+  fail(job, error) {
+    const { id, payload, attempts } = job;
+    const failed = { id, payload, attempts, error: String(error) };
+    return this.complete(job, (tx) => {
+      if (attempts >= this.#options.attempts) tx.putJson(this.deadPrefix + id, failed);
+      else this.#schedule(tx, failed, Math.min(this.#options.retryMs * 2 ** (attempts - 1), 86_400_000));
+    });
+  }
+
+  /** @type {(tx: Tx, key: string, stored: StoredJob) => Job | undefined} Undefined if the job has no attempt left. */
+  #lease(tx, key, stored) {
     tx.delete(key);
-    tx.delete(lease);
-    tx.putJson(key.replace('open', 'done'), result, { ttlMs: 86_400_000 });
-    return true;
-  });
+    if (stored.attempts >= this.#options.attempts) {
+      tx.putJson(this.deadPrefix + stored.id, { ...stored, error: 'The lease expired' });
+      return undefined;
+    }
+    const job = { ...stored, attempts: stored.attempts + 1 };
+    return { ...job, key: this.#schedule(tx, job, this.#options.leaseMs) };
+  }
+
+  /** @type {(tx: Tx, job: StoredJob, delayMs: number) => string} Returns the job's new key. */
+  #schedule(tx, job, delayMs) {
+    // Any other delay would give a key that never becomes due.
+    if (!(Number.isFinite(delayMs) && Math.abs(delayMs) < 1e12)) throw new RangeError(`Invalid delay: ${delayMs} ms`);
+    const key = `${this.#keyAt(Date.now() + Math.ceil(delayMs))}:${randomUUID()}`;
+    tx.putJson(key, job);
+    return key;
+  }
+
+  /** Every `sweepMs`, lowers the bound to the first job. A slow clock or a slow commit can put one below it. */
+  async #sweep() {
+    if (performance.now() - this.#sweptAtMs < this.#options.sweepMs) return;
+    this.#sweptAtMs = performance.now();
+    const [first] = (await this.#db.page({ prefix: this.duePrefix, limit: 1, as: 'json' })).entries;
+    if (first) this.#from = min(this.#from, first.key);
+  }
+
+  /** @param {number} timeMs */
+  #keyAt(timeMs) {
+    return this.duePrefix + String(timeMs).padStart(TIME_DIGITS, '0');
+  }
+}
+
+/** @type {(a: string, b: string) => string} */
+const min = (a, b) => (a < b ? a : b);

@@ -163,6 +163,26 @@ const slowDisk = {
   ],
 };
 
+/** @type {(id: string, method: string) => Workload} Each variant has the Node.js client of its own build. */
+const json = (id, method) => ({
+  id,
+  variants: ['nori', 'other'],
+  isOptIn: true,
+  measure: (variant, plan) =>
+    withVariant(variant, { ...plan, nodes: 1 }, (cluster) =>
+      newSession(variant, cluster, { ...plan, nodeClient: true }).mix({ task: 'json', method, callers: 256 }),
+    ),
+  rows: [
+    rateRow(`one node: \`${method}\` of a 1 KiB record, 256 callers`, versus('other', 0.9, 1)),
+    costRow(
+      "… the client's CPU per call",
+      'generatorCpuMicros',
+      (micros) => `${micros.toFixed(1)} µs`,
+      versus('other', 1.25, 1),
+    ),
+  ],
+});
+
 /** @type {Workload} Loads one node, kills it, restarts it, and verifies every record. */
 const large = {
   id: 'large',
@@ -228,6 +248,8 @@ export const ycsb = {
     mixed('f', 'F: 50 % gets, 50 % read-modify-writes', 3, 8),
     mixed('d', 'D: 95 % gets of recent records, 5 % inserts', 3, 8),
     slowDisk,
+    json('get-json', 'getJson'),
+    json('put-json', 'putJson'),
     large,
   ],
 };

@@ -271,5 +271,42 @@ const readBack = async (client, { records, callers }, tell) => {
   return { ...summary, count, attempts: records, perSecond: count / summary.seconds, records };
 };
 
+const JSON_KEYS = 1000;
+/** An order of about 1 KiB, with the usual types. */
+const ORDER = {
+  id: 'ord_01HZX3K9T4M8Q2W7E5R6Y1B0NC',
+  createdAtMs: 1_718_000_000_000,
+  paid: true,
+  coupon: null,
+  customer: { id: 48_213, name: 'Ann Berg', email: 'ann@shop.example', tags: ['returning', 'newsletter'] },
+  address: { street: '12 Harbour Road', city: 'Oslo', zip: '0150', country: 'NO' },
+  items: Array.from({ length: 8 }, (_, i) => ({
+    sku: `SKU-${10_000 + 37 * i}`,
+    title: `Merino sweater, colour ${i}`,
+    count: 1 + i,
+    price: 59.5 + i,
+    gift: false,
+  })),
+};
+
+/** A closed loop of `putJson` or `getJson`, as `method` says. */
+const json = async (client, job, tell) => {
+  const keys = Array.from({ length: JSON_KEYS }, (_, i) => `order:${i}`);
+  await Promise.all(keys.map((key) => client.putJson(key, ORDER)));
+  const tally = new Tally();
+  let next = 0;
+  const operate = async (startMs) => {
+    const key = keys[next++ % JSON_KEYS];
+    if (job.method === 'putJson') await client.putJson(key, ORDER);
+    else if ((await client.getJson(key)).id !== ORDER.id) throw new Error(`${key} has another value`);
+    return tally.add(startMs);
+  };
+  await warmUp(job, operate);
+  tell('measuring');
+  tally.start(job.durationMs);
+  await Promise.all([sleep(job.durationMs).then(() => tell('measured')), closedLoop(job, tally, operate)]);
+  return { ...tally.summary(), records: job.records };
+};
+
 /** Each takes a client, a job, and a function that reports the start and end of the measurement window. */
-export const TASKS = { load, mix, 'long-scan': longScan, 'read-back': readBack };
+export const TASKS = { load, mix, json, 'long-scan': longScan, 'read-back': readBack };

@@ -78,6 +78,28 @@ const lockProgram = (endpoints: string): string => `
   await fetch('/result', { method: 'POST', body: JSON.stringify(await work().catch(String)) });
 `;
 
+/** Reports the failures among many transactions on one key, and how many of them a get of another key overtook. */
+const contentionProgram = (endpoints: string): string => `
+  import { NoriClient } from 'norikv-client/web';
+
+  const work = async () => {
+    const db = await NoriClient.connect({ endpoints: '${endpoints}' });
+    await db.putJson('total', 0);
+    let pending = 40;
+    let probe;
+    const add = async (tx) => {
+      // By now the queue has formed.
+      if (pending < 39) probe ??= db.get('unrelated').then(() => pending);
+      tx.putJson('total', (await tx.getJson('total')) + 1);
+    };
+    const calls = Array.from({ length: 40 }, () => db.transact(add).finally(() => pending--));
+    const results = await Promise.allSettled(calls);
+    const failures = results.flatMap(({ reason }) => reason?.message ?? []);
+    return { failures, total: await db.getJson('total'), overtaken: await probe };
+  };
+  await fetch('/result', { method: 'POST', body: JSON.stringify(await work().catch(String)) });
+`;
+
 const WAIT = { timeout: 60_000 };
 
 const bundle = async (contents: string): Promise<string> => {
@@ -162,6 +184,14 @@ describe.skipIf(lacksChromium())('in a browser', () => {
     await withPage(urls[0]!, join(scratch, 'locks'), async () => {
       const overtaken = expect.toSatisfy((count: number) => count > 20);
       expect(await result).toEqual({ code: 'VERSION_MISMATCH', acquired: 8, overtaken });
+    });
+  }, 120_000);
+
+  test('contended transactions all commit, and hold up no other request', async () => {
+    script = await bundle(contentionProgram(`http://${node.rpc}`));
+    const result = new Promise((resolve) => resolvers.splice(0, resolvers.length, resolve));
+    await withPage(urls[0]!, join(scratch, 'contention'), async () => {
+      expect(await result).toEqual({ failures: [], total: 40, overtaken: expect.toSatisfy((count) => count > 10) });
     });
   }, 120_000);
 

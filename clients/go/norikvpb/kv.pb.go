@@ -1202,8 +1202,8 @@ type TxnRequest struct {
 	// With `open_view`: the prefix or start of the scan that follows, if any. It is only a hint, by which the node lets
 	// competing transactions take turns.
 	ScanPrefix []byte `protobuf:"bytes,10,opt,name=scan_prefix,json=scanPrefix,proto3" json:"scan_prefix,omitempty"`
-	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the limit
-	// of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
+	// With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
+	// limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
 	Implicit      bool `protobuf:"varint,11,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -291,6 +291,18 @@ describe('transact', () => {
 });
 
 describe('a snapshot', () => {
+  test('is marked as implicit only if a scan or count has opened it', async () => {
+    const { db, sent } = start();
+    await db.count({ snapshot: true });
+    await db.page({ snapshot: true });
+    await (await db.snapshot()).close();
+    expect(sent().flatMap(({ openView, implicit = false }) => (openView ? [implicit] : []))).toEqual([
+      true,
+      true,
+      false,
+    ]);
+  });
+
   test('of a scan is closed at the end, after a break, an error and an abort', async () => {
     const { db, page, closes } = start();
     await db.count({ snapshot: true });

@@ -7,7 +7,7 @@ import { bytesField } from '../adapters/http/bytes-field.js';
 import { formatVersion } from '../adapters/http/version-text.js';
 import { displayKey, displayLine } from '../domain/display-text.js';
 import type { ScanEntry } from '../domain/kv/read.js';
-import { parseInteger, takePrefix } from './arguments.js';
+import { parseInteger, takePrefix, takeText } from './arguments.js';
 import { usageFailure } from './failure.js';
 import { addFreshness, type FreshnessFlags, parseFreshness } from './freshness.js';
 import { bytesCell, exitEarly, formatTable, type OutputFormat, writeOut, writeResult } from './output.js';
@@ -16,6 +16,8 @@ import { StopSignal } from './stop-signal.js';
 
 interface ScanFlags extends FreshnessFlags {
   readonly prefix?: string;
+  readonly start?: string;
+  readonly after?: string;
   readonly limit?: string;
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
@@ -29,6 +31,8 @@ export const scanCommand = (): Command =>
   addFreshness(new Command('scan'))
     .description('List keys in byte order, one key<TAB>value per line')
     .option('--prefix <TEXT>', 'list only keys with this prefix', takePrefix)
+    .option('--start <KEY>', 'list only keys from this one upwards, also with --reverse', takeText('--start'))
+    .option('--after <KEY>', 'continue a listing after this key, which was its last', takeText('--after'))
     .option('--limit <N>', 'stop after this many keys')
     .option('--reverse', 'descending order')
     .option('--keys-only', 'omit the values')
@@ -41,6 +45,7 @@ export const scanCommand = (): Command =>
       const query = {
         ...parseFreshness(flags),
         ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }),
+        ...boundsOf(flags),
         ...(limit === undefined ? {} : { limit }),
         ...(flags.reverse ? { reverse: true } : {}),
         ...(flags.snapshot ? { snapshot: true } : {}),
@@ -60,6 +65,14 @@ export const scanCommand = (): Command =>
         return (output === 'json' ? writeArray : writeTable)(client.scan(query), keysOnly);
       });
     });
+
+/** As in the REST API. An empty key is no bound, so that a script's first page needs no special case. */
+const boundsOf = ({ start, after, reverse }: ScanFlags): Pick<ScanOptions, 'gt' | 'gte' | 'lt'> => {
+  const lower = start ? { gte: start } : {};
+  if (!after) return lower;
+  if (reverse) return { ...lower, lt: after };
+  return start && Buffer.compare(Buffer.from(start), Buffer.from(after)) > 0 ? lower : { gt: after };
+};
 
 const countKeys = async (client: NoriClient, { limit, reverse, ...range }: ScanOptions): Promise<number> => {
   if (limit === undefined) return client.count(range);

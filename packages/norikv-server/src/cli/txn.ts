@@ -8,14 +8,17 @@ import { readBounded, readBoundedFile } from '../adapters/process/bounded-input.
 import { InputDecoder } from '../backup/transfer/input-decoder.js';
 import { InputError } from '../backup/transfer/input-error.js';
 import { displayKey } from '../domain/display-text.js';
-import type { Txn, TxnCheck, TxnWrite } from '../domain/kv/txn.js';
+import { type Txn, type TxnCheck, type TxnFailure, type TxnWrite, usesView } from '../domain/kv/txn.js';
+import { callAnyEndpoint, callService, viewOf } from './admin.js';
 import { parsePath, takeText } from './arguments.js';
 import { CommandFailure } from './failure.js';
 import { bytesCell, expiryText, formatTable, type KeyLine, writeJson, writeKeyLines, writeOut } from './output.js';
-import { sessionOptions, withClient } from './session.js';
+import { type SessionOptions, sessionOptions, withClient } from './session.js';
 
 /** Room for the largest transaction with every byte escaped, in UTF-16. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
+
+const MAY_HAVE_WRITTEN = new Set(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'COMMIT_TIMEOUT', 'CANCELLED', 'INTERNAL']);
 
 const EXAMPLE = `
 Example:
@@ -34,9 +37,9 @@ export const txnCommand = (): Command =>
       const session = sessionOptions(command);
       const { parseTxn } = await import('../adapters/http/txn-body.js');
       const txn = parseTxn(await readDocument(source));
-      const result = await withClient(session, (client) => client.txn(toClientTxn(txn)));
+      const result = await (usesView(txn) ? runInView(session, txn) : run(session, txn));
       if (!result.ok) {
-        const rejected = rejectedJson(txn, { ...result, ...result.failed });
+        const rejected = rejectedJson(txn, result);
         if (session.output === 'json') await writeJson(rejected);
         throw new CommandFailure(rejected.code, `${rejected.message}.`);
       }
@@ -44,6 +47,35 @@ export const txnCommand = (): Command =>
       else if (session.output === 'table') await writeOut(toTable(txn, result));
       else await writeKeyLines(toLines(txn, result));
     });
+
+type Result = (Committed & { readonly ok: true }) | TxnFailure;
+
+const run = async (session: SessionOptions, txn: Txn): Promise<Result> => {
+  const result = await withClient(session, (client) => client.txn(toClientTxn(txn)));
+  return result.ok ? result : { ...result, ...result.failed };
+};
+
+/** The SDK uses only views that it has opened. So this is one plain call, to the first endpoint that responds. */
+const runInView = async (session: SessionOptions, txn: Txn): Promise<Result> => {
+  const [protocol, { fromBinary, toBinary }, { ConnectError }] = await Promise.all([
+    import('norikv-protocol'),
+    import('@bufbuild/protobuf'),
+    import('@connectrpc/connect'),
+  ]);
+  const endpoint = await callAnyEndpoint(session, (each) => viewOf(session, each).then(() => each));
+  const request = fromBinary(protocol.TxnRequestSchema, protocol.encodeTxnRequest(txn));
+  const response = await callService(session, endpoint, protocol.Kv, (kv) =>
+    kv.txn(request, { timeoutMs: session.timeoutMs }).catch((error: unknown) => {
+      const failure = ConnectError.from(error);
+      const [detail] = failure.findDetails(protocol.ErrorDetailSchema);
+      const code = detail === undefined ? 'UNAVAILABLE' : protocol.errorCodeName(detail.code);
+      const message = detail?.message ?? `No response from ${endpoint}: ${failure.rawMessage}`;
+      if (txn.writes.length === 0 || !MAY_HAVE_WRITTEN.has(code)) throw new CommandFailure(code, message);
+      throw new CommandFailure('OUTCOME_UNKNOWN', `The transaction may or may not have been applied. ${message}`);
+    }),
+  );
+  return protocol.decodeTxnResponse(toBinary(protocol.TxnResponseSchema, response));
+};
 
 const readDocument = async (source: string): Promise<string> => {
   if (/^\s*[{[]/.test(source)) return source.trim();

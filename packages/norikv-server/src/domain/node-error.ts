@@ -64,3 +64,11 @@ export const asNodeError = (error: unknown): NodeError =>
   error instanceof NodeError
     ? error
     : new NodeError('INTERNAL', error instanceof Error ? error.message : String(error), { cause: error });
+
+/** Tells a transaction to ask for its turn again. It reports contention, and no overload. */
+export class NotYetAdmitted extends NodeError {
+  constructor(retryAfterMs: number) {
+    const message = 'Other transactions that begin with the same key are taking turns. Nothing was done. Retry.';
+    super('RESOURCE_EXHAUSTED', message, { retryAfterMs });
+  }
+}

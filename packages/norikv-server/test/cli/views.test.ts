@@ -6,9 +6,11 @@ import { createConnectTransport, createGrpcTransport, Http2SessionManager } from
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
 import { freePorts } from 'nori-testkit';
+import { NoriClient } from 'norikv-client/web';
 import { Kv, ViewKind } from 'norikv-protocol';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ViewDispatcher } from '../../src/core/service/view-dispatcher.js';
+import { RivalQueues } from '../../src/core/views/rival-queues.js';
 import { type RunningNode, startNode } from '../../src/node.js';
 import { silentLogger } from '../../src/ports/logger.js';
 import { testConfig } from '../../src/testing/test-config.js';
@@ -19,7 +21,11 @@ const scans = vi.spyOn(ViewDispatcher.prototype, 'scan');
 
 beforeAll(async () => {
   const [rpc, http, peer, gossip] = await freePorts(4);
-  const config = { ...testConfig([{ rpc, http, peer, gossip }], 0, 'n1', '/data', undefined), replicationGroups: 4 };
+  const config = {
+    ...testConfig([{ rpc, http, peer, gossip }], 0, 'n1', '/data', undefined),
+    replicationGroups: 4,
+    maxSnapshotsPerUser: 8,
+  };
   const fs = new MemoryFileSystem();
   node = await startNode(config, { logger: silentLogger, fs, executor: inlineExecutor(fs) });
 });
@@ -71,6 +77,17 @@ describe('snapshots over REST', () => {
     await expectClosed();
     expect(await get(`/kv/?prefix=${'x'.repeat(2000)}&snapshot=true`)).toMatchObject({ status: 400 });
     await expectClosed();
+  });
+
+  test('abandoned first pages leave room for other snapshots', async () => {
+    await put('', 'listed:1', 'listed:2');
+    const views = [];
+    for (let i = 0; i < 9; i++) views.push((await get('/kv/?prefix=listed:&limit=1&snapshot=true')).view);
+    expect(await get(`/kv/a?view=${views[0]}`)).toMatchObject({
+      status: 410,
+      message: expect.stringContaining('idle'),
+    });
+    for (const view of views) expect((await send('DELETE', `/view?view=${view}`)).status).toBe(204);
   });
 
   test('an opened view serves all reads until it is closed', async () => {
@@ -190,6 +207,71 @@ test('a REST scan returns expiries on request, also in a transaction view', asyn
     expect(await expiries(`&with_expiry=true${more}`)).toEqual([expiresAtMs, undefined]);
   }
   expect(await get('/kv/?with_expiry=true&format=text')).toMatchObject({ status: 400 });
+});
+
+describe('contended transactions over a single connection', () => {
+  const CALLS = 16;
+  const entries = vi.spyOn(RivalQueues.prototype, 'enter');
+  afterAll(() => entries.mockRestore());
+  const poolsOf = () => new Set(entries.mock.calls.splice(0).map(([, , pool]) => pool));
+  const oneAtATime = (request) => {
+    let last = Promise.resolve();
+    return (...args) => {
+      const result = last.then(() => request(...args));
+      last = result.catch(() => {});
+      return result;
+    };
+  };
+
+  test('all commit in the web client', async () => {
+    const db = await NoriClient.connect({ endpoints: `http://${node.rpcAddress}`, fetch: oneAtATime(fetch) });
+    onTestFinished(() => db.close());
+    entries.mockClear();
+    const add = () =>
+      db.transact(async (tx) => tx.putJson('sum', ((await tx.getJson('sum')) ?? 0) + 1), { timeoutMs: 25_000 });
+    await Promise.all(Array.from({ length: CALLS }, add));
+    expect(entries.mock.settledResults.some(({ type }) => type === 'rejected')).toBe(true);
+    expect([await db.getJson('sum'), poolsOf()]).toEqual([CALLS, new Set(['retrying'])]);
+  }, 30_000);
+
+  test('REST and plain Connect callers are never told to ask again', async () => {
+    entries.mockClear();
+    await open('transaction');
+    const kv = createClient(Kv, createConnectTransport({ baseUrl: `http://${node.rpcAddress}`, httpVersion: '1.1' }));
+    await kv.openView({ kind: ViewKind.TRANSACTION });
+    await kv.txn({ openView: ViewKind.TRANSACTION });
+    expect(poolsOf()).toEqual(new Set(['plain']));
+  });
+});
+
+test('norikv txn reads and commits in a view, and names what has failed', async () => {
+  const txn = (body: object) => norikv(['txn', JSON.stringify(body), '--endpoints', node.rpcAddress]);
+  await put('old', 'cli:1');
+  const [snapshot, view] = [await open('snapshot'), await open('transaction')];
+  const commit = { view, unchanged: [{ prefix: 'cli:' }], writes: [{ type: 'put', key: 'cli:1', value: 'new' }] };
+  const won = await send('POST', '/txn', commit);
+  const [lost, read, invalid] = await Promise.all(
+    [commit, { view: snapshot, reads: ['cli:1'] }, { ...commit, view: snapshot }].map(txn),
+  );
+  expect([won.status, lost.code, lost.stderr]).toEqual([200, 8, expect.stringContaining('unchanged[0] failed')]);
+  expect([read.text, invalid.stderr]).toEqual(['read\tcli:1\told\n', expect.stringMatching(/INVALID_ARG.*only reads/)]);
+  expect(await txn({ ...commit, view: await open('transaction') })).toMatchObject({ code: 0, stderr: '' });
+  await send('DELETE', `/view?view=${snapshot}`);
+});
+
+test('norikv scan starts at a key, and continues after one in either direction', async () => {
+  await put('', 'page:a', 'page:b', 'page:c', 'page:d');
+  const scan = async (flags: string) => {
+    const args = ['scan', '--prefix', 'page:', '--keys-only', '--endpoints', node.rpcAddress, ...flags.split(' ')];
+    return (await norikv(args)).text.replace(/page:|\n/g, '');
+  };
+  const flags = [
+    '--start=page:b --after=page:b',
+    '--start=page:c --after=page:a',
+    '--start=page:b --after=page:d --reverse',
+    '--start= --after=',
+  ];
+  expect(await Promise.all(flags.map(scan))).toEqual(['cd', 'cd', 'cb', 'abcd']);
 });
 
 describe('--snapshot', () => {

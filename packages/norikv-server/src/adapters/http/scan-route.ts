@@ -133,7 +133,8 @@ const readSnapshot = async (
     );
   }
   const view =
-    query.view ?? (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), true));
+    query.view ??
+    (await operations.openView('snapshot', query.deadlineMs, disconnectSignal(response), { implicit: true }));
   // A later page may be requested again after a failure or a HEAD. Nobody continues from such a first page.
   let isDone = isFirst;
   try {

@@ -118,12 +118,9 @@ const toRange = (given: unknown): KeyRange => {
   return prefix === undefined ? { start, end } : { start: prefix, end: prefixEnd(prefix) ?? UNBOUNDED };
 };
 
-/**
- * @param allowsView whether it may have `view` and `unchanged`
- * @throws NodeError `INVALID_ARGUMENT`, which names the field
- */
-export const parseTxn = (text: string, allowsView = false): Txn => {
-  const names = ['checks', 'reads', 'writes', ...(allowsView ? ['view', 'unchanged'] : [])];
+/** @throws NodeError `INVALID_ARGUMENT`, which names the field */
+export const parseTxn = (text: string): Txn => {
+  const names = ['checks', 'reads', 'writes', 'view', 'unchanged'];
   const fields = knownFields(parseStrictJson(text, 'The transaction'), names);
   const view = parseView(fields.get('view'));
   const unchanged = listOf(fields, 'unchanged', LIMITS.txnOperationsMax, toRange);

@@ -52,7 +52,7 @@ const run = (txn: Txn, response: ServerResponse, { operations }: RouteContext): 
   operations.txn(txn, undefined, operations.deadline(TIMEOUT_MS), disconnectSignal(response));
 
 const sendTxn = async (response: ServerResponse, context: RouteContext): Promise<void> => {
-  const txn = parseTxn(decodeBody(await readJsonBody(response, 'transaction', context)), true);
+  const txn = parseTxn(decodeBody(await readJsonBody(response, 'transaction', context)));
   const result = await run(txn, response, context);
   const body = result.ok
     ? beginJson(response, 200, committedJson(txn, result))
@@ -96,7 +96,7 @@ const sendView = async (response: ServerResponse, query: Query, { operations }: 
   const deadlineMs = operations.deadline(TIMEOUT_MS);
   if (response.req.method === 'POST') {
     const kind = choiceParameter('kind', query.get('kind'), ['snapshot', 'transaction'], 'snapshot');
-    const view = await operations.openView(kind, deadlineMs, disconnectSignal(response));
+    const view = await operations.openView(kind, deadlineMs, disconnectSignal(response), { pool: 'plain' });
     return sendJson(response, 200, { view: formatView(view) });
   }
   const view = parseView(query.get('view'));

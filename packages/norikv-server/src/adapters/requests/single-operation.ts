@@ -5,7 +5,7 @@ import { keyProblem, operationProblem, viewFreshnessProblem } from '../../core/r
 import { isLongPoll, type Txn, type TxnCheck, type TxnResult } from '../../domain/kv/txn.js';
 import type { Version } from '../../domain/kv/version.js';
 import type { ViewKind } from '../../domain/kv/view.js';
-import { NodeError } from '../../domain/node-error.js';
+import { NodeError, NotYetAdmitted } from '../../domain/node-error.js';
 import type {
   KvOperations,
   ReadFreshness,
@@ -126,7 +126,7 @@ export class SingleOperations {
     } catch (error) {
       const isExpected = error instanceof NodeError;
       if (!isExpected) noteTrace(error, trace);
-      status = statusOfError(isExpected ? error.code : 'INTERNAL');
+      status = statusOfError(error instanceof NotYetAdmitted ? 'CONFLICT' : isExpected ? error.code : 'INTERNAL');
       throw error;
     } finally {
       const endMs = this.#clock.monotonic();
@@ -230,9 +230,9 @@ export class SingleOperations {
     kind: ViewKind,
     deadlineMs: number,
     disconnect: DisconnectSignal,
-    implicit = false,
+    hints?: Pick<Txn, 'implicit' | 'pool'>,
   ): Promise<Uint8Array> {
-    const result = await this.txn({ ...EMPTY_TXN, openView: kind, implicit }, undefined, deadlineMs, disconnect);
+    const result = await this.txn({ ...EMPTY_TXN, openView: kind, ...hints }, undefined, deadlineMs, disconnect);
     if (result.ok && result.view !== undefined) return result.view;
     throw new NodeError('INTERNAL', 'The node has not opened the view.');
   }

@@ -3,6 +3,7 @@
 import { fromBinary, toBinary } from '@bufbuild/protobuf';
 import { createContextKey, type HandlerContext, type ServiceImpl } from '@connectrpc/connect';
 import {
+  CLUSTER_ID_HEADER,
   decodeTxnRequest,
   encodeTxnResponse,
   encodeWatchResponse,
@@ -13,6 +14,7 @@ import {
   TxnResponseSchema,
   WatchResponseSchema,
 } from 'norikv-protocol';
+import type { PooledCaller } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { CallOrigin } from '../../ports/trace.js';
 import type { WatchCall } from '../requests/watch-call.js';
@@ -74,6 +76,10 @@ const originOf = ({ protocolName, service, method, requestHeader }: HandlerConte
     tracestate: requestHeader.get('tracestate') ?? undefined,
   });
 
+/** Every release of the web client sends this header, and repeats a request after `RESOURCE_EXHAUSTED`. */
+const poolOf = ({ requestHeader }: HandlerContext): PooledCaller =>
+  requestHeader.has(CLUSTER_ID_HEADER) ? 'retrying' : 'plain';
+
 /** Builds the implementation of `norikv.v1.Kv`. */
 export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
   const partsOf = (context: HandlerContext): RunnerContext =>
@@ -115,13 +121,14 @@ export const kvService = (parts: RunnerContext): ServiceImpl<typeof Kv> => {
 
     async txn(request, context) {
       // Converting through bytes gives all protocols the same validation.
-      const txn = decodeTxnRequest(toBinary(TxnRequestSchema, request));
+      const fields = decodeTxnRequest(toBinary(TxnRequestSchema, request));
+      const txn = fields.openView === undefined ? fields : { ...fields, pool: poolOf(context) };
       const result = await callsOf(context).txn(txn, request.identity, callOf(context));
       return fromBinary(TxnResponseSchema, encodeTxnResponse(result));
     },
 
     async openView(request, context) {
-      return { view: await callsOf(context).openView(request, callOf(context)) };
+      return { view: await callsOf(context).openView(request, callOf(context), poolOf(context)) };
     },
 
     async closeView(request, context) {

@@ -7,7 +7,7 @@ import {
   type OpenViewRequest,
   type WriteIdentity,
 } from 'norikv-protocol';
-import type { Txn, TxnResult } from '../../domain/kv/txn.js';
+import type { PooledCaller, Txn, TxnResult } from '../../domain/kv/txn.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { ScanPage, ScanSignal } from '../../ports/kv.js';
 import { type DisconnectSignal, type Found, SingleOperations, type Written } from '../requests/single-operation.js';
@@ -78,8 +78,12 @@ export class UnaryCalls {
     return this.#operations.txn(txn, toIdentity(identity), call.deadlineMs, call.disconnect);
   }
 
-  async openView({ kind }: OpenViewRequest, { deadlineMs, disconnect }: CallContext): Promise<Uint8Array> {
-    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect);
+  async openView(
+    { kind }: OpenViewRequest,
+    { deadlineMs, disconnect }: CallContext,
+    pool?: PooledCaller,
+  ): Promise<Uint8Array> {
+    return this.#operations.openView(toViewKind(kind), deadlineMs, disconnect, { pool });
   }
 
   closeView({ view }: CloseViewRequest, { deadlineMs }: CallContext): Promise<void> {

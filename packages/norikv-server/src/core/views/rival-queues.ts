@@ -1,4 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
+import type { PooledCaller } from '../../domain/kv/txn.js';
+import { NotYetAdmitted } from '../../domain/node-error.js';
 
 /** The window of a queue before its first conflict. */
 const WINDOW_AT_START = 48;
@@ -20,10 +22,30 @@ const IDLE_MS = 2_000;
 const QUEUES_MAX = 1_024;
 const EXPIRED_MAX = 64;
 const WAITERS_MAX = 10_000;
+/** For so long after the last sign that held requests block their own pool, a queue holds almost none. */
+const CONGESTED_MS = 10_000;
+/** Callers that are turned away return at this multiple of the rate at which slots become free. */
+const RETURNS_PER_SLOT = 2;
+const RETURN_GAP_MS_MIN = 2;
+const RETURN_MS_MAX = 1_000;
+/** A caller is told to wait for at most this share of its time, and with less than the minimum it is admitted. */
+const RETURN_SHARE = 0.25;
+const RETURN_LEFT_MS_MIN = 400;
 
 interface Slot {
   readonly sinceMs: number;
   readonly timer: TimerHandle;
+  readonly isPooled: boolean;
+}
+
+interface Caller {
+  readonly deadlineMs: number;
+  readonly pool: PooledCaller | undefined;
+}
+
+interface Waiter extends Caller {
+  /** Removes it from the queue, and responds with a ticket or an error. */
+  readonly release: (outcome: number | NotYetAdmitted) => void;
 }
 
 interface Queue {
@@ -37,8 +59,13 @@ interface Queue {
   readonly slots: Map<number, Slot>;
   /** The latest slots that have expired without a report. */
   readonly expired: Map<number, Slot>;
-  /** Each function admits one, oldest first. */
-  readonly waiters: Set<() => void>;
+  /** Oldest first. */
+  readonly waiters: Set<Waiter>;
+  congestedUntilMs: number;
+  /** The only pooled waiter of a congested queue. It goes first, because its pool has waited outside. */
+  next: Waiter | undefined;
+  /** When the last caller that was turned away returns. */
+  returnMs: number;
 }
 
 /**
@@ -51,6 +78,10 @@ interface Queue {
  *
  * A slot is no lock, and safety does not depend on it. A transaction that only reads, throws or stalls reports no end:
  * its slot soon expires, which widens the window. A waiter is admitted regardless before its deadline.
+ *
+ * A *pooled* caller may have few connections, as a browser has six. If its waiters occupy them all, the commit that
+ * they wait for cannot be sent. So when a pooled slot expires beside pooled waiters, the queue becomes *congested* and
+ * turns them away. It then holds only one of them, and only while none has a slot.
  */
 export class RivalQueues {
   readonly #clock: Clock;
@@ -62,21 +93,31 @@ export class RivalQueues {
     this.#clock = clock;
   }
 
-  /** Returns the ticket of a slot, or 0 if the transaction needs none. */
-  enter(name: number, deadlineMs: number): number | Promise<number> {
+  /** Returns the ticket of a slot, or 0 if the transaction gets none. Rejects with {@link NotYetAdmitted}. */
+  enter(name: number, deadlineMs: number, pool?: PooledCaller): number | Promise<number> {
     const queue = this.#find(name);
     if (queue === undefined) return 0;
-    if (hasRoom(queue) || this.#waiterCount >= WAITERS_MAX) return this.#occupy(queue);
-    return new Promise((resolve) => {
-      const admit = (): void => {
+    if (hasRoom(queue) || this.#waiterCount >= WAITERS_MAX) return this.#occupy(queue, pool);
+    const nowMs = this.#clock.monotonic();
+    const isCongested = pool !== undefined && nowMs < queue.congestedUntilMs;
+    if (isCongested && (queue.next !== undefined || [...queue.slots.values()].some(({ isPooled }) => isPooled))) {
+      const outcome = this.#turnAway(queue, { deadlineMs, pool });
+      return typeof outcome === 'number' ? outcome : Promise.reject(outcome);
+    }
+    return new Promise((resolve, reject) => {
+      const release: Waiter['release'] = (outcome) => {
         timer.cancel();
-        queue.waiters.delete(admit);
+        if (queue.next === waiter) queue.next = undefined;
+        queue.waiters.delete(waiter);
         this.#waiterCount--;
-        resolve(this.#occupy(queue));
+        if (typeof outcome === 'number') resolve(outcome);
+        else reject(outcome);
       };
-      const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - this.#clock.monotonic()) * WAIT_SHARE));
-      const timer = this.#clock.setTimer(waitMs, admit);
-      queue.waiters.add(admit);
+      const waiter: Waiter = { deadlineMs, pool, release };
+      const waitMs = Math.max(0, Math.min(WAIT_MS_MAX, (deadlineMs - nowMs) * WAIT_SHARE));
+      const timer = this.#clock.setTimer(waitMs, () => release(this.#occupy(queue, pool)));
+      if (isCongested) queue.next = waiter;
+      queue.waiters.add(waiter);
       this.#waiterCount++;
     });
   }
@@ -106,17 +147,37 @@ export class RivalQueues {
       slots: new Map(),
       expired: new Map(),
       waiters: new Set(),
+      congestedUntilMs: Number.NEGATIVE_INFINITY,
+      next: undefined,
+      returnMs: Number.NEGATIVE_INFINITY,
     };
     this.#queues.set(name, queue);
     return queue;
   }
 
-  #occupy(queue: Queue): number {
+  /** A caller that would not retry, or has no time for that, runs without a slot. */
+  #turnAway(queue: Queue, { deadlineMs, pool }: Caller): 0 | NotYetAdmitted {
+    const nowMs = this.#clock.monotonic();
+    if (pool !== 'retrying' || deadlineMs - nowMs < RETURN_LEFT_MS_MIN) return 0;
+    const gapMs = Math.max(RETURN_GAP_MS_MIN, queue.durationMs / queue.window / RETURNS_PER_SLOT);
+    queue.returnMs = Math.min(Math.max(queue.returnMs, nowMs) + gapMs, nowMs + RETURN_MS_MAX);
+    return new NotYetAdmitted(Math.ceil(Math.min(queue.returnMs - nowMs, (deadlineMs - nowMs) * RETURN_SHARE)));
+  }
+
+  #releasePooled(queue: Queue): void {
+    for (const waiter of queue.waiters) {
+      if (waiter.pool === undefined) continue;
+      queue.congestedUntilMs = this.#clock.monotonic() + CONGESTED_MS;
+      waiter.release(this.#turnAway(queue, waiter));
+    }
+  }
+
+  #occupy(queue: Queue, pool: PooledCaller | undefined): number {
     const ticket = (this.#lastTicket = (this.#lastTicket % 0xffff_ffff) + 1);
     const holdMs = Math.max(HOLD_MS_MIN, Math.min(HOLD_MS_MAX, HOLD_FACTOR * queue.durationMs));
     const timer = this.#clock.setTimer(holdMs, () => this.#vacate(queue, ticket, 'silence'), { unref: true });
     queue.usedMs = this.#clock.monotonic();
-    queue.slots.set(ticket, { sinceMs: queue.usedMs, timer });
+    queue.slots.set(ticket, { sinceMs: queue.usedMs, timer, isPooled: pool !== undefined });
     return ticket;
   }
 
@@ -134,9 +195,10 @@ export class RivalQueues {
     // A transaction that was only slow takes back the step of its expiry.
     const step = STEPS[end] - (late ? STEPS.silence : 0);
     queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));
-    for (const admit of queue.waiters) {
-      if (!hasRoom(queue)) break;
-      admit();
+    if (end === 'silence' && slot!.isPooled) this.#releasePooled(queue);
+    while (hasRoom(queue) && queue.waiters.size > 0) {
+      const waiter = queue.next ?? queue.waiters.values().next().value!;
+      waiter.release(this.#occupy(queue, waiter.pool));
     }
     if (queue.window > WINDOW_MAX && this.#queues.get(queue.name) === queue) this.#queues.delete(queue.name);
   }

@@ -114,7 +114,7 @@ export class TxnViews implements TransactionViews {
   async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
     const queue = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
-    let ticket = this.#queues.enter(queue, deadlineMs);
+    let ticket = this.#queues.enter(queue, deadlineMs, txn.pool);
     this.#opened.inc();
     if (typeof ticket !== 'number') {
       this.#queued.inc();

@@ -16,6 +16,12 @@ export interface LockWait extends LockWaitFields {
   readonly mayReturn?: boolean;
 }
 
+/**
+ * A caller whose requests may wait for each other in a small pool of connections. A `retrying` one repeats a request
+ * after `RESOURCE_EXHAUSTED`.
+ */
+export type PooledCaller = 'retrying' | 'plain';
+
 /** Checks and reads see the state before the writes. A key has at most one write. */
 export interface Txn {
   readonly checks: readonly TxnCheck[];
@@ -31,6 +37,8 @@ export interface Txn {
   readonly closeView?: boolean | undefined;
   readonly scanPrefix?: Uint8Array | undefined;
   readonly implicit?: boolean | undefined;
+  /** With `openView`. The transport sets it. */
+  readonly pool?: PooledCaller | undefined;
 }
 
 export interface TxnRead {

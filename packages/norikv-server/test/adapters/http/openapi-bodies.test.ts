@@ -14,7 +14,7 @@ const ajv = new Ajv({ strict: false, validateFormats: false, validateSchema: fal
 const PARSERS = {
   Operation: (item) => parseBatch(Buffer.from(JSON.stringify([item]))),
   TxnWrite: (item) => parseTxn(JSON.stringify({ writes: [item] })),
-  KeyRange: (item) => parseTxn(JSON.stringify({ unchanged: [item] }), true),
+  KeyRange: (item) => parseTxn(JSON.stringify({ unchanged: [item] })),
   TxnCheck: (item) => parseTxn(JSON.stringify({ checks: [item] })),
 };
 const VALUES = {

@@ -1,6 +1,7 @@
 import { VirtualClock } from 'nori-testkit';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { RivalQueues } from '../../../src/core/views/rival-queues.js';
+import { contend } from './contention-model.js';
 
 const NAME = 7;
 
@@ -65,4 +66,81 @@ test('rivals that are slower than their slots do not widen the window', async ()
   for (const ticket of slow) queues.finish(NAME, ticket, false);
   await clock.advanceAsync(1);
   expect(tickets.length - slow.length).toBeLessThanOrEqual(2);
+});
+
+describe('callers with few connections', () => {
+  /** One caller has the slot and `count` wait, until its commit is overdue. */
+  const congested = async (pool, count, holder = pool) => {
+    const { clock, queues } = await contended(0);
+    const enter = (kind = pool, leftMs = 10_000) => {
+      const caller = { outcome: 'held' };
+      const settle = (outcome) => Object.assign(caller, { outcome });
+      Promise.resolve(queues.enter(NAME, clock.monotonic() + leftMs, kind ?? undefined)).then(settle, settle);
+      return caller;
+    };
+    enter(holder);
+    const waiters = Array.from({ length: count }, () => enter());
+    await clock.advanceAsync(249);
+    expect(waiters.filter(({ outcome }) => outcome !== 'held')).toEqual([]);
+    await clock.advanceAsync(2);
+    return { clock, queues, enter, outcomes: waiters.map(({ outcome }) => outcome) };
+  };
+
+  test.each([
+    { connections: 6, roundTripMs: 2 },
+    { connections: 6, roundTripMs: 60 },
+    { connections: 1, roundTripMs: 2 },
+  ])('commit 40 rivals in about two runs each, and let other requests pass: %o', async (link) => {
+    const { committed, runs, otherWaitMs } = await contend({ ...link, calls: 40, pool: 'retrying' });
+    expect([committed, runs < 100, otherWaitMs < 500]).toEqual([40, true, true]);
+  });
+
+  test('commit 40 rivals without retries too, whereas holding them all would starve most', async () => {
+    const load = { calls: 40, connections: 6, roundTripMs: 2 };
+    expect((await contend({ ...load, pool: 'plain' })).committed).toBe(40);
+    expect((await contend({ ...load, pool: undefined })).committed).toBeLessThan(10);
+  });
+
+  test('are told to return one after another once they have blocked a commit', async () => {
+    const { outcomes } = await congested('retrying', 60);
+    expect(outcomes).toMatchObject(outcomes.map(() => ({ code: 'RESOURCE_EXHAUSTED' })));
+    const delays = outcomes.map(({ retryAfterMs }) => retryAfterMs);
+    expect([delays[0] < delays[1], delays[1] < delays[2], delays.at(-1)]).toEqual([true, true, 1_000]);
+  });
+
+  test('run without a slot if they would not retry, or have no time left', async () => {
+    expect((await congested('plain', 3)).outcomes).toEqual([0, 0, 0]);
+    const { clock, enter } = await congested('retrying', 1);
+    const callers = [enter(), enter('retrying', 300)];
+    await clock.advanceAsync(1);
+    expect(callers).toEqual([{ outcome: 2 }, { outcome: 0 }]);
+  });
+
+  test("keep waiting if another kind of caller's slot expires", async () => {
+    expect((await congested('retrying', 3, null)).outcomes).toEqual([2, 'held', 'held']);
+  });
+
+  test('are held only one at a time and never beside their own slot, but get every other turn', async () => {
+    const { clock, queues, enter } = await congested('retrying', 1);
+    const [, other, first, second] = [enter(null), enter(null), enter(), enter()];
+    queues.finish(NAME, 2, true);
+    const third = enter();
+    await clock.advanceAsync(1);
+    const refused = { outcome: { code: 'RESOURCE_EXHAUSTED' } };
+    expect([other, first, second, third]).toMatchObject([{ outcome: 'held' }, { outcome: 3 }, refused, refused]);
+    queues.finish(NAME, 3, true);
+    await clock.advanceAsync(1);
+    expect(other.outcome).toBe(4);
+  });
+
+  test('are held again after 10 s', async () => {
+    const { clock, queues, enter } = await congested('retrying', 1);
+    for (let second = 0; second < 10; second++) {
+      await clock.advanceAsync(1_000);
+      queues.finish(NAME, 0, true);
+    }
+    const callers = [enter(), enter(), enter()];
+    await clock.advanceAsync(1);
+    expect(callers.map(({ outcome }) => outcome)).toEqual([2, 'held', 'held']);
+  });
 });

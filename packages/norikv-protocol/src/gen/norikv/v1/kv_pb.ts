@@ -576,8 +576,8 @@ export type TxnRequest = Message<"norikv.v1.TxnRequest"> & {
   scanPrefix: Uint8Array;
 
   /**
-   * With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the limit
-   * of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
+   * With `open_view` of a snapshot: it serves one scan or count, whose caller may leave without closing it. At the
+   * limit of open snapshots, an idle one of these is ended to make room. An older node ignores this field.
    *
    * @generated from field: bool implicit = 11;
    */

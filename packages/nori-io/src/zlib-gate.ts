@@ -1,8 +1,8 @@
 // Lets one thread keep another out of node:zlib before it terminates that thread.
 //
 // node:zlib creates a native stream and initializes it in two steps. If a worker is terminated between them, by
-// `terminate()` or by the exit of the process, Node.js aborts with "close before init". That holds for deflate and zstd,
-// in both directions, in Node.js 20 to 24.
+// `terminate()` or by the exit of the process, Node.js aborts with "close before init". That holds for deflate and
+// zstd, in Node.js 20 and 24.
 
 const OPEN = 0;
 /** Set while the worker is in a call. */

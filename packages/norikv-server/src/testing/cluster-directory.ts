@@ -1,6 +1,6 @@
-// Where a test cluster keeps its files: in a temporary directory, or in the `dataDir` of the embedded mode. Both hold an
-// ordinary data directory for each node, and `certs` if the cluster is secure. The nodes' identity files are the only
-// record of the cluster's layout.
+// Where a test cluster keeps its files: in a temporary directory, or in the `dataDir` of the embedded mode. Both hold
+// an ordinary data directory for each node, and `certs` if the cluster is secure. The nodes' identity files are the
+// only record of the cluster's layout.
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';

@@ -17,8 +17,8 @@ import { HOST, testConfig } from './test-config.js';
 export interface TestClusterOptions {
   /**
    * Keeps the data in this directory, which is created if missing, and syncs every write. A later start with the same
-   * directory finds the data again, and takes `nodes`, `replicationGroups` and `secure` from there. Default: a temporary
-   * directory that is removed with the cluster.
+   * directory finds the data again, and takes `nodes`, `replicationGroups` and `secure` from there. Default: a
+   * temporary directory that is removed with the cluster.
    */
   readonly dataDir?: string | undefined;
   /** The number of nodes, 1 to 9. Default: 3. */

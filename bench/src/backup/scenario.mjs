@@ -11,7 +11,7 @@ import { syncDisks } from '../storage/children.mjs';
 import { inEmptyDirectory } from '../storage/directories.mjs';
 import { bytesBelow, runCommand } from './commands.mjs';
 
-/** The default of `norikv backup --max-mb-per-s`. */
+/** What `norikv backup` reads from each node by default. */
 const THROTTLE_BYTES_PER_S = 32 * 2 ** 20;
 const CHANGED_EVERY = 100;
 const WARMUP_MS = 3000;
@@ -57,7 +57,7 @@ const measureLatency = async (cluster, records, dir, rounds) => {
   const idle = await backUp();
   idle.remove();
   const job = jobFor(cluster, records);
-  const durationMs = Math.max(1000, (1000 * records * VALUE_BYTES) / THROTTLE_BYTES_PER_S);
+  const durationMs = Math.max(1000, (1000 * records * VALUE_BYTES) / (cluster.endpoints.length * THROTTLE_BYTES_PER_S));
   const closed = { ...job, task: 'closed', callers: CALLERS, warmupMs: WARMUP_MS, durationMs: durationMs / 2 };
   const perSecond = (await generate('nori', closed, cluster.servers)).perSecond / 2;
   const window = async (onMeasuring) => {

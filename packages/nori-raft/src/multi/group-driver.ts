@@ -586,8 +586,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       const stored = Math.min(this.machine.durableIndex(), this.#core.appliedIndex);
       const first = this.#log.firstIndex();
       this.followers.copies.update(this.#core, first);
-      if (stored < first) return;
       const { absentNodes, clock, options } = this.#host;
+      if (this.#history) options.storage.reserveForPins?.(this.groupId, this.#history.reservedFrom(first));
+      if (stored < first) return;
       const keptFrom =
         this.#retentionWindow?.wantedFrom(this.#core, this.#peers, absentNodes, clock.nowMs()) ?? stored + 1;
       const pinnedFrom = this.#history?.pinnedFrom ?? keptFrom;

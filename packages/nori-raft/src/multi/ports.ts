@@ -101,7 +101,9 @@ export interface RaftStorage {
    * replica needs them after its snapshot. Infinity ends the reservation.
    */
   reserve?(groupId: number, index: number): void;
-  /** Undefined: the group has no reserved entry. */
+  /** The same for reserved pins. Their limits apply separately, so that a reader costs no replica its entries. */
+  reserveForPins?(groupId: number, index: number): void;
+  /** Undefined: the group has no entry that is reserved for a replica. */
   reservation?(groupId: number): LogReservation | undefined;
   /** Age in milliseconds of the oldest write in flight; 0 if there is none. */
   stalledMs(): number;

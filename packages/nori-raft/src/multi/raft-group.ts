@@ -88,8 +88,11 @@ export interface GroupHistory {
    * @throws RaftError RAFT_CORRUPT_STATE, RAFT_STORAGE_FAILED, RAFT_NO_SPACE if no file can be opened
    */
   read(from: number, to: number, bytesMax: number): Promise<readonly Entry[] | undefined>;
-  /** Retains the entries from `index` on, including future ones. Pins do not survive a restart. */
-  pin(index: number): LogPin;
+  /**
+   * Retains the entries from `index` on, including future ones. Pins do not survive a restart.
+   * @param options `isReserved` exempts them from the log's ordinary size limits, as far as the disk allows
+   */
+  pin(index: number, options?: { readonly isReserved?: boolean }): LogPin;
 }
 
 /** The local replica of a group. */

@@ -3,7 +3,7 @@ import { RaftError } from '../errors.js';
 import type { LogReservation } from '../multi/ports.js';
 import type { Entry } from '../types.js';
 import type { AppendQueue } from './append-queue.js';
-import type { GroupMemory, Step } from './group-memory.js';
+import { type GroupMemory, RESERVATION_KINDS, type ReservationKind, type Step } from './group-memory.js';
 import { HistoryWindow } from './history-window.js';
 import type { ResolvedWalOptions } from './options.js';
 import { type HeadWriter, type LogIdentity, recordParts } from './record-format.js';
@@ -18,7 +18,7 @@ const CARRIED_BYTES_MAX = 256 * 1024 * 1024;
 const KEPT_SHARE = 1 / 4;
 /** Retention also ends at this many entries, each of which takes 32 bytes of memory. */
 const KEPT_ENTRIES_MAX = 2 * 1024 * 1024;
-/** The same for reserved entries, which are counted separately. */
+/** The same for each kind of reserved entries, which are counted separately. */
 const RESERVED_ENTRIES_MAX = 4 * 1024 * 1024;
 
 export interface CheckpointSource {
@@ -49,7 +49,7 @@ export interface CheckpointSource {
  *
  * Entries retained only for other replicas (../multi/log/log-retention.ts), for pins or by the {@link HistoryWindow}
  * also pin the log, but they cause no carrying or flushing. When the log grows too long they are dropped, oldest first.
- * `keptBytesMax` does not apply to *reserved* entries, whose loss would waste a snapshot.
+ * `keptBytesMax` does not apply to *reserved* entries, whose loss would waste a snapshot or a backup.
  */
 export class Checkpoints {
   readonly #source: CheckpointSource;
@@ -150,19 +150,41 @@ export class Checkpoints {
   dropKept(): void {
     this.#history.dropThrough(this.#span);
     for (const group of this.#source.groups.values()) {
-      group.reservedFrom = Number.POSITIVE_INFINITY;
+      for (const kind of RESERVATION_KINDS) group[kind] = Number.POSITIVE_INFINITY;
       if (group.makeRoom(this.#span)) this.review();
     }
   }
 
-  reservation({ reservedSpan }: GroupMemory): LogReservation | undefined {
-    if (reservedSpan === undefined) return undefined;
-    const { wal, groups } = this.#source;
-    const usedBytes = wal.end - (this.#positionOf(reservedSpan) ?? wal.start);
-    let entries = 0;
-    for (const group of groups.values()) entries += group.reservedCount;
+  /** The entries of a group that are reserved for replicas. */
+  reservation(group: GroupMemory): LogReservation | undefined {
+    const span = group.reservedSpan('reservedFrom');
+    return span === undefined ? undefined : this.#reservationFrom(span, this.#reservedCount('reservedFrom'));
+  }
+
+  /** @param entries the reserved entries of its kind, in all groups */
+  #reservationFrom(span: number, entries: number): LogReservation {
+    const { wal } = this.#source;
+    const usedBytes = wal.end - (this.#positionOf(span) ?? wal.start);
     const bytesAtEntryLimit = (Math.max(1, usedBytes) * RESERVED_ENTRIES_MAX) / entries;
     return { usedBytes, bytesMax: Math.min(this.#spaceBytes * KEPT_SHARE, bytesAtEntryLimit), endBytes: wal.end };
+  }
+
+  #reservedCount(kind: ReservationKind): number {
+    let count = 0;
+    for (const group of this.#source.groups.values()) count += group.reservedCount(kind);
+    return count;
+  }
+
+  #endExcessReservations(kind: ReservationKind): void {
+    let entries = this.#reservedCount(kind);
+    for (const group of this.#source.groups.values()) {
+      const span = group.reservedSpan(kind);
+      if (span === undefined) continue;
+      const { usedBytes, bytesMax } = this.#reservationFrom(span, entries);
+      if (usedBytes <= bytesMax) continue;
+      entries -= group.reservedCount(kind);
+      group[kind] = Number.POSITIVE_INFINITY;
+    }
   }
 
   /** Writes a final checkpoint if anything has changed, and waits for all writes. Never rejects. */
@@ -260,10 +282,7 @@ export class Checkpoints {
   #makeRoom(): void {
     const { wal, options, groups } = this.#source;
     const bytesMax = Math.min(options.keptBytesMax, this.#spaceBytes * KEPT_SHARE);
-    for (const group of groups.values()) {
-      const reserved = this.reservation(group);
-      if (reserved && reserved.usedBytes > reserved.bytesMax) group.reservedFrom = Number.POSITIVE_INFINITY;
-    }
+    for (const kind of RESERVATION_KINDS) this.#endExcessReservations(kind);
     // A reservation can leave thousands of spans beyond the limit. Dropping through the last one covers them all.
     const lastBeyond = this.#spans.findLastIndex(({ position }) => wal.end - position > bytesMax);
     for (const { span, position } of this.#spans.slice(Math.max(0, lastBeyond))) {
@@ -281,7 +300,9 @@ export class Checkpoints {
 
   get #unreservedCount(): number {
     let count = 0;
-    for (const group of this.#source.groups.values()) count += group.entryCount - group.reservedCount;
+    for (const group of this.#source.groups.values()) {
+      count += group.entryCount - Math.max(group.reservedCount('reservedFrom'), group.reservedCount('pinReservedFrom'));
+    }
     return count;
   }
 

@@ -5,6 +5,11 @@ import type { Entry, EntryId, HardState } from '../types.js';
 import { type DataPositions, type ReadLog, StoredEntries } from './entries-on-disk.js';
 import { misuse } from './storage-error.js';
 
+/** The fields of {@link GroupMemory} at which its reservations start: for replicas, and for pins. */
+export const RESERVATION_KINDS = ['reservedFrom', 'pinReservedFrom'] as const;
+
+export type ReservationKind = (typeof RESERVATION_KINDS)[number];
+
 /** A change that was applied in memory before it is durable. */
 export interface Step {
   /** The change is durable, in the record at `position` whose entry data starts at `bodiesAt`. */
@@ -52,6 +57,8 @@ export class GroupMemory implements GroupLog {
   lastWrite = 0;
   /** See {@link RaftStorage.reserve}. */
   reservedFrom: number = Number.POSITIVE_INFINITY;
+  /** See {@link RaftStorage.reserveForPins}. */
+  pinReservedFrom: number = Number.POSITIVE_INFINITY;
   #startTerm: number;
   #startIndex: number;
   #stored: StoredEntries;
@@ -180,13 +187,13 @@ export class GroupMemory implements GroupLog {
     return this.#spanOf(this.#storedTo + 1);
   }
 
-  /** The span of the oldest reserved entry, if any. */
-  get reservedSpan(): number | undefined {
-    return this.#spanOf(this.reservedFrom);
+  /** The span of the oldest entry of a reservation, if any. */
+  reservedSpan(kind: ReservationKind): number | undefined {
+    return this.#spanOf(this[kind]);
   }
 
-  get reservedCount(): number {
-    return Math.max(0, Math.min(this.entryCount, this.lastIndex() + 1 - this.reservedFrom));
+  reservedCount(kind: ReservationKind): number {
+    return Math.max(0, Math.min(this.entryCount, this.lastIndex() + 1 - this[kind]));
   }
 
   #spanOf(index: number): number | undefined {
@@ -271,7 +278,8 @@ export class GroupMemory implements GroupLog {
 
   /** Drops the entries through `span` that are neither needed nor reserved. Returns whether any were dropped. */
   makeRoom(span: number): boolean {
-    return this.#drop(Math.min(this.firstIndexFrom(span + 1) - 1, this.#spareTo, this.reservedFrom - 1));
+    const lastInSpan = this.firstIndexFrom(span + 1) - 1;
+    return this.#drop(Math.min(lastInSpan, this.#spareTo, this.pinReservedFrom - 1, this.reservedFrom - 1));
   }
 
   /**

@@ -45,7 +45,8 @@ export interface WalStorageOptions {
   /**
    * How long the log may grow, in bytes, for replicas that lag or are down, for pins and for the history. Beyond this,
    * or beyond a quarter of the disk space available to the log, entries that only they need are dropped, oldest first.
-   * Only the disk space limits the entries that a replica needs after its snapshot. Default 4 GiB.
+   * Only the disk space limits the entries of reserved pins, and those that a replica needs after its snapshot.
+   * Default 4 GiB.
    */
   readonly keptBytesMax?: number;
   /**

@@ -288,6 +288,12 @@ export class WalStorage implements RaftStorage {
     if (group) group.reservedFrom = index;
   }
 
+  /** See {@link RaftStorage.reserveForPins}. The limits are those of {@link reserve}. */
+  reserveForPins(groupId: number, index: number): void {
+    const group = this.#groups.get(groupId);
+    if (group) group.pinReservedFrom = index;
+  }
+
   reservation(groupId: number): LogReservation | undefined {
     const group = this.#groups.get(groupId);
     return group && this.#checkpoints.reservation(group);

@@ -129,6 +129,44 @@ test('keptBytesMax and a quarter of the disk come first', async () => {
   }
 });
 
+/** Writes to the hot group, and asks the log to retain all its entries. */
+const heatPinned = async (storage: WalStorage, count: number): Promise<void> => {
+  for (let i = 0; i < count; i++) {
+    await append(storage, HOT, KIB);
+    storage.compact(HOT, storage.log(HOT).lastIndex(), 2);
+  }
+};
+
+test('entries that are reserved for pins exceed keptBytesMax, but not a quarter of the disk', async () => {
+  const storage = await create(new MemoryFileSystem({ capacityBytes: 2048 * KIB }), { keptBytesMax: 64 * KIB });
+  storage.reserveForPins(HOT, 2);
+  await heatPinned(storage, 300);
+  expect(retained(storage, HOT)).toBe(300);
+  await heatPinned(storage, 300);
+  expect(retained(storage, HOT)).toBeLessThan(64 + 17);
+  await storage.close();
+});
+
+test('a pin that outgrows the disk leaves the younger reservation of a replica', async () => {
+  const storage = await create(new MemoryFileSystem({ capacityBytes: 2048 * KIB }), { keptBytesMax: 64 * KIB });
+  storage.reserveForPins(HOT, 2);
+  await heatPinned(storage, 300);
+  expect(storage.reservation(HOT)).toBeUndefined();
+  storage.reserve(HOT, 302);
+  await heatPinned(storage, 300);
+  expect(storage.log(HOT).firstIndex()).toBe(302);
+  await storage.close();
+});
+
+test('dropKept ends the reservation of pins', async () => {
+  const storage = await create();
+  storage.reserveForPins(HOT, 2);
+  await heatPinned(storage, 100);
+  storage.dropKept();
+  expect(retained(storage, HOT)).toBe(0);
+  await storage.close();
+});
+
 test('dropKept gives up the history, also of entries that are compacted later, and a new one grows', async () => {
   const storage = await create();
   await heat(storage, 300);

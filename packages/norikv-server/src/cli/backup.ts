@@ -21,7 +21,7 @@ interface BackupFlags extends BackupKeyFlags {
   readonly intervalS: string;
   readonly keepDays?: string;
   readonly verifyHours: string;
-  readonly maxMbPerS: string;
+  readonly maxMbPerS?: string;
 }
 
 export const backupCommand = (): Command =>
@@ -34,7 +34,10 @@ export const backupCommand = (): Command =>
     .option('--interval-s <N>', 'seconds between backups with --follow', '10')
     .option('--keep-days <N>', 'afterwards, prune the backups that are older (default: keep all)')
     .option('--verify-hours <N>', 'build only on data that was written or verified in the last N hours', '20')
-    .option('--max-mb-per-s <N>', 'limit on reading from the cluster, in MiB/s; 0 is unlimited', '32')
+    .option(
+      '--max-mb-per-s <N>',
+      'limit on reading from the cluster, in MiB/s; 0 is unlimited (default: 32 from each node)',
+    )
     .addCommand(listCommand())
     .addCommand(pruneCommand())
     .hook('preSubcommand', forwardOptions)
@@ -90,14 +93,14 @@ const parseRequest = (flags: BackupFlags, command: Command): BackupRequest => {
   if (flags.follow === undefined && command.getOptionValueSource('intervalS') === 'cli') {
     throw usageFailure('--interval-s needs --follow');
   }
-  const { keepDays } = flags;
+  const { keepDays, maxMbPerS } = flags;
   return {
     keyFlags: flags,
     isFull: flags.full === true,
     intervalMs: flags.follow && 1000 * parseInteger('--interval-s', flags.intervalS, 1, DAY_S),
     keepMs: keepDays === undefined ? undefined : 1000 * DAY_S * parseNumber('--keep-days', keepDays, 0, 36_500),
     verifyAgeMs: 3_600_000 * parseNumber('--verify-hours', flags.verifyHours, 0, 8760),
-    yieldsToClients: command.getOptionValueSource('maxMbPerS') !== 'cli',
-    bytesPerSecond: 1024 * 1024 * parseNumber('--max-mb-per-s', flags.maxMbPerS, 0, 1_000_000),
+    isDefaultRate: maxMbPerS === undefined,
+    bytesPerSecond: 1024 * 1024 * parseNumber('--max-mb-per-s', maxMbPerS ?? '32', 0, 1_000_000),
   };
 };

@@ -191,4 +191,8 @@ export interface BackupSource {
   node(nodeId: MemberId): BackupNode;
   /** Reports the time of a completed backup to all reachable members, for their metrics. */
   recordBackup(timeMs: number): Promise<void>;
+  /** Finds out which members can be called without a relay, and keeps that up to date. It never fails. */
+  locateMembers?(): Promise<void>;
+  /** The member that took the latest call for `nodeId`: that one itself, or a relay. Undefined if unknown. */
+  entryOf?(nodeId: MemberId): MemberId | undefined;
 }

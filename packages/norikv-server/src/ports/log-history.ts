@@ -25,8 +25,11 @@ export interface LogHistory {
   holdCommits(groups: readonly GroupId[]): () => void;
   /** The term of an entry. Also known for the entry before the first retained one. Undefined for any other index. */
   termAt(group: GroupId, index: number): number | undefined;
-  /** Retains the entries from `index` on. Undefined: no replica is running. */
-  pin(group: GroupId, index: number): LogPin | undefined;
+  /**
+   * Retains the entries from `index` on. Undefined: no replica is running.
+   * @param options a reserved pin has the higher limits of a moving replica
+   */
+  pin(group: GroupId, index: number, options?: { readonly isReserved: boolean }): LogPin | undefined;
   /**
    * The entries from `fromIndex` to `toIndex`, both included: about `bytesMax` of data, but at least one entry.
    * Fewer if the log ends or changes meanwhile. Undefined: the log does not have the entry at `fromIndex`.

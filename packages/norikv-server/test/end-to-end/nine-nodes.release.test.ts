@@ -15,8 +15,8 @@ const GROUPS = 24;
 const SHARDS = 1024;
 const REPLACE_AFTER_S = 15;
 /** Each writes its own key. Together they reach nearly every group. */
-const WRITERS = 64;
-const WRITE_PAUSE_MS = 250;
+const WRITERS = 48;
+const WRITE_PAUSE_MS = 400;
 const ZONE_C = [3, 6, 9];
 const NEWEST = [7, 8, 9];
 const ALL = [1, 2, 3, 4, 5, 6, ...NEWEST];

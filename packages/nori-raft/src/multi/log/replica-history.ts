@@ -20,6 +20,7 @@ export class ReplicaHistory implements GroupHistory {
   readonly #clock: DriverClock;
   /** The first entry that each active pin retains. */
   readonly #pins = new Map<LogPin, number>();
+  readonly #reserved = new WeakSet<LogPin>();
 
   constructor(group: { readonly failure: RaftError | undefined }, core: RaftCore, log: GroupLog, clock: DriverClock) {
     this.#group = group;
@@ -60,7 +61,7 @@ export class ReplicaHistory implements GroupHistory {
     return (from <= stableIndex ? this.#log : this.#core).entries(from, end, bytesMax)!;
   }
 
-  pin(index: number): LogPin {
+  pin(index: number, options?: { readonly isReserved?: boolean }): LogPin {
     checkIndex(index);
     const pins = this.#pins;
     const pin: LogPin = {
@@ -74,7 +75,18 @@ export class ReplicaHistory implements GroupHistory {
       release: () => void pins.delete(pin),
     };
     if (this.#group.failure === undefined) pins.set(pin, index);
+    if (options?.isReserved) this.#reserved.add(pin);
     return pin;
+  }
+
+  /**
+   * The first entry of the reserved pins; Infinity: none. A pin that has lost entries has no use for the later ones.
+   * @param first the first index of the log
+   */
+  reservedFrom(first: number): number {
+    let from = Number.POSITIVE_INFINITY;
+    for (const [pin, index] of this.#pins) if (index >= first && this.#reserved.has(pin)) from = Math.min(from, index);
+    return from;
   }
 
   /** The first pinned entry; Infinity: none. */

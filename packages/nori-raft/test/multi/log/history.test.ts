@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { bytes, MultiCluster, outcomeOf, type TestNode } from '../cluster.js';
 
 let cluster: MultiCluster;
@@ -112,6 +112,23 @@ describe('pins', () => {
     expect(node.log.log(0).firstIndex()).toBe(first + 8);
     expect([early.isActive, late.isActive]).toEqual([false, true]);
     expect(() => history.pin(Number.NaN)).toThrow(/Cannot pin/);
+  });
+
+  it('reserve their entries if asked to, unless they have lost some already', async () => {
+    const node = await start(1);
+    const first = await write(node, 10);
+    await flush(node);
+    await write(node, 10);
+    const reserve = vi.spyOn(node.log, 'reserveForPins');
+    const { history } = node.group(0);
+    history.pin(first, { isReserved: true });
+    history.pin(first + 11);
+    const pin = history.pin(first + 15, { isReserved: true });
+    await flush(node);
+    expect(reserve).toHaveBeenLastCalledWith(0, first + 15);
+    pin.release();
+    await flush(node);
+    expect(reserve).toHaveBeenLastCalledWith(0, Number.POSITIVE_INFINITY);
   });
 
   it('end when the replica is removed', async () => {

@@ -136,6 +136,10 @@ export class BallastedStorage implements RaftStorage {
     this.#wal.reserve(groupId, this.#refusal === undefined ? index : Number.POSITIVE_INFINITY);
   }
 
+  reserveForPins(groupId: number, index: number): void {
+    this.#wal.reserveForPins(groupId, this.#refusal === undefined ? index : Number.POSITIVE_INFINITY);
+  }
+
   reservation(groupId: number): LogReservation | undefined {
     return this.#wal.reservation(groupId);
   }

@@ -38,8 +38,8 @@ export class RaftHistory implements LogHistory {
     return this.#multi.group(group)?.history.termAt(index);
   }
 
-  pin(group: GroupId, index: number): LogPin | undefined {
-    return this.#multi.group(group)?.history.pin(index);
+  pin(group: GroupId, index: number, options?: { readonly isReserved: boolean }): LogPin | undefined {
+    return this.#multi.group(group)?.history.pin(index, options);
   }
 
   async read(group: GroupId, from: number, to: number, bytesMax: number): Promise<readonly LogEntry[] | undefined> {

@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { Clock, TimerHandle } from 'nori-io';
 import { abortable, sleep, within } from '../../core/time/waiting.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { toHex } from '../../domain/codec/hex.js';
 import { NodeError } from '../../domain/node-error.js';
 import { ReadWindow } from '../../domain/read-window.js';
@@ -23,6 +24,8 @@ const RETRY_MS = 3000;
 const RETRY_PAUSE_MS = 250;
 const PROBE_AFTER_MS = 2000;
 const PROBE_TIMEOUT_MS = 8000;
+/** A node that responds to probes, but has not completed a call in this time, is stalled. Its disk may hang. */
+const STALLED_MS = 120_000;
 /** How long to wait for a call whose failure does no harm. */
 export const COURTESY_MS = 2000;
 /** Frequent enough to be smooth. A read costs both sides as much CPU as copying several hundred KiB. */
@@ -53,6 +56,8 @@ export interface ReadSessionOptions {
   readonly randomBytes: (length: number) => Uint8Array;
   /** The limit for all reads together. 0, the default, is unlimited. */
   readonly bytesPerSecond?: number | undefined;
+  /** Applies the limit to each node instead, with all its workers, and with the reads that it relays. */
+  readonly isLimitPerNode?: boolean | undefined;
   /** Reads snapshots more slowly while the nodes' clients suffer. Logs never yield, because they must keep up. */
   readonly yieldsToClients?: boolean | undefined;
   /** Called with the size of each response. */
@@ -74,14 +79,15 @@ export class ReadSession {
   readonly #stop = new AbortController();
   readonly #onAbort = (): void => this.abort(this.#options.signal?.reason);
   #renewal: TimerHandle | undefined;
-  /** When the bytes read so far will be within the limit. */
-  #dueMs: number;
+  /** By host, or under '' for all together: when the bytes read so far will be within the limit. */
+  readonly #dueMs = new Map<string, number>();
+  readonly #startMs: number;
 
   constructor(options: ReadSessionOptions) {
     this.#options = options;
     this.#id = toHex(options.randomBytes(16));
     this.#yield = options.yieldsToClients ? new LatencyYield(options.source, options.clock) : undefined;
-    this.#dueMs = options.clock.monotonic();
+    this.#startMs = options.clock.monotonic();
     setMaxListeners(0, this.#stop.signal);
     if (options.signal?.aborted) this.#onAbort();
     options.signal?.addEventListener('abort', this.#onAbort);
@@ -122,7 +128,7 @@ export class ReadSession {
     const response = await this.#call(nodeId, (node) => read(node, window.bytes));
     const elapsedMs = clock.monotonic() - startMs;
     const bytes = sizeOf(response);
-    const pauseMs = this.#pauseMs(bytes, elapsedMs, latencyYield?.shareFor(this.#nodes));
+    const pauseMs = this.#pauseMs(nodeId, bytes, elapsedMs, latencyYield?.shareFor(this.#nodes));
     window.record(elapsedMs, 2 * bytes >= window.bytes && pauseMs < 1);
     if (pauseMs >= 1) await sleep(clock, pauseMs, this.#stop.signal);
     return response;
@@ -159,23 +165,26 @@ export class ReadSession {
   async #call<T>(nodeId: string, call: (node: BackupNode) => Promise<T>): Promise<T> {
     const { source, clock } = this.#options;
     const { signal } = this.#stop;
-    const deadlineMs = clock.monotonic() + RETRY_MS;
+    const startMs = clock.monotonic();
     for (let attempt = 1; ; attempt++) {
       signal.throwIfAborted();
       try {
-        return await this.#whileResponsive(nodeId, abortable(call(source.node(nodeId)), signal));
+        return await this.#whileResponsive(nodeId, startMs, abortable(call(source.node(nodeId)), signal));
       } catch (error) {
-        if (!isTransient(error) || (attempt > 1 && clock.monotonic() >= deadlineMs)) throw error;
+        if (!isTransient(error) || clock.monotonic() - startMs >= (attempt > 1 ? RETRY_MS : STALLED_MS)) throw error;
       }
       await sleep(clock, RETRY_PAUSE_MS, signal);
     }
   }
 
   /** A call may take minutes on a busy node. A cheap second call tells that from a node that is frozen or cut off. */
-  async #whileResponsive<T>(nodeId: string, call: Promise<T>): Promise<T> {
+  async #whileResponsive<T>(nodeId: string, startMs: number, call: Promise<T>): Promise<T> {
     const { source, clock } = this.#options;
     const settled = Promise.allSettled([call]);
     while ((await within(clock, PROBE_AFTER_MS, settled)) === undefined) {
+      if (clock.monotonic() - startMs >= STALLED_MS) {
+        throw new NodeError('UNAVAILABLE', `Node ${nodeId} has not completed a request in ${STALLED_MS / 1000} s.`);
+      }
       const probe = source.node(nodeId).renew(this.#id);
       if (await within(clock, PROBE_TIMEOUT_MS, Promise.race([settled, probe.then(() => true)]))) continue;
       throw new NodeError('UNAVAILABLE', `Node ${nodeId} has stopped responding.`);
@@ -197,14 +206,20 @@ export class ReadSession {
     });
   }
 
-  /** Concurrent readers share one schedule, which spaces their reads evenly. */
-  #pauseMs(bytes: number, elapsedMs: number, share = 1): number {
-    const { clock, bytesPerSecond, onBytes } = this.#options;
+  /** The readers under one limit share a schedule, which spaces their reads evenly. */
+  #pauseMs(nodeId: string, bytes: number, elapsedMs: number, share = 1): number {
+    const { source, clock, bytesPerSecond, isLimitPerNode, onBytes } = this.#options;
     onBytes?.(bytes);
     if (!bytesPerSecond) return 0;
     const creditMs = CREDIT_MS + Math.min(elapsedMs, ROUND_TRIP_MS_MAX);
     const nowMs = clock.monotonic();
-    this.#dueMs = Math.max(this.#dueMs, nowMs - creditMs) + (1000 * bytes) / (share * bytesPerSecond);
-    return this.#dueMs - nowMs;
+    const costMs = (1000 * bytes) / (share * bytesPerSecond);
+    let pauseMs = 0;
+    for (const key of isLimitPerNode ? distinctHosts([nodeId, source.entryOf?.(nodeId) ?? nodeId]) : ['']) {
+      const dueMs = Math.max(this.#dueMs.get(key) ?? this.#startMs, nowMs - creditMs) + costMs;
+      this.#dueMs.set(key, dueMs);
+      pauseMs = Math.max(pauseMs, dueMs - nowMs);
+    }
+    return pauseMs;
   }
 }

@@ -1,7 +1,10 @@
 // Finds the replicas of each group, and chooses the one to read from.
 import type { Clock } from 'nori-io';
 import { within } from '../../core/time/waiting.js';
+import { addCount, balanceFully } from '../../domain/cluster/balance.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
+import { lowest } from '../../domain/cluster/zones.js';
 import type { BackupSource, NodeSurvey, ReplicaSurvey } from '../../ports/backup.js';
 import { isTransient } from './read-session.js';
 
@@ -41,42 +44,66 @@ export const replicasOf = (surveys: ReadonlyMap<string, NodeSurvey>): readonly R
   );
 
 /**
- * Offers each replica of a group once. It prefers nodes that have failed least often, then up-to-date voters, and then
- * the node that has the fewest groups so far.
+ * Offers each replica of a group once. It prefers nodes that have failed least often, and then up-to-date voters. Among
+ * those, it gives every host about equally much to read.
  */
 export class ReplicaChooser {
   readonly #failures: ReadonlyMap<string, number>;
   readonly #untried = new Map<GroupId, Replica[]>();
-  readonly #load = new Map<string, number>();
+  /** The size of each group, as a multiple of the median, and at least 1. */
+  readonly #weights: ReadonlyMap<GroupId, number>;
+  /** The weights that each host has been assigned. */
+  readonly #loads = new Map<string, number>();
 
   constructor(replicas: readonly Replica[], failures: ReadonlyMap<string, number>) {
     this.#failures = failures;
+    const sizes = new Map<GroupId, number>();
     for (const replica of replicas) {
-      this.#untried.set(replica.group, [...(this.#untried.get(replica.group) ?? []), replica]);
+      const { group, nodeId, snapshotBytes } = replica;
+      this.#untried.set(group, [...(this.#untried.get(group) ?? []), replica]);
+      this.#loads.set(hostOf(nodeId), 0);
+      sizes.set(group, Math.max(sizes.get(group) ?? 1, snapshotBytes));
     }
+    const median = [...sizes.values()].sort((a, b) => a - b)[sizes.size >> 1]!;
+    this.#weights = new Map(Array.from(sizes, ([group, bytes]) => [group, Math.max(1, Math.round(bytes / median))]));
   }
 
   /** The groups for each node. Groups that have no replica left are omitted. */
   assign(groups: Iterable<GroupId>): Map<string, GroupId[]> {
+    const counts = this.#loads;
+    const choices = [...groups]
+      .filter((group) => this.#untried.get(group)?.length)
+      .map((group) => ({ group, weight: this.#weights.get(group)!, best: this.#bestByHost(group) }))
+      .sort((a, b) => b.weight - a.weight);
+    // The largest groups choose first, and stay. Those of ordinary size then even out the rest.
+    const holders = choices.map(({ weight, best }) => {
+      const host = lowest([...best.keys()], (each) => counts.get(each)!)[0]!;
+      addCount(counts, host, weight);
+      return [host];
+    });
+    balanceFully({
+      counts,
+      holders,
+      allows: (at, _from, to) => choices[at]!.weight === 1 && choices[at]!.best.has(to),
+    });
     const assigned = new Map<string, GroupId[]>();
-    for (const group of groups) {
-      const nodeId = this.#take(this.#untried.get(group) ?? []);
-      if (nodeId === undefined) continue;
-      this.#load.set(nodeId, (this.#load.get(nodeId) ?? 0) + 1);
-      if (!assigned.has(nodeId)) assigned.set(nodeId, []);
-      assigned.get(nodeId)!.push(group);
+    for (const [at, { group, best }] of choices.entries()) {
+      const replica = best.get(holders[at]![0]!)!;
+      const untried = this.#untried.get(group)!;
+      untried.splice(untried.indexOf(replica), 1);
+      if (!assigned.has(replica.nodeId)) assigned.set(replica.nodeId, []);
+      assigned.get(replica.nodeId)!.push(group);
     }
     return assigned;
   }
 
-  #take(untried: Replica[]): string | undefined {
+  #bestByHost(group: GroupId): Map<string, Replica> {
+    const untried = this.#untried.get(group)!;
     const term = Math.max(...untried.map(({ last }) => last.term));
     const index = Math.max(...untried.map(({ appliedIndex }) => appliedIndex));
     const staleness = ({ isVoter, last, appliedIndex }: Replica): number =>
       isVoter && last.term === term && appliedIndex >= index - LAG_ENTRIES_MAX ? 0 : 1;
-    const failures = ({ nodeId }: Replica): number => this.#failures.get(nodeId) ?? 0;
-    const load = ({ nodeId }: Replica): number => this.#load.get(nodeId) ?? 0;
-    untried.sort((a, b) => failures(a) - failures(b) || staleness(a) - staleness(b) || load(a) - load(b));
-    return untried.shift()?.nodeId;
+    const reliable = lowest(untried, ({ nodeId }) => this.#failures.get(nodeId) ?? 0);
+    return new Map(lowest(reliable, staleness).map((replica) => [hostOf(replica.nodeId), replica]));
   }
 }

@@ -58,6 +58,16 @@ export const planSnapshots = (
   return planned;
 };
 
+/** More log than this after a backup would make the next one take snapshots. */
+export const usefulLogBytes = ({ groups }: Backup): number => {
+  let [snapshotBytes, logBytes] = [0, 0];
+  for (const group of groups.values()) {
+    snapshotBytes += group.snapshotBytes;
+    logBytes += group.logBytes;
+  }
+  return Math.max(snapshotBytes, LOG_BYTES_MIN) - logBytes;
+};
+
 /** The limit that an archived log is closest to. Above a ratio of 1, it has exceeded it. */
 const excessOf = (
   { snapshotBytes, logBytes, logPieces }: ArchivedGroup,

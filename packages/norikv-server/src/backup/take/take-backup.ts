@@ -1,5 +1,6 @@
 import { abortable, sleep, within } from '../../core/time/waiting.js';
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
+import { workerNumberOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
 import type { ClusterLayout, Cut } from '../../ports/backup.js';
@@ -16,8 +17,8 @@ import { planSnapshots, type SnapshotReason } from './snapshot-policy.js';
 const PATIENCE_MS = 60_000;
 const PAUSE_MIN_MS = 250;
 const PAUSE_MAX_MS = 5000;
-/** Nodes that are read at the same time. It bounds the memory of the command. */
-const NODES_AT_ONCE = 3;
+/** Members that are read at the same time. It bounds the memory of the command, at up to 12 MiB for each. */
+const MEMBERS_AT_ONCE = 12;
 
 export interface BackupProgress {
   readonly copiedBytes: number;
@@ -32,6 +33,8 @@ export interface TakeOptions extends Omit<ReadSessionOptions, 'onBytes'> {
   readonly isFull?: boolean | undefined;
   /** For a plaintext backup that was not confirmed. Encryption may be turned on while `--follow` runs. */
   readonly refusesEncryptedSource?: boolean | undefined;
+  /** Fails instead of taking a snapshot that is needed, and leaves out those that would only shorten a log. */
+  readonly isLogOnly?: boolean | undefined;
   readonly onProgress?: ((progress: BackupProgress) => void) | undefined;
   readonly onRetry?: ((error: NodeError) => void) | undefined;
 }
@@ -66,7 +69,7 @@ interface Plan {
 /**
  * One backup, from the first hold to the manifest. `copy` repeats these steps until a round succeeds:
  *
- * 1. Check the cluster ID, start the groups, and survey the members.
+ * 1. Check the cluster ID, start the groups, and locate and survey the members.
  * 2. Hold each group's log on one replica, after the draft's position. If none reaches back, open a snapshot instead.
  * 3. Take a cut.
  * 4. Copy the logs up to the cut, and then the snapshots. Logs go first, because nodes retain only so much of them.
@@ -102,6 +105,10 @@ export class BackupRun {
   /** Known after `copy`. */
   get hasSnapshots(): boolean {
     return this.#plan!.holds.reasons.size > 0;
+  }
+
+  get copiedBytes(): number {
+    return this.#copiedBytes;
   }
 
   /** Fills the draft, and returns the cut that it ends at. */
@@ -161,7 +168,7 @@ export class BackupRun {
     const { source, clock, signal, writer, refusesEncryptedSource } = this.#options;
     const layout = await this.#readLayout();
     const { holds } = (this.#plan ??= this.#makePlan(layout));
-    await abortable(source.startGroups(), signal);
+    await abortable(Promise.all([source.startGroups(), source.locateMembers?.()]), signal);
     const surveys = await abortable(surveyMembers(source, layout.members, clock), signal);
     const encryption = sourceEncryptionOf(layout, surveys, writer.latest);
     if (encryption !== undefined && refusesEncryptedSource) throw plaintextBackupRefused(encryption);
@@ -170,6 +177,7 @@ export class BackupRun {
     const cut = await abortable(source.cut(), signal);
     this.#clockOffsetMs = cut.timeMs - clock.now();
     await holds.check(cut);
+    if (this.hasSnapshots && this.#options.isLogOnly) throw needsSnapshots();
     const startedMs = clock.monotonic();
     try {
       await this.#copyLogs(holds, cut);
@@ -194,10 +202,11 @@ export class BackupRun {
   }
 
   #makePlan(layout: ClusterLayout): Plan {
-    const { writer, isFull = false } = this.#options;
+    const { writer, isFull = false, isLogOnly } = this.#options;
     const { latest, changesKey } = writer;
     const groups = Array.from({ length: layout.groupCount }, (_, index) => groupIdAt(index));
     const snapshots = planSnapshots(latest, groups, { isFull, changesKey, bytesMax: this.#snapshotBytesMax });
+    if (isLogOnly && latest !== undefined) snapshots.clear();
     const previous = isFull || latest?.kind === 'recovery' ? undefined : latest;
     return {
       layout,
@@ -235,7 +244,8 @@ export class BackupRun {
     holds: GroupHolds,
     copy: (nodeId: string, groups: readonly GroupId[], hasFailed: () => boolean) => Promise<void>,
   ): Promise<void> {
-    const queue = holds.byNode().entries();
+    // The workers of a host share its rate limit, so each host gets a turn before any gets a second.
+    const queue = [...holds.byNode()].sort(([a], [b]) => workerNumberOf(a) - workerNumberOf(b)).values();
     const errors: unknown[] = [];
     const work = async (): Promise<void> => {
       for (const [nodeId, groups] of queue) {
@@ -248,7 +258,7 @@ export class BackupRun {
         }
       }
     };
-    await Promise.all(Array.from({ length: NODES_AT_ONCE }, work));
+    await Promise.all(Array.from({ length: MEMBERS_AT_ONCE }, work));
     if (errors.length > 0) throw errors.find((error) => !isTransient(error)) ?? errors[0];
   }
 
@@ -257,6 +267,9 @@ export class BackupRun {
     this.#options.onProgress?.({ copiedBytes: this.#copiedBytes, totalBytes: this.#totalBytes });
   }
 }
+
+const needsSnapshots = (): BackupError =>
+  new BackupError('BACKUP_FAILED', 'The nodes no longer retain the log since the latest backup, or that is damaged.');
 
 const gaveUp = (cause: NodeError): BackupError =>
   new BackupError(

@@ -1,9 +1,10 @@
 // `BackupSource` over the RPC port, with the session's endpoints, TLS and token.
+import { setMaxListeners } from 'node:events';
 import { Agent } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CallOptions, type Client, Code, ConnectError } from '@connectrpc/connect';
-import { Backup, ErrorDetailSchema, errorCodeName } from 'norikv-protocol';
+import { Backup, ErrorDetailSchema, errorCodeName, Meta, type StoreView } from 'norikv-protocol';
 import {
   type BackupMethod,
   backupClient,
@@ -11,6 +12,7 @@ import {
   type Response,
   WORK_TIMEOUT_MS,
 } from '../../adapters/backup/messages.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { BackupSource } from '../../ports/backup.js';
 import { callService } from '../admin.js';
@@ -22,12 +24,20 @@ import type { SessionOptions } from '../session.js';
 const STRAGGLER_MS = 1_000;
 /** How long an endpoint that has failed is tried last. */
 const AVOID_MS = 30_000;
+/** How often the advertised addresses are read, and those that have failed are tried again. */
+const LOCATE_INTERVAL_MS = 60_000;
+/** The timeout of the cheap calls to an advertised address. A session's probe leaves time for the relay after it. */
+const PROBE_TIMEOUT_MS = 3_000;
+/** The advertised addresses that a call tries when all of `--endpoints` have failed. */
+const FALLBACKS_MAX = 2;
 
 interface Endpoint {
   readonly address: string;
   /** Undefined until it has responded to `getLayout`. */
   nodeId: string | undefined;
   avoidUntilMs: number;
+  /** Only for an advertised address. Aborted when it fails, which sends its calls in flight to a relay. */
+  readonly inUse?: AbortController;
 }
 
 /** The endpoint itself could not be used, so this says nothing about the cluster. */
@@ -41,7 +51,11 @@ export const withBackupSource = async <T>(
   const { tls } = await session.credentials();
   const router = new EndpointRouter(session, new (tls === false ? Agent : TlsAgent)({ keepAlive: true }));
   try {
-    return await use(backupClient((method, request, nodeId) => router.call(method, request, nodeId)));
+    return await use({
+      ...backupClient((method, request, nodeId) => router.call(method, request, nodeId)),
+      locateMembers: () => router.locateMembers(),
+      entryOf: (nodeId) => router.entries.get(nodeId),
+    });
   } finally {
     router.close();
   }
@@ -54,6 +68,8 @@ export const withBackupSource = async <T>(
  *    node of another one refuses it, even if it takes over an address later.
  * 2. A call for a member goes straight to it if it is one of the endpoints. Any other endpoint relays the call.
  * 3. If an endpoint cannot serve a call, the others are tried, once each. Further retries are left to the caller.
+ * 4. After `locateMembers`, a member's advertised address comes first, if that member of this cluster has responded
+ *    there. The operator did not choose these addresses, so one that fails is dropped, and the call goes to a relay.
  *
  * Calls fail with a `NodeError`, or with a `CommandFailure` if the cause is a token or a certificate.
  */
@@ -61,6 +77,15 @@ class EndpointRouter {
   readonly #session: SessionOptions;
   readonly #agent: Agent;
   readonly #endpoints: readonly Endpoint[];
+  /** By member: its advertised address, while that works. */
+  readonly #direct = new Map<string, Endpoint>();
+  /** Advertised addresses that have failed, and have not responded since. */
+  readonly #failed = new Set<string>();
+  /** By member: the one whose endpoint took its latest call. */
+  readonly entries = new Map<string, string | undefined>();
+  #members: readonly string[] = [];
+  #locating: Promise<unknown> | undefined;
+  #locatedMs = 0;
   #clusterId: Promise<string> | undefined;
   #isClosed = false;
 
@@ -76,17 +101,21 @@ class EndpointRouter {
   }
 
   async call<M extends BackupMethod>(method: M, request: RequestInit<M>, nodeId?: string): Promise<Response<M>> {
-    this.#clusterId ??= this.#identify().catch((error: unknown) => {
-      this.#clusterId = undefined;
-      throw error;
-    });
-    const target = { clusterId: await this.#clusterId, nodeId };
+    const target = { clusterId: await this.#identifyOnce(), nodeId };
+    if (this.#locating !== undefined && performance.now() >= this.#locatedMs + LOCATE_INTERVAL_MS) void this.#locate();
     const failures: unknown[] = [];
     for (const endpoint of this.#byPreference(nodeId)) {
       try {
-        return await this.#send(endpoint, method, { ...request, target });
+        const response = await this.#send(endpoint, method, { ...request, target });
+        if (nodeId !== undefined) this.entries.set(nodeId, endpoint.nodeId ?? endpoint.address);
+        return response;
       } catch (error) {
         const isOfEndpoint = error instanceof EndpointError || isHandshakeFailure(error);
+        if (endpoint.inUse !== undefined) {
+          if (isOfEndpoint || !(error instanceof NodeError) || error.code === 'INVALID_ARGUMENT') this.#drop(endpoint);
+          else failures.push(error);
+          continue;
+        }
         const isFromMember = nodeId !== undefined && nodeId === endpoint.nodeId;
         if (!isOfEndpoint && (isFromMember || !isUnavailable(error))) throw error;
         // A relay that cannot reach one member is still good for everything else.
@@ -99,14 +128,84 @@ class EndpointRouter {
     throw new NodeError('UNAVAILABLE', `Node ${nodeId} cannot be reached. ${failure.message}`, { cause: failure });
   }
 
-  #byPreference(nodeId: string | undefined): Endpoint[] {
+  /** Lazy, because a failure of the first changes the order of the rest. */
+  *#byPreference(nodeId: string | undefined): Generator<Endpoint> {
+    const own = nodeId === undefined ? undefined : this.#direct.get(nodeId);
+    if (own !== undefined) yield own;
     const nowMs = performance.now();
     const rank = (endpoint: Endpoint): number => {
-      if (endpoint.avoidUntilMs > nowMs) return 3;
-      if (endpoint.nodeId === undefined) return 2;
+      if (endpoint.avoidUntilMs > nowMs || this.#failed.has(endpoint.address)) return 5;
+      if (endpoint.inUse !== undefined) return 4;
+      if (endpoint.nodeId === undefined) return 3;
+      if (nodeId === undefined || hostOf(endpoint.nodeId) !== hostOf(nodeId)) return 2;
       return endpoint.nodeId === nodeId ? 0 : 1;
     };
-    return this.#endpoints.toSorted((a, b) => rank(a) - rank(b));
+    const isFallback = (endpoint: Endpoint): boolean =>
+      endpoint !== own && this.#endpoints.every(({ address }) => address !== endpoint.address);
+    const fallbacks = [...this.#direct.values()].filter(isFallback).slice(0, FALLBACKS_MAX);
+    // The endpoints take turns at relaying the members.
+    const turn = Math.max(0, this.#members.indexOf(nodeId ?? '')) % this.#endpoints.length;
+    const given = [...this.#endpoints.slice(turn), ...this.#endpoints.slice(0, turn)];
+    yield* [...given, ...fallbacks].sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Waits only briefly for the addresses that drop packets. One that responds later is used from then on. */
+  async locateMembers(): Promise<void> {
+    this.#locating ??= Promise.race([this.#locate(), sleep(STRAGGLER_MS, undefined, { ref: false })]);
+    await this.#locating;
+  }
+
+  async #locate(): Promise<void> {
+    this.#locatedMs = performance.now();
+    const stores = await this.#readStores();
+    if (stores.length > 0) this.#members = stores.map(({ nodeId }) => nodeId);
+    // An address that several members advertise is that of a proxy.
+    const isOwn = (store: StoreView): boolean =>
+      store.address !== '' && stores.every((other) => other === store || other.address !== store.address);
+    const isNew = ({ nodeId, address }: StoreView): boolean => this.#direct.get(nodeId)?.address !== address;
+    await Promise.allSettled(
+      stores
+        .filter((store) => isOwn(store) && isNew(store))
+        .map(async ({ nodeId, address }) => {
+          const endpoint = { address, nodeId, avoidUntilMs: 0, inUse: new AbortController() };
+          setMaxListeners(0, endpoint.inUse.signal);
+          const target = { clusterId: await this.#identifyOnce() };
+          if ((await this.#send(endpoint, 'getLayout', { target })).nodeId !== nodeId) return;
+          this.#direct.set(nodeId, endpoint);
+          this.#failed.delete(address);
+        }),
+    );
+  }
+
+  /** The members' advertised client addresses. Empty if no endpoint reports them. */
+  async #readStores(): Promise<readonly StoreView[]> {
+    for (const { address } of this.#byPreference(undefined)) {
+      if (this.#isClosed) break;
+      const done = new AbortController();
+      const read = async (meta: Client<typeof Meta>): Promise<StoreView[] | undefined> => {
+        const options = { timeoutMs: this.#session.timeoutMs, signal: done.signal };
+        for await (const { view } of meta.watchCluster({}, options)) if (view !== undefined) return view.stores;
+        return undefined;
+      };
+      const stores = await callService(this.#session, address, Meta, read, this.#agent).catch(() => undefined);
+      done.abort();
+      if (stores !== undefined) return stores;
+    }
+    return [];
+  }
+
+  #drop(endpoint: Endpoint): void {
+    if (this.#direct.get(endpoint.nodeId!) !== endpoint) return;
+    this.#direct.delete(endpoint.nodeId!);
+    this.#failed.add(endpoint.address);
+    endpoint.inUse!.abort();
+  }
+
+  #identifyOnce(): Promise<string> {
+    return (this.#clusterId ??= this.#identify().catch((error: unknown) => {
+      this.#clusterId = undefined;
+      throw error;
+    }));
   }
 
   /** Returns the ID of the endpoints' cluster. */
@@ -126,12 +225,14 @@ class EndpointRouter {
     throw new NodeError('INVALID_ARGUMENT', `${list.sort().join(', but ')}. Give only the endpoints of one cluster.`);
   }
 
-  async #send<M extends BackupMethod>({ address }: Endpoint, method: M, request: object): Promise<Response<M>> {
-    const timeoutMs = this.#session.timeoutMs + WORK_TIMEOUT_MS[method];
+  async #send<M extends BackupMethod>({ address, inUse }: Endpoint, method: M, request: object): Promise<Response<M>> {
+    const isProbe = inUse !== undefined && (method === 'getLayout' || method === 'renewSession');
+    const timeoutMs = isProbe ? PROBE_TIMEOUT_MS : this.#session.timeoutMs + WORK_TIMEOUT_MS[method];
+    const options = { timeoutMs, ...(inUse && { signal: inUse.signal }) };
     const attempt = (client: Client<typeof Backup>): Promise<Response<M>> =>
       this.#isClosed
         ? Promise.reject(new ConnectError('the command has ended', Code.Canceled))
-        : (client[method] as (request: object, options: CallOptions) => Promise<Response<M>>)(request, { timeoutMs });
+        : (client[method] as (request: object, options: CallOptions) => Promise<Response<M>>)(request, options);
     let cause: ConnectError | undefined;
     const call = (client: Client<typeof Backup>): Promise<Response<M>> =>
       attempt(client)

@@ -8,7 +8,7 @@ import { type Backup, CLOCK_TOLERANCE_MS, type PruneReport } from '../../backup/
 import { listBackups } from '../../backup/repository/layout.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { type FollowEvent, followCluster } from '../../backup/take/follow.js';
-import { backUpOnce } from '../../backup/take/once.js';
+import { backUpOnce, type OnceOptions } from '../../backup/take/once.js';
 import { explainSnapshots, type SnapshotReason } from '../../backup/take/snapshot-policy.js';
 import type { BackupProgress, TakenBackup, TakeOptions } from '../../backup/take/take-backup.js';
 import { abortable, sleep } from '../../core/time/waiting.js';
@@ -38,13 +38,13 @@ export interface BackupRequest {
   readonly keepMs: number | undefined;
   readonly verifyAgeMs: number;
   readonly bytesPerSecond: number;
-  /** True unless the operator has chosen a rate. */
-  readonly yieldsToClients: boolean;
+  /** The default applies to each node, and yields to its clients. A rate that the operator has chosen is the total. */
+  readonly isDefaultRate: boolean;
 }
 
 export const runBackup = async (session: SessionOptions, dest: string, request: BackupRequest): Promise<void> => {
-  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond, yieldsToClients } = request;
-  if (yieldsToClients) lowerPriority();
+  const { isFull, intervalMs, keepMs, verifyAgeMs, bytesPerSecond, isDefaultRate } = request;
+  if (isDefaultRate) lowerPriority();
   const store = await openDestinationToWrite(dest);
   const keys = await loadBackupKeys(request.keyFlags, store);
   const stop = new AbortController();
@@ -80,7 +80,8 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
       isFull,
       refusesEncryptedSource,
       bytesPerSecond,
-      yieldsToClients,
+      isLimitPerNode: isDefaultRate,
+      yieldsToClients: isDefaultRate,
       signal,
     };
     try {
@@ -123,12 +124,18 @@ const runOnce = async (
   output: OutputFormat,
   line: ProgressLine,
 ): Promise<void> => {
-  const startedMs = clock.monotonic();
+  let startedMs = clock.monotonic();
+  let lastCopiedBytes = 0;
   let lastCause = '';
   line.update('Starting the backup');
-  const reporting: TakeOptions = {
+  const reporting: OnceOptions = {
     ...options,
-    onProgress: (progress) => line.update(() => describeProgress(progress, startedMs)),
+    onProgress: (progress) => {
+      if (progress.copiedBytes < lastCopiedBytes) startedMs = clock.monotonic();
+      lastCopiedBytes = progress.copiedBytes;
+      line.update(() => describeProgress(progress, startedMs));
+    },
+    onCatchUp: (result) => line.note(describeCatchUp(result)),
     onRetry: ({ message }) => {
       if (message !== lastCause) line.note(`Retrying: ${message}`);
       lastCause = message;
@@ -203,6 +210,12 @@ const describeProgress = ({ copiedBytes, totalBytes }: BackupProgress, startedMs
 
 const describeBackup = ({ id, kind, timeMs, addedBytes, keyId }: Backup): string =>
   `${id} ${formatTime(timeMs)} ${kind}, ${formatBytes(addedBytes)} added${keyId ? `, encrypted with key ${keyId}` : ''}`;
+
+const describeCatchUp = (result: PromiseSettledResult<Backup>): string =>
+  result.status === 'fulfilled'
+    ? `Stored the writes during the copy as a further backup: ${describeBackup(result.value)}.`
+    : 'WARNING: The next backup may be a full one, because the log that was written during this one was not stored. ' +
+      (result.reason as Error).message;
 
 const describePruning = ({ removedBackups, keptBackups, freedBytes }: PruneReport): string =>
   `Pruned ${removedBackups} of ${removedBackups + keptBackups} backups, and freed ${formatBytes(freedBytes)}.`;

@@ -38,6 +38,8 @@ const CHECKSUMS_PER_STEP = 16;
 /** How long a call waits for a log that is behind, and how long it then goes on to further ranges. */
 const LOG_WAIT_MS = 1_000;
 const POLL_INTERVAL_MS = 20;
+/** A full copy can take hours. If its log were truncated meanwhile, the next backup would be another one. */
+const RESERVED = { isReserved: true };
 
 type Refusal = Extract<HoldResult, { kind: 'refused' }>;
 
@@ -71,7 +73,7 @@ export interface ReplicaHoldsDependencies {
  *    the entries that precede `through` on every replica.
  *  - Snapshot bytes are returned only if the replica was neither removed nor replaced by the end of the read.
  *  - A damaged or diverged replica opens no snapshot, so the caller tries another. Its log is intact, and is served.
- *  - A hold is not a guarantee: the limits on retained log override pins, and the reader then gets `compacted`.
+ *  - A hold is not a guarantee: the limits on reserved log override pins, and the reader then gets `compacted`.
  */
 export class ReplicaHolds implements ReplicaAccess {
   readonly #deps: ReplicaHoldsDependencies;
@@ -148,7 +150,7 @@ export class ReplicaHolds implements ReplicaAccess {
     // While a Raft snapshot is being installed, the log no longer contains the applied position.
     if (applied === undefined || history.termAt(group, applied.index) !== applied.term) return refused('no-replica');
     const snapshot = new HeldSnapshot(store.snapshots.take(group, applied, true));
-    this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1)!, snapshot });
+    this.#sessions.set(id, group, { pin: history.pin(group, applied.index + 1, RESERVED)!, snapshot });
     const { position } = snapshot;
     const timeMs = store.groupTimeMs(group);
     return { kind: 'snapshot', position, checksum: undefined, timeMs, approximateBytes: sizeOf(group) };
@@ -158,7 +160,8 @@ export class ReplicaHolds implements ReplicaAccess {
     const refusal = this.#refusalAt(group, after);
     if (refusal !== undefined) return refusal;
     // Pinning the entry at `after` too would make an idle group retain the WAL from there on.
-    this.#sessions.set(id, group, { pin: this.#deps.history.pin(group, after.index + 1)!, snapshot: undefined });
+    const pin = this.#deps.history.pin(group, after.index + 1, RESERVED)!;
+    this.#sessions.set(id, group, { pin, snapshot: undefined });
     return { kind: 'log', checksum: undefined };
   }
 

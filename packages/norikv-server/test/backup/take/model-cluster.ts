@@ -28,6 +28,8 @@ export class ModelNode {
   state: 'up' | 'down' | 'frozen' = 'up';
   /** The entries at the end of each log that it lacks. */
   lag = 0;
+  /** A method whose calls never return. */
+  hangsIn: string | undefined;
   /** The last entry of each log that it has discarded. */
   readonly compacted = new Map<GroupId, number>();
   readonly sessions = new Map<string, Session>();
@@ -43,7 +45,9 @@ export class ModelCluster implements BackupSource {
   users = UserTable.EMPTY.encode();
   snapshotBytes = 100_000;
   hasQuorum = true;
-  readonly nodes = ['n1', 'n2', 'n3'].map((id) => new ModelNode(id));
+  nodes = ['n1', 'n2', 'n3'].map((id) => new ModelNode(id));
+  /** By group index: the nodes that report a replica. Default: all. */
+  placement: readonly (readonly string[])[] | undefined;
   readonly logs = new Map<GroupId, LogEntry[]>();
   readonly cuts: Cut[] = [];
   readonly recorded: number[] = [];
@@ -128,11 +132,13 @@ export class ModelCluster implements BackupSource {
     return {
       survey: () =>
         this.#call('survey', node, () => ({
-          replicas: Array.from(this.logs.keys(), (group) => {
-            const last = this.#lastOf(node, group);
-            const { snapshotBytes } = this;
-            return { group, isLeader: false, isVoter: true, appliedIndex: last.index, last, snapshotBytes };
-          }),
+          replicas: [...this.logs.keys()]
+            .filter((_, at) => this.placement?.[at]?.includes(nodeId) ?? true)
+            .map((group) => {
+              const last = this.#lastOf(node, group);
+              const { snapshotBytes } = this;
+              return { group, isLeader: false, isVoter: true, appliedIndex: last.index, last, snapshotBytes };
+            }),
           epoch: 1,
           isEncrypted: node.isEncrypted,
           placement: new Map(),
@@ -211,7 +217,7 @@ export class ModelCluster implements BackupSource {
   async #call<T>(method: string, node: ModelNode | undefined, respond: () => T): Promise<T> {
     await new Promise<void>((resolve) => this.#clock.setTimer(LATENCY_MS, resolve));
     this.beforeCall(method, node);
-    if (node?.state === 'frozen') await new Promise(() => {});
+    if (node?.state === 'frozen' || node?.hangsIn === method) await new Promise(() => {});
     if (node?.state === 'down') throw new NodeError('UNAVAILABLE', `Node ${node.id} cannot be reached.`);
     return respond();
   }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { deleteNotes, pinBackup } from '../../../src/backup/repository/notes.js';
 import { UnreadableError } from '../../../src/backup/stores/object-store.js';
 import { backUpOnce } from '../../../src/backup/take/once.js';
@@ -89,4 +89,63 @@ test('a pin keeps a backup until its reader ends, or for half an hour', async ()
   expect(await ids()).toEqual(['b2', 'b3']);
   await run(0.25, 0);
   expect([await ids(), await collect(store.list('notes/'))]).toEqual([['b4'], []]);
+});
+
+describe('the log that is written during a long copy', () => {
+  const MIB = 1024 * 1024;
+
+  /** Writes `bytes` to each of two groups at the first snapshot read, and discards whatever no session holds. */
+  const startCopy = async (bytes: number) => {
+    const world = await setUp(2);
+    const { cluster } = world;
+    const catchUps = [];
+    let hasWritten = false;
+    const hooks = { beforeCall: (_method: string) => {} };
+    cluster.beforeCall = (method) => {
+      if (method === 'readSnapshot' && !hasWritten) cluster.write(1, bytes);
+      hasWritten ||= method === 'readSnapshot';
+      cluster.compact();
+      hooks.beforeCall(method);
+    };
+    const options = { ...world.options, bytesPerSecond: 100_000, onCatchUp: (result) => catchUps.push(result) };
+    const run = async () => (await world.finish(backUpOnce(options, undefined))).backup;
+    return { ...world, run, catchUps, hooks };
+  };
+
+  test('becomes a further backup, so that the next one is incremental', async () => {
+    const { run, catchUps, sessionCount, expectWhole } = await startCopy(2 * MIB);
+    expect((await run()).kind).toBe('full');
+    expect([catchUps, sessionCount()]).toMatchObject([[{ value: { kind: 'incremental' } }], 0]);
+    await expectWhole(catchUps[0].value.id);
+    expect((await run()).kind).toBe('incremental');
+  });
+
+  test('is left to the next backup if it is short', async () => {
+    const { run, catchUps, list, sessionCount } = await startCopy(1000);
+    await run();
+    expect([catchUps, (await list()).length, sessionCount()]).toEqual([[], 1, 0]);
+  });
+
+  test.each([
+    [
+      'the nodes have dropped it',
+      (cluster) => cluster.nodes.map(({ sessions }) => sessions.clear()),
+      /no longer retain/,
+    ],
+    ['the cluster loses its quorum', (cluster) => (cluster.hasQuorum = false), /no progress/],
+  ])('costs neither the backup nor a second copy if %s', async (_, fail, message) => {
+    const { run, catchUps, cluster, hooks, list, sessionCount, expectWhole } = await startCopy(2 * MIB);
+    hooks.beforeCall = (method) => method === 'recordBackup' && fail(cluster);
+    await expectWhole((await run()).id);
+    expect(catchUps).toMatchObject([{ reason: { message: expect.stringMatching(message) } }]);
+    const snapshotBytes = cluster.nodes.reduce((sum, node) => sum + node.snapshotBytesRead, 0);
+    expect([(await list()).length, snapshotBytes, sessionCount()]).toEqual([1, DATA_BYTES, 0]);
+  });
+
+  test('is not chased while it grows as fast as it is copied', async () => {
+    const { run, catchUps, cluster, hooks } = await startCopy(2 * MIB);
+    hooks.beforeCall = (method) => method === 'recordBackup' && cluster.cuts.length > 1 && cluster.write(1, 2 * MIB);
+    await run();
+    expect(catchUps).toHaveLength(2);
+  });
 });

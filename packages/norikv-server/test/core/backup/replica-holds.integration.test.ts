@@ -1,8 +1,9 @@
 import { crc32c } from 'nori-io';
 import { MetricRegistry } from 'nori-observe';
 import { renderPrometheus } from 'nori-observe/prometheus';
+import { WalStorage } from 'nori-raft/wal-storage';
 import { Rng } from 'nori-testkit';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { ReplicaHolds } from '../../../src/core/backup/replica-holds.js';
 import { asGroupId, type GroupId } from '../../../src/domain/cluster/groups.js';
 import { type LogEntry, type LogPosition, SESSION_IDLE_MS } from '../../../src/ports/backup.js';
@@ -136,6 +137,25 @@ describe('logs', () => {
     expect(await readLog(A, after.index + 2, through)).toBe('compacted');
     expect(await readLog(A, after.index + 3, through)).toEqual(entries.slice(3));
   });
+
+  test.each(['snapshot', 'log'])(
+    'a %s hold retains three times the limit of the log, until it expires',
+    async (kind) => {
+      const { open } = WalStorage;
+      const small = { keptBytesMax: MIB / 2, segmentBytesMax: MIB / 4 };
+      const opening = vi.spyOn(WalStorage, 'open').mockImplementation((options) => open({ ...options, ...small }));
+      await start().finally(() => opening.mockRestore());
+      const before = await write(A, ...values(1));
+      await holdOne(A, kind === 'log' ? before : undefined);
+      for (let round = 0; round < 4; round++) {
+        await write(A, ...values(8, MIB / 16));
+        await flush();
+      }
+      expect(await readLog(A, before.index, node.history.lastPosition(A)!)).not.toBe('compacted');
+      await cluster.pass(SESSION_IDLE_MS + 3000);
+      expect(node.history.termAt(A, before.index + 1)).toBeUndefined();
+    },
+  );
 
   test('an idle group continues from its last position after its entries are gone', async () => {
     await start();

@@ -128,7 +128,10 @@ export class ClusterRuntime {
       gossipAddressOf: (nodeId) => directory.seen.get(nodeId)?.address ?? directory.storedGossipOf(nodeId),
       fail: (error) => this.#fail(error),
     });
-    if (meta.state.nodes.size > 1 && meta.state.nodes.get(directory.nodeId)?.incarnation) {
+    // A restored directory may be the second of a member that has voted.
+    const mayHaveVoted =
+      meta.state.nodes.get(directory.nodeId)?.incarnation || meta.state.awaitsFirstStart(directory.nodeId);
+    if (meta.state.nodes.size > 1 && mayHaveVoted) {
       this.#quarantine = new StartQuarantine({
         clock,
         expected: () =>
@@ -533,6 +536,7 @@ export class ClusterRuntime {
       guard: this.#guard,
       state,
       seeds: config.join,
+      fail: (error) => this.#fail(error),
     });
     this.#gossip.wake();
     const ignored = dataDir.identity?.ignoredAddresses;

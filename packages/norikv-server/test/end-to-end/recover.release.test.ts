@@ -160,7 +160,7 @@ test('a recovery builds on an encrypted backup that is ahead of the survivor', {
 
   // The printed command keeps the data encrypted.
   const values = { NEW_DIR: join(dir, 'new-db1'), DATA_KEY_FILE: dataKeyFile };
-  const words = /^ +norikv (restore .*)$/m.exec(text)[1].split(' ');
+  const words = /^ {2}norikv (restore .*)$/m.exec(text)[1].split(' ');
   const restored = await run(...words.map((word) => values[word] ?? word));
   expect(restored).toMatchObject({ code: 0, stderr: expect.not.stringContaining('The backup is encrypted, but') });
   expect(readFileSync(join(values.NEW_DIR, 'NORIKV'), 'utf8')).toContain(idOf(KEY_B));

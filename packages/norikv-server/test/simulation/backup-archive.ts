@@ -6,11 +6,13 @@ import type { KeyRow } from '../../src/backup/key-row.js';
 import type { BackupReader, BackupWriter } from '../../src/backup/repository/backup.js';
 import { Repository } from '../../src/backup/repository/repository.js';
 import { openWriter } from '../../src/backup/repository/writer.js';
+import type { PlannedNode } from '../../src/backup/restore/initial-cluster.js';
+import { makePlan, type RestorePlan } from '../../src/backup/restore/plan.js';
 import { readKeys } from '../../src/backup/restore/read-keys.js';
 import { restoreBackup } from '../../src/backup/restore/restore.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
-import { toHex } from '../../src/domain/codec/hex.js';
 import type { KvNode } from '../../src/ports/kv.js';
+import { compareShares } from '../backup/restore/shares.js';
 import { checkRows, type Expectation, isAcknowledged } from './backup-oracles.js';
 import { PlainRequester, TIMEOUT_MS } from './requesters.js';
 import { DATA_DIR, type SharedState, SimulatedNode } from './simulated-node.js';
@@ -20,6 +22,8 @@ const RESTORED_NODE = 'r1';
 const NO_BYTES = new Uint8Array(0);
 /** The keys that are written again on a restored node. */
 const REWRITTEN_KEYS = 16;
+/** Fewer file operations than any restore needs. */
+const CRASH_OPERATIONS = 50;
 
 export class BackupArchive {
   /** As hex. Set it once the cluster has formed. */
@@ -66,25 +70,52 @@ export class BackupArchive {
     checkRows(this.#sim.transactions?.checkRestored(rows, expectation) ?? rows, expectation);
   }
 
+  async plan(id: string, members: readonly PlannedNode[], groupCount: number): Promise<RestorePlan> {
+    const randomBytes = (length: number): Uint8Array => this.#rng.bytes(length);
+    const nowMs = this.#sim.clock.now();
+    return makePlan({ reader: await this.#read(id), members, groupCount, replaces: true, nowMs, randomBytes });
+  }
+
+  /** A disk with a node's share, on which an earlier attempt may have lost power. A restore that returns is durable. */
+  async restore(plan: RestorePlan, nodeId: string): Promise<MemoryFileSystem> {
+    const rng = this.#rng;
+    const options = { plan, nodeId, dataDir: DATA_DIR, clock: this.#sim.clock, random: () => rng.next() };
+    const run = async (fs: MemoryFileSystem): Promise<MemoryFileSystem> => {
+      await restoreBackup({ ...options, reader: await this.#read(plan.backup.id), fs, executor: inlineExecutor(fs) });
+      return fs.crash(rng);
+    };
+    const fs = new MemoryFileSystem();
+    const crashesAt = rng.chance(0.3) ? rng.int(CRASH_OPERATIONS) : -1;
+    let interrupted: MemoryFileSystem | undefined;
+    fs.onOperation = ({ index }) => {
+      if (index === crashesAt) interrupted = fs.crash(rng);
+    };
+    const restored = await run(fs);
+    return interrupted === undefined ? restored : run(interrupted);
+  }
+
+  /** Restores a backup into many nodes, whose replicas must be equal and have the expected keys. */
+  async #checkShares(id: string, groups: number, expectation: Expectation): Promise<void> {
+    const rng = this.#rng;
+    const members = Array.from({ length: rng.pick([3, 4, 6]) }, (_, at) => {
+      return { id: `r${at + 1}`, zone: '', workers: rng.pick([1, 1, 2]) };
+    });
+    const plan = await this.plan(id, members, groups);
+    const disks = new Map<string, MemoryFileSystem>();
+    for (const member of members) disks.set(member.id, await this.restore(plan, member.id));
+    this.#checkRows(await compareShares(plan, disks, DATA_DIR, this.#sim.clock), expectation);
+  }
+
   /**
-   * Restores a backup, often into another number of groups, and starts a node on it.
+   * Restores a backup, often into another number of groups: into many nodes, and into one, which it starts.
    * @throws Error if its keys are not as expected, or it may issue a version that the original cluster has issued
    */
   async checkRestore(id: string, expectation: Expectation): Promise<void> {
     const [sim, rng] = [this.#sim, this.#rng];
     const groups = rng.chance(0.5) ? sim.groups : rng.pick([5, 24]);
     sim.log(`${expectation.name} is restored into ${groups} groups`);
-    const fs = new MemoryFileSystem();
-    await restoreBackup({
-      reader: await this.#read(id),
-      dataDir: DATA_DIR,
-      nodeId: RESTORED_NODE,
-      groupCount: groups,
-      clusterId: toHex(rng.bytes(16)),
-      fs,
-      clock: sim.clock,
-      executor: inlineExecutor(fs),
-    });
+    const plan = await this.plan(id, [{ id: RESTORED_NODE, zone: '', workers: 1 }], groups);
+    const fs = await this.restore(plan, RESTORED_NODE);
     const shared: SharedState = {
       ...sim.shared,
       groups,
@@ -93,8 +124,7 @@ export class BackupArchive {
       nodeIds: [RESTORED_NODE],
       nodeOf: () => node,
     };
-    // A restore that has returned is durable.
-    const node = new SimulatedNode(RESTORED_NODE, shared, rng.fork(), fs.crash(rng));
+    const node = new SimulatedNode(RESTORED_NODE, shared, rng.fork(), fs);
     try {
       await node.start();
       if (node.failure !== undefined) throw new Error(`The restored node exited: ${node.failure.message}`);
@@ -105,6 +135,8 @@ export class BackupArchive {
     } finally {
       node.kill(false);
     }
+    // A table for each of 1,024 groups on each node would take most of the run.
+    await this.#checkShares(id, Math.min(groups, 24), expectation);
   }
 
   async #scanAll(node: KvNode): Promise<KeyRow[]> {

@@ -8,7 +8,7 @@ import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 
 /** Resolves with the results that `node` has reported when the check or its process ends. */
-const runCheck = async (node: SimulatedNode, request: CheckRequest): Promise<GroupCheck[]> => {
+export const runCheck = async (node: SimulatedNode, request: CheckRequest): Promise<GroupCheck[]> => {
   const integrity = node.parts?.integrity;
   const results: GroupCheck[] = [];
   if (integrity === undefined) return results;

@@ -36,6 +36,16 @@ const REQUIRED = {
       ...(['old disk refused', 'removed ID reused', 'empty twin ignored'] as const),
     ],
   },
+  restored: {
+    common: ['check passed'],
+    rare: [
+      'started without snapshots',
+      'member starts late',
+      'member starts empty',
+      'plan run twice',
+      'second copy refused',
+    ],
+  },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
   thirtyNodes: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },

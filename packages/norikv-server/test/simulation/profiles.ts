@@ -57,6 +57,8 @@ export interface Profile {
   readonly takesBackups?: boolean;
   /** In the end a quorum is permanently lost, and the survivors are recovered. */
   readonly losesQuorum?: boolean;
+  /** Before the faults, the cluster is backed up and replaced by one that is restored from a plan. */
+  readonly startsFromRestore?: boolean;
   /** Consistency checks run meanwhile, and the oracles of self-repair.ts apply. */
   readonly repairsItself?: boolean;
   /** A few kilobytes fill several levels of tables, which have several blocks. The block cache holds almost nothing. */
@@ -280,6 +282,7 @@ const BASIC = {
   backupsOfOneGroup: { ...BACKUPS, groups: 1, faults: [['cutsAtDeposedLeader'], BACKUP_FAULTS] },
   backupsAndMoves: { ...BACKUPS, nodes: [3], faults: [BACKUP_FAULTS], changesMembers: true },
   recovery: { ...BACKUPS, faults: [BACKUP_FAULTS], losesQuorum: true },
+  restored: { nodes: [3, 3, 4, 6], faults: [MIXED, MIXED], callers: { write: FEW }, startsFromRestore: true },
   corruption: {
     nodes: [3, 3, 3, 5],
     faults: [CORRUPTIONS, DURING_REPAIR],
@@ -578,6 +581,8 @@ const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
 /** In a range with transactions, the thousand seeds from this offset on select `fullDisks`; otherwise `encrypted`. */
 const FULL_DISKS_OFFSET = 60_000;
+/** In a range without transactions, the thousand seeds from this offset on select `restored`. */
+const RESTORED_OFFSET = 70_000;
 /** The seeds from this offset up to those select the profiles with views. */
 const VIEWS_OFFSET = 50_000;
 /** In a range without transactions, the thousand seeds from this offset on select `thirtyNodes`. */
@@ -595,6 +600,7 @@ export const profileOf = (seed: number): ProfileName => {
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {
     return VIEW_ROTATION[(offset - VIEWS_OFFSET) % VIEW_ROTATION.length]!;
   }
+  if (!hasTransactions && offset >= RESTORED_OFFSET && offset < RESTORED_OFFSET + 1000) return 'restored';
   if (offset >= RANGE - LEADER_SEEDS) return hasTransactions ? 'txnLeaders' : 'leaders';
   const late = offset - (RANGE - LEADER_SEEDS - WORKER_SEEDS);
   if (!hasTransactions && late >= WORKER_SEEDS - COPY_SEEDS) return COPY_ROTATION[late % COPY_ROTATION.length]!;

@@ -19,6 +19,7 @@ import { fillAndDeletePrefix } from './prefixes.js';
 import { type Job, PROFILES, type Profile, type ProfileName, placementOf } from './profiles.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
+import { startFromRestore } from './restored-cluster.js';
 import { varyScanPeers } from './scan-peers.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
 import { SelfRepair } from './self-repair.js';
@@ -292,6 +293,7 @@ export class Simulation {
     await Promise.all(this.nodes.map((node) => node.start()));
     this.#checkNodes();
     this.log('the cluster serves');
+    const checkRestored = this.profile.startsFromRestore ? await startFromRestore(this, rng) : undefined;
     if (this.profile.variesLeaders) await prepareLeaders(this, rng, forMs);
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
@@ -329,6 +331,7 @@ export class Simulation {
     await this.#readEverything();
     await this.converge([...this.families.flat(), ...this.#freshKeys]);
     await checkLongLivedKeys?.();
+    await checkRestored?.();
     if (hasWrongClocks) await checkWrongClocksAreIsolated(this);
     await userChanges?.check();
     this.#checkHistory();

@@ -1,5 +1,5 @@
-// Empty objects through which readers, which take no lock, inform the writer. A reader may lack the permission to
-// write, so no command fails because a note cannot be stored or deleted.
+// Empty objects through which readers, which take no lock, inform the writer and each other. A reader may lack the
+// permission to write, so no command fails because a note cannot be stored or deleted.
 import { BackupError } from '../backup-error.js';
 import type { ObjectStore } from '../stores/object-store.js';
 import { NOTES } from './layout.js';
@@ -25,6 +25,15 @@ export const noteDamage = (store: ObjectStore, id: string): Promise<string | und
 /** Keeps prunes from removing a backup. Returns the note's name if it was stored. @param nonce hexadecimal */
 export const pinBackup = (store: ObjectStore, id: string, nowMs: number, nonce: string): Promise<string | undefined> =>
   leave(store, `${NOTES}${id}-${Math.floor(nowMs)}-${nonce}.pinned`);
+
+const restoredName = (clusterId: string, nodeId: string): string => `${NOTES}${clusterId}-${nodeId}.restored`;
+
+/** Records that a node of the new cluster `clusterId` has been restored. Returns the note's name if it was stored. */
+export const noteRestored = (store: ObjectStore, clusterId: string, nodeId: string): Promise<string | undefined> =>
+  leave(store, restoredName(clusterId, nodeId));
+
+export const wasRestored = async (store: ObjectStore, clusterId: string, nodeId: string): Promise<boolean> =>
+  (await namesOfNotes(store)).includes(restoredName(clusterId, nodeId));
 
 export const deleteNotes = async (store: ObjectStore, names: Iterable<string>): Promise<void> => {
   for (const name of names) await succeeds(store.delete(name));

@@ -103,10 +103,10 @@ export class GroupReplay {
   }
 
   /** The keys of a group that begin with `prefix` and had not expired at the cut. The caller closes them. */
-  liveKeys(group: GroupId, prefix?: Uint8Array): LiveKeys {
-    const { reader, clock } = this.#options;
+  liveKeys(group: GroupId, nowMs: number, prefix?: Uint8Array): LiveKeys {
+    const { reader } = this.#options;
     // An idle group's time lags behind the cut. A cut in the future was taken with a wrong clock.
-    const timeMs = Math.max(this.machines.get(group)!.timeMs, Math.min(reader.backup.timeMs, clock.now()));
+    const timeMs = Math.max(this.machines.get(group)!.timeMs, Math.min(reader.backup.timeMs, nowMs));
     return new LiveKeys(this.storage.cursor(), group, timeMs, prefix);
   }
 

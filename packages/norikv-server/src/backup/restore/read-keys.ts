@@ -48,7 +48,7 @@ export async function* readKeys(options: ReadKeysOptions): AsyncGenerator<readon
         await fs.mkdir(dir, OWNER_ONLY);
         replay = await GroupReplay.run({ ...options, fs, txns }, dirs, batch);
         for (const group of batch) {
-          for (const rows of rowsOf(replay.liveKeys(group, prefix))) {
+          for (const rows of rowsOf(replay.liveKeys(group, options.clock.now(), prefix))) {
             signal?.throwIfAborted();
             yield rows;
           }

@@ -8,7 +8,7 @@ import { sleep } from '../../core/time/waiting.js';
 import { asGroupId, evenRanges, type GroupId, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { dedupLimitsFor } from '../../domain/dedup/dedup-limits.js';
 import type { Backup } from '../repository/backup.js';
-import { allGroups, archivedBytes } from './archived-groups.js';
+import { archivedBytes } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
 import type { LiveKeys } from './live-keys.js';
 import { removeTree } from './remove-tree.js';
@@ -32,7 +32,7 @@ interface Round {
 /**
  * Rewrites the keys of a backup for another number of groups. A stored key begins with its group, so each key moves.
  *
- *  1. Divide the new groups into rounds, which need few source groups each.
+ *  1. Divide the wanted new groups into rounds, which need few source groups each.
  *  2. For each round, replay its sources in a temporary storage.
  *  3. Merge their live keys into one ascending stream, and append each key to the tables of its new group. A pass
  *     writes a limited number of groups, so a source that splits into more is read several times.
@@ -48,13 +48,14 @@ export class Regrouping {
   readonly #sourcesOf = new Map<GroupId, Set<GroupId>>();
   readonly #rounds: Round[] = [];
 
-  constructor(backup: Backup, groupCount: number) {
+  /** @param targets the new groups to write, ascending */
+  constructor(backup: Backup, groupCount: number, targets: readonly GroupId[]) {
     this.#backup = backup;
     this.#groupCount = groupCount;
     this.#groupOfShard = evenRanges(SHARD_COUNT, groupCount);
-    for (const target of allGroups(groupCount).reverse()) this.#sourcesOf.set(target, new Set());
+    for (const target of targets.toReversed()) this.#sourcesOf.set(target, new Set());
     for (let shard = SHARD_COUNT - 1; shard >= 0; shard--) {
-      this.#sourcesOf.get(asGroupId(this.#groupOfShard[shard]!))!.add(asGroupId(backup.groupOfShard[shard]!));
+      this.#sourcesOf.get(asGroupId(this.#groupOfShard[shard]!))?.add(asGroupId(backup.groupOfShard[shard]!));
     }
     for (const [target, sources] of this.#sourcesOf) this.#addToRound(target, sources);
   }
@@ -75,8 +76,16 @@ export class Regrouping {
     return this.#rounds.map(({ sources }) => archivedBytes(this.#backup, sources));
   }
 
-  /** Writes all keys to `storage`, and returns the state of each new group. It has no position yet. */
-  async run(options: ReplayOptions, storage: LsmStorage, tempDir: string): Promise<GroupStateMachine[]> {
+  /**
+   * Writes the keys of each new group to its storage, and returns the groups' states. They have no position yet.
+   * @param nowMs the same for all replicas, since it can decide which keys have expired
+   */
+  async run(
+    options: ReplayOptions,
+    storageOf: (target: GroupId) => LsmStorage,
+    tempDir: string,
+    nowMs: number,
+  ): Promise<GroupStateMachine[]> {
     const { fs } = options;
     const router = new Router(await loadKeyHasher(), this.#groupOfShard);
     const targetsPerPass = Math.min(WRITERS_MAX, Math.ceil(this.#groupCount / this.#backup.groupCount));
@@ -85,12 +94,15 @@ export class Regrouping {
       const dirs = { tables: `${tempDir}/tables`, incoming: `${tempDir}/incoming` };
       const replay = await GroupReplay.run(options, dirs, [...sources]);
       try {
-        const paths: string[] = [];
+        const paths = new Map<LsmStorage, string[]>();
         for (let at = 0; at < targets.length; at += targetsPerPass) {
           const passTargets = targets.slice(at, at + targetsPerPass);
-          paths.push(...(await this.#pass(options, replay, router, passTargets, dirs.incoming)));
+          const keysOf = (source: GroupId): LiveKeys => replay.liveKeys(source, nowMs);
+          for (const [target, tables] of await this.#pass(options, keysOf, router, passTargets, dirs.incoming)) {
+            paths.set(storageOf(target), [...(paths.get(storageOf(target)) ?? []), ...tables]);
+          }
         }
-        await moveTablesInto(storage, fs, paths);
+        for (const [storage, tables] of paths) await moveTablesInto(storage, fs, tables);
       } finally {
         await replay.storage.close().catch(() => {});
       }
@@ -106,14 +118,14 @@ export class Regrouping {
   /** Writes the tables of some new groups to `dir`, and returns their paths. */
   async #pass(
     { fs, clock, signal }: ReplayOptions,
-    replay: GroupReplay,
+    keysOf: (source: GroupId) => LiveKeys,
     router: Router,
     targets: readonly GroupId[],
     dir: string,
-  ): Promise<string[]> {
+  ): Promise<Map<GroupId, string[]>> {
     const writers = new Map(targets.map((target) => [target, new GroupTableWriter(fs, dir, target)]));
     const sources = new Set(targets.flatMap((target) => [...this.#sourcesOf.get(target)!]));
-    const inputs = [...sources].map((source) => replay.liveKeys(source));
+    const inputs = [...sources].map(keysOf);
     try {
       let sliceBytes = 0;
       for (const input of merged(inputs)) {
@@ -126,7 +138,7 @@ export class Regrouping {
         await sleep(clock, 0);
         signal?.throwIfAborted();
       }
-      return [...writers.values()].flatMap((writer) => writer.finish());
+      return new Map(Array.from(writers, ([target, writer]) => [target, writer.finish()]));
     } finally {
       for (const input of inputs) input.close();
       for (const writer of writers.values()) await writer.abandon();

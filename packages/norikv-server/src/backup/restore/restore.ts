@@ -1,45 +1,46 @@
 import { baseFileSystem } from 'nori-io';
-import { version as VERSION } from '../../../package.json';
+import { WalStorage } from 'nori-raft/wal-storage';
 import { AtomicFile } from '../../adapters/storage/atomic-file.js';
-import { identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
+import { type DataIdentity, identityOf, STORE_DIR, type StoreDirs } from '../../adapters/storage/data-dir.js';
 import { withCurrentKey } from '../../adapters/storage/data-keys.js';
 import type { LsmStorage } from '../../adapters/storage/lsm-storage.js';
 import { encodeLastBackup } from '../../core/backup/last-backup.js';
 import { encodeMetaFile } from '../../core/meta/meta-group.js';
 import type { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
-import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL } from '../../domain/cluster/features.js';
-import { votersOnly } from '../../domain/cluster/group-config.js';
-import { evenRanges, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIndexOf, META_GROUP, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { isMainWorker, type MemberId } from '../../domain/cluster/hosts.js';
 import { MetaState } from '../../domain/cluster/meta-state.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { UserTable } from '../../domain/users/user-table.js';
 import { BackupError } from '../backup-error.js';
-import type { Backup, BackupReader } from '../repository/backup.js';
-import { allGroups, archivedBytes, checkFeatureLevel } from './archived-groups.js';
+import type { BackupReader } from '../repository/backup.js';
+import { checkFeatureLevel } from './archived-groups.js';
 import { GroupReplay, type ReplayOptions } from './group-replay.js';
+import { metaConfigOf, replicationFactorOf, workersOf, zonesOf } from './initial-cluster.js';
+import { checkPlan, checkPlannedBackup, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from './plan.js';
+import { clusterIdOf } from './plan-file.js';
 import { type DoubtfulTxn, PreparedTxns } from './prepared-txns.js';
-import { Regrouping } from './regroup.js';
 import { removeTree } from './remove-tree.js';
 import { asRestoreError } from './restore-error.js';
 import { openScratchStorage, type RestoreEnvironment } from './scratch-storage.js';
+import { Share } from './share.js';
 import { TargetDir } from './target-dir.js';
 
 const MIB = 1024 * 1024;
-/** Space that must be free beside the data, for compactions and for the node's log. Less for a small backup. */
-const SPARE_BYTES_MAX = 128 * MIB;
-/** Where a new one-node cluster has applied its bootstrap command. The node is replica 1 of every group. */
-const META_POSITION = { term: 2, index: 3, config: votersOnly([1]) };
+/** Where a new cluster has applied its bootstrap command. */
+const META_POSITION = { term: 2, index: 3 };
 
 export interface RestoreOptions extends RestoreEnvironment {
   readonly reader: BackupReader;
+  readonly plan: RestorePlan;
   /** Must be blank, missing, or left by an interrupted restore. */
   readonly dataDir: string;
   readonly nodeId: string;
-  /** 1 to 1,024. */
-  readonly groupCount: number;
-  /** Of the new cluster, as hex. */
-  readonly clusterId: string;
+  /** In [0, 1), for the IDs of the Raft logs. */
+  readonly random: () => number;
+  /** Whether a record outside the directory shows that this node has completed the plan before. */
+  readonly wasRestored?: (() => Promise<boolean>) | undefined;
   /** Counts the bytes that have been read from the backup. */
   readonly onProgress?: ((progress: { readonly doneBytes: number; readonly totalBytes: number }) => void) | undefined;
   /** Runs when all files are written, before a node can use them. If it rejects, the restore fails. */
@@ -49,48 +50,70 @@ export interface RestoreOptions extends RestoreEnvironment {
 export interface RestoreReport {
   /** The size of the restored tables. */
   readonly bytes: number;
+  /** The number of groups of which the node has a replica. */
+  readonly replicas: number;
   readonly users: number;
-  /** Absent if there are none, as in every backup but a recovery. */
+  /** Those that involve the replayed groups. Absent if there are none, as in every backup but a recovery. */
   readonly doubtfulTxns?: readonly DoubtfulTxn[];
 }
 
+/** One worker's part of the directory. */
+interface WorkerStore {
+  readonly id: MemberId;
+  readonly dirs: StoreDirs;
+  readonly groups: readonly GroupId[];
+}
+
 /**
- * Writes the data directory of a new one-node cluster with the contents of a backup. Blank nodes can then join it.
- * Bootstrap and joining thus need no special case, and the new cluster ID keeps a copy from disturbing its original.
+ * Writes the data directory of one node of a new cluster, with the node's share of a backup. The nodes of a plan do so
+ * independently, and then start like a cluster that was stopped. The new cluster ID keeps a copy from disturbing its
+ * original.
  *
- *  1. Claim the directory ({@link TargetDir}) and check the free space.
- *  2. Rebuild the groups at the cut: in place ({@link GroupReplay}), or for another group count ({@link Regrouping}).
- *  3. Store each group's applied state without its configuration, so that the node becomes its only replica, and with
- *     a higher term, so that no version of the source cluster is issued again.
- *  4. Write the meta state of a bootstrapped cluster with the backup's users. The node therefore starts all groups with
- *     its log, and never serves without the users. Record the backup as the new cluster's last one.
- *  5. Commit the directory.
+ *  1. Check the plan, claim the directory ({@link TargetDir}) and check the free space.
+ *  2. Rebuild each worker's groups at the cut: in place ({@link GroupReplay}), or for another group count.
+ *  3. Store each group's applied state without its configuration, so that the planned replicas become its voters, and
+ *     with the plan's term, so that no version of the source cluster is issued again.
+ *  4. Write the meta state of a bootstrapped cluster with the backup's users. The node therefore never serves without
+ *     the users. Record the backup as the new cluster's last one.
+ *  5. Create each worker's Raft log.
+ *  6. Commit the directory.
  *
- * The node's first start creates the Raft log, which begins at these states as it does after a received snapshot.
+ * Steps 2 to 4 give the same state on every node. Step 5 differs with every run (docs/rules.md, 4).
  * @throws BackupError, or the signal's reason. What was written has been removed, unless the message says otherwise.
  */
 export const restoreBackup = async (options: RestoreOptions): Promise<RestoreReport> => {
-  const { reader, dataDir, nodeId, groupCount, clusterId, fs, clock, signal } = options;
+  const { reader, plan, dataDir, nodeId, fs, clock, signal } = options;
   const { backup } = reader;
   checkFeatureLevel(backup);
-  const target = new TargetDir(baseFileSystem(fs), dataDir);
+  const workers = workersOf(checkPlan(plan, nodeId, clock.now()));
+  checkPlannedBackup(plan, backup);
+  const target = new TargetDir(baseFileSystem(fs), dataDir, identityFor(options, nodeId));
   try {
-    const users = UserTable.decode(backup.users);
-    const regrouping = hasLayout(backup, groupCount) ? undefined : new Regrouping(backup, groupCount);
+    const state = metaStateOf(plan, UserTable.decode(backup.users));
+    const share = new Share(backup, plan, workers);
     await target.open();
-    await checkFreeSpace(options, regrouping);
-    const groups = groupCount === SHARD_COUNT ? {} : { groups: groupCount };
-    const identity = { clusterId, createdAtMs: clock.now(), phase: 'formed', members: [nodeId], ...groups } as const;
-    const dirs = await target.begin(identityOf(nodeId, { ...identity, encryptionKeyIds: withCurrentKey(fs) }));
+    await refuseSecondRun(options);
+    await checkFreeSpace(options, share);
+    const stores: WorkerStore[] = [];
+    for (const id of workers) {
+      const dirs = await (isMainWorker(id) ? target.begin() : target.addWorker(identityFor(options, id)));
+      stores.push({ id, dirs, groups: share.groupsOf(id) });
+    }
     const txns = new PreparedTxns(backup);
-    const { bytes, level } = await writeTables({ ...withProgress(options, regrouping), txns }, dirs, regrouping);
-    await new AtomicFile(fs, dirs.lastBackup).save(encodeLastBackup(backup.timeMs));
-    // This also syncs the store's directory, from which the temporary files have been removed.
-    await new AtomicFile(fs, dirs.meta).save(metaFile(options, users, level));
+    const bytes = await writeTables({ ...options, txns, onRead: progressOf(options, share) }, stores, share);
+    const meta = encodeMetaFile({ ...META_POSITION, config: metaConfigOf(state) }, state);
+    for (const store of stores) {
+      await createLog(options, store, state);
+      await new AtomicFile(fs, store.dirs.lastBackup).save(encodeLastBackup(backup.timeMs));
+      // This also syncs the store's directory, from which the temporary files have been removed.
+      await new AtomicFile(fs, store.dirs.meta).save(meta);
+    }
     await options.beforeCommit?.();
+    await refuseSecondRun(options);
     signal?.throwIfAborted();
     await target.commit();
-    return { bytes, users: users.users.size, ...(txns.doubts.length > 0 && { doubtfulTxns: txns.doubts }) };
+    const doubts = txns.doubts.length > 0 && { doubtfulTxns: txns.doubts };
+    return { bytes, replicas: share.groups.length, users: state.users.users.size, ...doubts };
   } catch (error) {
     const outcome = (await target.discard())
       ? 'Nothing was restored, and no files were left behind.'
@@ -99,108 +122,142 @@ export const restoreBackup = async (options: RestoreOptions): Promise<RestoreRep
   }
 };
 
-/** Whether a new cluster with this many groups assigns the shards as the backup's cluster did. */
-const hasLayout = ({ groupOfShard }: Backup, groupCount: number): boolean =>
-  evenRanges(SHARD_COUNT, groupCount).every((group, shard) => group === groupOfShard[shard]);
+/** As in any cluster, the main workers are the initial members, and further workers have joined. */
+const identityFor = ({ plan, fs, clock }: RestoreOptions, id: MemberId): DataIdentity =>
+  identityOf(id, {
+    clusterId: clusterIdOf(plan),
+    createdAtMs: clock.now(),
+    phase: 'formed',
+    ...(isMainWorker(id) && { members: plan.members.map((member) => member.id) }),
+    ...(plan.groups.length !== SHARD_COUNT && { groups: plan.groups.length }),
+    encryptionKeyIds: withCurrentKey(fs),
+  });
 
-const checkFreeSpace = async ({ reader, fs, dataDir }: RestoreOptions, regrouping?: Regrouping): Promise<void> => {
-  const { backup } = reader;
-  const dataBytes = archivedBytes(backup, backup.groups.keys());
-  const neededBytes = dataBytes + Math.max(0, ...(regrouping?.roundBytes ?? [])) + Math.min(dataBytes, SPARE_BYTES_MAX);
+const metaStateOf = ({ members, groups, release, featureLevel }: RestorePlan, users: UserTable): MetaState => {
+  const settings = {
+    shardCount: SHARD_COUNT,
+    groupCount: groups.length,
+    replicationFactor: replicationFactorOf(members),
+    protocolVersion: PROTOCOL_VERSION,
+  };
+  const cluster = { members: members.flatMap(workersOf), zoneOf: zonesOf(members), layout: groups, version: release };
+  return MetaState.restored(settings, cluster, { users, level: featureLevel }, META_POSITION.index);
+};
+
+const refuseSecondRun = async ({ wasRestored, nodeId }: RestoreOptions): Promise<void> => {
+  if (!(await wasRestored?.())) return;
+  throw planRefusal(
+    `Node ${nodeId} has already been restored from this plan, and a second copy would lack its votes and writes`,
+    `If this is another node, correct --node-id. If the data of ${nodeId} is lost, start it with an empty data ` +
+      `directory, and it catches up from the others. To start over, ${NEW_PLAN_ADVICE}`,
+  );
+};
+
+const checkFreeSpace = async ({ reader, plan, fs, dataDir, nodeId }: RestoreOptions, share: Share): Promise<void> => {
   const freeBytes = await fs.freeBytes(dataDir);
-  if (freeBytes >= neededBytes) return;
+  if (freeBytes >= share.neededBytes) return;
+  const what = `${plan.members.length === 1 ? 'Backup' : `The share of ${nodeId} in backup`} ${reader.backup.id}`;
   throw new BackupError(
     'RESTORE_FAILED',
-    `Backup ${backup.id} needs ${Math.ceil(neededBytes / MIB)} MiB in ${dataDir}, and the disk has ` +
-      `${Math.floor(freeBytes / MIB)} MiB free. Nothing was restored. Free some space, or use another --data-dir.`,
+    `${what} needs ${Math.ceil(share.neededBytes / MIB)} MiB in ${dataDir}, and the disk has ` +
+      `${Math.floor(freeBytes / MIB)} MiB free. Nothing was restored. Free some space, use another --data-dir, or ` +
+      'write a plan for more nodes with --members: each of N nodes stores 3/N of the data.',
   );
 };
 
-const withProgress = (
-  options: RestoreOptions,
-  regrouping?: Regrouping,
-): RestoreOptions & Pick<ReplayOptions, 'onRead'> => {
-  const { backup } = options.reader;
-  const totalBytes =
-    regrouping?.roundBytes.reduce((sum, bytes) => sum + bytes) ?? archivedBytes(backup, backup.groups.keys());
+const progressOf = ({ onProgress }: RestoreOptions, { readBytes: totalBytes }: Share): ((bytes: number) => void) => {
   let doneBytes = 0;
-  const onRead = (bytes: number): void => {
+  return (bytes) => {
     doneBytes = Math.min(totalBytes, doneBytes + bytes);
-    options.onProgress?.({ doneBytes, totalBytes });
+    onProgress?.({ doneBytes, totalBytes });
   };
-  return { ...options, onRead };
 };
 
-/** Durably writes the keys and the applied states. Returns the size of the tables, and the cluster's feature level. */
+/** Durably writes the keys and the applied states. Returns the size of the tables. */
 const writeTables = async (
   options: RestoreOptions & ReplayOptions,
-  { tables }: StoreDirs,
-  regrouping?: Regrouping,
-): Promise<{ readonly bytes: number; readonly level: number }> => {
+  stores: readonly WorkerStore[],
+  { regrouping }: Share,
+): Promise<number> => {
+  const { plan } = options;
   const tempDir = `${options.dataDir}/${STORE_DIR}/restore`;
-  const dirs = { tables, incoming: `${tempDir}/incoming` };
-  let storage: LsmStorage | undefined;
-  let machines: readonly GroupStateMachine[];
-  let bytes: number;
+  const dirsOf = ({ dirs }: WorkerStore) => ({ tables: dirs.tables, incoming: `${tempDir}/incoming` });
+  const open = new Map<WorkerStore, LsmStorage>();
+  let bytes = 0;
+  const finish = async (store: WorkerStore, machines: readonly GroupStateMachine[]): Promise<void> => {
+    const storage = open.get(store)!;
+    await storeAppliedStates(plan, storage, machines);
+    bytes += storage.stats().tableBytes;
+    open.delete(store);
+    await storage.close();
+  };
   try {
     if (regrouping === undefined) {
-      const replay = await GroupReplay.run(options, dirs, allGroups(options.groupCount));
-      storage = replay.storage;
-      machines = [...replay.machines.values()];
+      for (const store of stores) {
+        const replay = await GroupReplay.run(options, dirsOf(store), store.groups);
+        open.set(store, replay.storage);
+        await finish(store, [...replay.machines.values()]);
+      }
     } else {
-      storage = await openScratchStorage(options, dirs, new Map());
-      machines = await regrouping.run(options, storage, `${tempDir}/source`);
+      // The workers share the source groups, which are read once for all of them.
+      for (const store of stores) open.set(store, await openScratchStorage(options, dirsOf(store), new Map()));
+      const storeOf = (group: GroupId): WorkerStore => stores.find(({ groups }) => groups.includes(group))!;
+      const storageOf = (group: GroupId): LsmStorage => open.get(storeOf(group))!;
+      const machines = await regrouping.run(options, storageOf, `${tempDir}/source`, plan.createdAtMs);
+      for (const store of stores) {
+        await finish(
+          store,
+          machines.filter(({ group }) => storeOf(group) === store),
+        );
+      }
     }
-    await storeAppliedStates(options, storage, machines);
-    bytes = storage.stats().tableBytes;
-  } catch (error) {
-    await storage?.close().catch(() => {});
-    throw error;
+  } finally {
+    for (const storage of open.values()) await storage.close().catch(() => {});
   }
-  await storage.close();
   await removeTree(options.fs, tempDir);
-  return { bytes, level: levelFor(options.reader.backup, machines) };
+  return bytes;
 };
-
-/** A recovery takes its level from a survivor's meta state, which can lag behind the entries of the data groups. */
-const levelFor = ({ featureLevel }: Backup, machines: readonly GroupStateMachine[]): number =>
-  Math.max(
-    featureLevel,
-    machines.some(({ recordsEffects }) => recordsEffects) ? TRANSACTIONS_LEVEL : 0,
-    machines.some(({ expiriesSince }) => expiriesSince !== undefined) ? EXPIRY_LEVEL : 0,
-  );
-
-/** A time in 2001. A clock that was never set shows an earlier one. */
-const UNSET_CLOCK_MAX_S = 1e9;
 
 /** Flushes the memtables too. */
 const storeAppliedStates = async (
-  { reader: { backup }, clock }: RestoreOptions,
+  { term }: RestorePlan,
   storage: LsmStorage,
   machines: readonly GroupStateMachine[],
 ): Promise<void> => {
-  // The source may have held elections after the cut, but fewer than one per second since 1970.
-  // The cut's time stands in only for a clock that is evidently behind: it would give two restores the same term.
-  const termMin = Math.max(0, ...Array.from(backup.groups.values(), ({ position }) => position.term + 1));
-  const nowS = Math.floor(clock.now() / 1000);
-  const isBehind = nowS <= Math.max(termMin, UNSET_CLOCK_MAX_S);
-  const term = isBehind ? Math.max(nowS, termMin, Math.floor(backup.timeMs / 1000)) : nowS;
   const states = machines.map((machine) => {
     machine.term = term;
     // To Raft, index 0 means that a replica has no state.
     machine.index = Math.max(machine.index, 1);
     machine.config = undefined;
+    // Each node's compactions have dropped other expired keys, so none of those may still cause an event.
+    machine.skipPendingExpiries();
     const to = new ByteWriter(256);
     machine.encodeAppliedState(to);
     return [machine.group, to.view()] as const;
   });
-  await storage.ingest([], states);
+  if (states.length > 0) await storage.ingest([], states);
 };
 
-const metaFile = ({ nodeId, groupCount }: RestoreOptions, users: UserTable, level: number): Uint8Array => {
-  const settings = { shardCount: SHARD_COUNT, groupCount, replicationFactor: 1, protocolVersion: PROTOCOL_VERSION };
-  // The version sets the feature level at once, which keeps out nodes that cannot read the restored formats. The node
-  // registers the other fields when it starts.
-  const node = { id: nodeId, incarnation: '', version: registeredVersion(VERSION), gossip: '', http: '', stores: [] };
-  return encodeMetaFile(META_POSITION, MetaState.restored(settings, node, { users, level }, META_POSITION.index));
+/**
+ * Gives each replica its current term from this machine's clock, as `prepareCopy` does. A replica may learn of a higher
+ * term at any time, so the nodes need not agree on it. A later run of the same plan thus elects its leaders in higher
+ * terms, and repeats no version. The first start moves each log to the applied state, as after a received snapshot.
+ */
+const createLog = async (options: RestoreOptions, store: WorkerStore, state: MetaState): Promise<void> => {
+  const { plan, fs, clock, random } = options;
+  const { id: nodeId, dirs, groups } = store;
+  const term = Math.max(plan.term, Math.floor(clock.now() / 1000));
+  const replicas = [
+    { groupId: META_GROUP, replicaId: state.nodes.get(nodeId)!.number },
+    ...groups.map((groupId) => ({ groupId, replicaId: plan.groups[groupIndexOf(groupId)]!.indexOf(nodeId) + 1 })),
+  ];
+  const clusterId = clusterIdOf(plan);
+  const log = await WalStorage.open({ dir: dirs.raft, nodeId, clusterId, fs, clock, random, lock: false });
+  try {
+    await Promise.all(replicas.map((replica) => log.createGroup({ ...replica, bootstrap: false })));
+    const hardState = { term, vote: 0, commit: 0 };
+    await log.write(replicas.map(({ groupId }) => ({ groupId, hardState, entries: [], snapshot: undefined })));
+  } finally {
+    await log.close();
+  }
 };

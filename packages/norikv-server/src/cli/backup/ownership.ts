@@ -1,10 +1,10 @@
 // A command that root runs must not leave files that only root can open in the directory of a service's user.
 import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { nodeFileSystem, parentOf } from 'nori-io';
-import { RESTORE_MARKER, STORE_DIR } from '../../adapters/storage/data-dir.js';
+import { RESTORE_MARKER } from '../../adapters/storage/data-dir.js';
 import { BackupError } from '../../backup/backup-error.js';
 import { MARKER } from '../../backup/repository/layout.js';
-import { missingDirectories } from '../../backup/restore/target-dir.js';
+import { missingDirectories, restoredNames } from '../../backup/restore/target-dir.js';
 
 /** Gives the files of a restore to another user. */
 export interface OwnerChange {
@@ -63,7 +63,7 @@ export const planOwnerChange = async (dataDir: string): Promise<OwnerChange | un
   return {
     uid,
     apply: async () => {
-      await changeTree(`${dataDir}/${STORE_DIR}`);
+      for (const name of await restoredNames(nodeFileSystem, dataDir)) await changeTree(`${dataDir}/${name}`);
       for (const path of [`${dataDir}/${RESTORE_MARKER}`, ...missing]) await lchown(path, uid, gid);
     },
   };

@@ -4,6 +4,7 @@ import { BackupError } from '../../backup/backup-error.js';
 import type { BackupReader } from '../../backup/repository/backup.js';
 import { deleteNotes, noteDamage, PIN_MS, pinBackup } from '../../backup/repository/notes.js';
 import { Repository } from '../../backup/repository/repository.js';
+import type { ObjectStore } from '../../backup/stores/object-store.js';
 import { openDestination } from './destination.js';
 import { type BackupKeyFlags, loadBackupKeys, refusePlaintext } from './keys.js';
 import { parseAt, selectBackup } from './time.js';
@@ -12,7 +13,7 @@ import { parseAt, selectBackup } from './time.js';
 export const withBackup = async <T>(
   destination: string,
   { at, ...keyFlags }: BackupKeyFlags & { readonly at?: string | undefined },
-  use: (reader: BackupReader) => Promise<T>,
+  use: (reader: BackupReader, store: ObjectStore) => Promise<T>,
 ): Promise<T> => {
   if (at !== undefined) parseAt(at);
   const store = await openDestination(destination);
@@ -26,7 +27,7 @@ export const withBackup = async <T>(
     await pins[0];
     const reader = await repository.read(id, keys.keys);
     refusePlaintext(keys, reader.backup);
-    return await use(reader);
+    return await use(reader, store);
   } catch (error) {
     if (error instanceof BackupError && error.code === 'BACKUP_CORRUPT') await noteDamage(store, id);
     throw error;

@@ -113,32 +113,42 @@ export const describePlan = (plan: RecoveryPlan, command: string): string => {
   ].join('\n');
 };
 
-/** @param source the destination and the flags for its keys, quoted for the shell */
-export const restoreCommandOf = (
-  { layout, isSourceEncrypted }: RecoveryPlan,
-  { id }: BackupSummary,
-  source: string,
-): string =>
-  `norikv restore ${source} --at ${id} --replace --node-id ${hostOf(layout.nodeId)} --data-dir NEW_DIR` +
-  (isSourceEncrypted ? ' --data-encryption-key-file DATA_KEY_FILE' : '');
+const dataKeyFlagOf = ({ isSourceEncrypted }: RecoveryPlan): string =>
+  isSourceEncrypted ? ' --data-encryption-key-file DATA_KEY_FILE' : '';
+
+/** Restores into one node. @param source the destination and the flags for its keys, quoted for the shell */
+export const restoreCommandOf = (plan: RecoveryPlan, { id }: BackupSummary, source: string): string =>
+  `norikv restore ${source} --at ${id} --replace --node-id ${hostOf(plan.layout.nodeId)} --data-dir NEW_DIR` +
+  dataKeyFlagOf(plan);
+
+/** Plans a cluster with the nodes and workers of the former one. Its zones are not known here. */
+export const planCommandOf = ({ layout: { members } }: RecoveryPlan, { id }: BackupSummary, source: string): string => {
+  const nodes = distinctHosts(members).map((host) => {
+    const workers = members.filter((member) => hostOf(member) === host).length;
+    return workers === 1 ? host : `${host}:${workers}`;
+  });
+  return `norikv restore ${source} --at ${id} --replace --members ${nodes.join(',')} > plan.json`;
+};
 
 export const describeRecovery = (plan: RecoveryPlan, backup: BackupSummary, source: string): string => {
-  const nodeId = hostOf(plan.layout.nodeId);
   const { lost, survivors } = nodeNames(plan);
   return [
     describe(plan),
     `Stored backup ${backup.id} (${formatBytes(backup.addedBytes)}). The survivors now refuse writes. To finish:`,
     `1. Stop ${survivors.join(', ')}, and make sure that ${lost.join(', ')} cannot start again.`,
     '   Keep the old data directories until you have checked the restored cluster.',
-    `2. On the machine of ${nodeId}, restore into a new, empty directory:`,
-    `     ${restoreCommandOf(plan, backup, source)}`,
+    '2. Write a plan for the new nodes. If they have zones, list them as ID=ZONE:',
+    `     ${planCommandOf(plan, backup, source)}`,
+    '3. Copy plan.json to every node, and restore its share into a new, empty directory:',
+    `     norikv restore ${source} --plan plan.json --node-id ID --data-dir NEW_DIR${dataKeyFlagOf(plan)}`,
     ...(plan.isSourceEncrypted
-      ? [`   DATA_KEY_FILE is the encryption-key-file of ${nodeId}. For a command, use --data-encryption-key-command.`]
+      ? ["   DATA_KEY_FILE is the node's encryption-key-file. For a command, use --data-encryption-key-command."]
       : []),
-    `3. Start ${nodeId} as usual, but with --data-dir NEW_DIR.`,
-    `4. Start the other nodes with empty data directories, and with ${nodeId} in --join.`,
+    '4. Start all nodes as usual, but with --data-dir NEW_DIR.',
     '5. Back up the new cluster to a new destination.',
-    'To resume writes in the old cluster instead, before step 3: norikv recover --cancel',
+    'In place of steps 2 and 3, you can restore everything to one node, which the others then join empty:',
+    `  ${restoreCommandOf(plan, backup, source)}`,
+    'To resume writes in the old cluster instead, before step 4: norikv recover --cancel',
     '',
   ].join('\n');
 };

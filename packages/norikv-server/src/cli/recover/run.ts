@@ -26,6 +26,7 @@ import {
   describePlan,
   describeRecovery,
   nodeNames,
+  planCommandOf,
   planJson,
   restoreCommandOf,
 } from './report.js';
@@ -70,6 +71,7 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
       ...planJson(plan),
       backup: { id, time: formatTime(timeMs), timeMs, addedBytes },
       nextCommand: restoreCommandOf(plan, backup, restoreSource),
+      planCommand: planCommandOf(plan, backup, restoreSource),
     });
   });
 };

@@ -199,7 +199,9 @@ export class IdentityGuard implements MembershipPolicy {
     const refusers = [...this.#refusedAtMs.values()].filter((atMs) => nowMs - atMs <= REFUSAL_EXPIRY_MS).length;
     const others = (this.#options.state()?.nodes.size ?? 0) - 1;
     const isShutOut = node.metaLeader() === undefined;
-    const isCredible = isMember && this.isRegisteredAt(peer, node.gossipAddressOf(peer) ?? '');
+    // A restored state has no addresses. The peer knows another log under this ID, so the plan was run twice.
+    const isRestored = this.#options.state()?.awaitsFirstStart(this.#options.nodeId) === true;
+    const isCredible = isMember && (isRestored || this.isRegisteredAt(peer, node.gossipAddressOf(peer) ?? ''));
     const isRefused =
       (isShutOut && refusers > others / 2) ||
       (!this.#isConfirmed && (isCredible || (isShutOut && streakMs >= OUTDATED_TIMEOUT_MS)));

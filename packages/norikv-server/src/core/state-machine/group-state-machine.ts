@@ -239,6 +239,11 @@ export class GroupStateMachine {
     this.txns = new TxnTable();
   }
 
+  /** For a restore: the keys that have expired so far get no event. */
+  skipPendingExpiries(): void {
+    this.#horizonMs = this.timeMs;
+  }
+
   /** The parts of the deduplication table that are local to this replica. */
   get dedup(): Pick<DedupTable, 'recent' | 'reconsider'> {
     return this.#dedup;

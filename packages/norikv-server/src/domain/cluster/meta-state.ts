@@ -49,6 +49,15 @@ export interface GroupDescriptor {
   readonly nextReplicaId: number;
 }
 
+/** The members of a restored cluster, and their replicas. */
+export interface RestoredCluster {
+  readonly members: readonly MemberId[];
+  readonly zoneOf: (nodeId: MemberId) => string;
+  readonly layout: ZonedBootstrap['layout'];
+  /** As the members register it. */
+  readonly version: string;
+}
+
 /** The result of a command. */
 export type MetaResult =
   | { readonly ok: true }
@@ -131,6 +140,12 @@ export class MetaState {
   /** The number of hosts with a member that is not being decommissioned, nor in `without`. */
   stayingHosts(without: readonly MemberId[] = []): HostCount {
     return countHosts([...this.#nodes.keys()].filter((id) => !this.#leaving.has(id) && !without.includes(id)));
+  }
+
+  /** Whether a member was restored, and no start of it is registered yet. Only a restore sets the version before that. */
+  awaitsFirstStart(nodeId: MemberId): boolean {
+    const node = this.#nodes.get(nodeId);
+    return node?.incarnation === '' && node.version !== '';
   }
 
   /** A member's zone. Empty if it has none. */
@@ -515,18 +530,24 @@ export class MetaState {
   }
 
   /**
-   * The state of a restored cluster: bootstrapped by one node in the entry at `index`, and with existing users.
+   * The state of a restored cluster, as if its main workers had bootstrapped it and the others had joined, all in the
+   * entry at `index`. The members' version sets the feature level at once, which keeps out nodes that cannot read the
+   * restored formats. Each member registers its other fields when it starts.
    * @param source the users and the feature level of the backup
    */
   static restored(
     settings: ClusterSettings,
-    node: NodeDescription,
+    { members, zoneOf, layout, version }: RestoredCluster,
     source: { readonly users: UserTable; readonly level: number },
     index: number,
   ): MetaState {
     const state = new MetaState();
-    state.#form(settings, [node.id], index);
-    state.#register(node, index);
+    state.#form(settings, members.filter(isMainWorker), index, { zones: [], layout });
+    for (const id of members) {
+      const number = state.#nodes.get(id)?.number ?? state.#nextNumber++;
+      state.#setNode({ id, number, incarnation: '', version, gossip: '', http: '', stores: [] });
+    }
+    state.#zones = members.some((id) => zoneOf(id) !== '') ? new Map(members.map((id) => [id, zoneOf(id)])) : undefined;
     state.#users = source.users;
     state.#raiseLevel(source.level, index);
     return state;

@@ -12,7 +12,6 @@ import type { UserTable } from '../../../src/domain/users/user-table.js';
 import { check, incrementOf, putOf, touchOf, txnOf } from '../../core/txns.js';
 import {
   bytesOf,
-  CLUSTER_ID,
   DATA_DIR,
   openRestored,
   operation,
@@ -62,7 +61,7 @@ describe('the restored directory', () => {
 
     expect(await fs.readdir(DATA_DIR)).toEqual(['NORIKV', 'store-0']);
     expect(await fs.readdir(`${DATA_DIR}/store-0`)).toEqual(['last-backup', 'meta', 'raft', 'tables']);
-    expect((await openDir(fs)).identity).toMatchObject({ ...identity, clusterId: CLUSTER_ID, members: ['n1'] });
+    expect((await openDir(fs)).identity).toMatchObject({ ...identity, members: ['n1'] });
     await using restored = await openRestored(fs);
     const formats = new Set([...restored.storage.appliedStates().values()].map((state) => state[0]));
     expect([...formats].sort()).toEqual(stateFormats);
@@ -94,7 +93,7 @@ describe('the restored directory', () => {
       await source.write({ identity: undefined, operations: [], txn: txnOf({ writes: [incrementOf('n')] }) });
       if (place === 'snapshot') await source.snapshot(FIRST);
       const fs = new MemoryFileSystem();
-      await restore(fs, source.reader({ featureLevel: 3 }));
+      await restore(fs, source.reader({ featureLevel: 3, kind: 'recovery' }));
       const { state } = await MetaGroup.open(new AtomicFile(fs, `${DATA_DIR}/store-0/meta`), systemClock);
       expect(state.level).toBe(TRANSACTIONS_LEVEL);
     },
@@ -210,7 +209,7 @@ describe('the target', () => {
   test('is checked for free space before the backup is read', async () => {
     await using source = await smallSource();
     const fs = new MemoryFileSystem({ capacityBytes: 100 * MIB });
-    await expect(restore(fs, withGroupBytes(source, 60 * MIB))).rejects.toThrow(/needs 121 MiB .* has 100 MiB free/);
+    await expect(restore(fs, withGroupBytes(source, 90 * MIB))).rejects.toThrow(/needs 113 MiB .* has 100 MiB free/);
     expect(fs.stats().bytesWritten).toBe(0);
     expect(await fs.readdir('/')).toEqual([]);
   });

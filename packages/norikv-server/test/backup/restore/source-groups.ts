@@ -1,12 +1,16 @@
 // The groups of a cluster without Raft, and backups of them in memory.
+import { randomBytes } from 'node:crypto';
 import { type FileSystem, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { loadKeyHasher } from 'norikv-protocol';
 import type { LsmStorage } from '../../../src/adapters/storage/lsm-storage.js';
 import type { KeyRow } from '../../../src/backup/key-row.js';
 import type { ArchivedGroup, Backup, BackupReader } from '../../../src/backup/repository/backup.js';
+import type { PlannedNode } from '../../../src/backup/restore/initial-cluster.js';
+import { makePlan, type PlanRequest, type RestorePlan } from '../../../src/backup/restore/plan.js';
 import { type RestoreOptions, type RestoreReport, restoreBackup } from '../../../src/backup/restore/restore.js';
 import { openScratchStorage } from '../../../src/backup/restore/scratch-storage.js';
+import { parseMembers } from '../../../src/cli/restore/members.js';
 import { Router } from '../../../src/core/requests/router.js';
 import { type ApplyResult, GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { takeSnapshot } from '../../../src/core/store/snapshot-format.js';
@@ -22,7 +26,6 @@ import type { LogEntry, LogPosition } from '../../../src/ports/backup.js';
 
 export const START_MS = 1_700_000_000_000;
 export const DATA_DIR = '/var/data';
-export const CLUSTER_ID = 'c'.repeat(32);
 const CONFIG = votersOnly([4, 5, 6]);
 
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -150,30 +153,43 @@ export class SourceGroups {
 const routerFor = async (groupCount: number): Promise<Router> =>
   new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, groupCount));
 
-export const restore = (fs: FileSystem, reader: BackupReader, more?: Partial<RestoreOptions>): Promise<RestoreReport> =>
-  restoreBackup({
+/** A plan for one node `n1`, unless `more` has other members. */
+export const planOf = (reader: BackupReader, more?: Partial<PlanRequest>): Promise<RestorePlan> =>
+  makePlan({
     reader,
-    dataDir: DATA_DIR,
-    nodeId: 'n1',
+    members: nodesOf('n1'),
     groupCount: reader.backup.groupCount,
-    clusterId: CLUSTER_ID,
-    fs,
-    clock: systemClock,
+    replaces: false,
+    nowMs: Date.now(),
+    randomBytes,
     ...more,
   });
+
+/** @param list as `--members` takes it */
+export const nodesOf = (list: string): PlannedNode[] => parseMembers(list, 1);
+
+export const restore = async (
+  fs: FileSystem,
+  reader: BackupReader,
+  more: Partial<RestoreOptions & Pick<PlanRequest, 'groupCount'>> = {},
+): Promise<RestoreReport> => {
+  const { clock = systemClock, groupCount = reader.backup.groupCount } = more;
+  const plan = more.plan ?? (await planOf(reader, { groupCount, nowMs: clock.now() }));
+  return restoreBackup({ reader, plan, dataDir: DATA_DIR, nodeId: 'n1', fs, clock, random: Math.random, ...more });
+};
 
 export const describeRow = ({ value, version, expiresAtMs }: Omit<KeyRow, 'key'>): string =>
   `${textOf(value)} ${version.term}.${version.index} ${expiresAtMs}`;
 
-/** The tables of a restored directory. */
-export const openRestored = async (fs: FileSystem) => {
+/** The tables of a restored directory. @param groupCount of the cluster, if the directory has only a share */
+export const openRestored = async (fs: FileSystem, dir = DATA_DIR, groupCount?: number) => {
   const machines = new Map<GroupId, GroupStateMachine>();
-  const dirs = { tables: `${DATA_DIR}/store-0/tables`, incoming: `${DATA_DIR}/store-0/snapshots` };
+  const dirs = { tables: `${dir}/store-0/tables`, incoming: `${dir}/store-0/snapshots` };
   const storage = await openScratchStorage({ fs, clock: systemClock }, dirs, machines);
   for (const [group, state] of storage.appliedStates()) {
     machines.set(group, GroupStateMachine.fromAppliedState(group, state));
   }
-  const router = await routerFor(machines.size);
+  const router = await routerFor(groupCount ?? machines.size);
   return {
     storage,
     machines,

@@ -1,0 +1,177 @@
+import { version as VERSION } from '../../../package.json';
+import { sha256 } from '../../adapters/process/sha256.js';
+import { nearestName } from '../../config/text.js';
+import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
+import { splitSnapshot } from '../../core/store/snapshot-format.js';
+import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import { ByteReader } from '../../domain/codec/byte-reader.js';
+import { toHex } from '../../domain/codec/hex.js';
+import { decodeEntryFormat } from '../../domain/kv/command.js';
+import { BackupError } from '../backup-error.js';
+import type { Backup, BackupReader } from '../repository/backup.js';
+import { checkFeatureLevel } from './archived-groups.js';
+import { type PlannedNode, placeReplicas } from './initial-cluster.js';
+import { asRestoreError } from './restore-error.js';
+
+const HOUR_MS = 3_600_000;
+/** Bounds how far a node's clock, and so its first term, can be from the plan's. */
+export const PLAN_LIFETIME_MS = 24 * HOUR_MS;
+/** A time in 2001. A clock that was never set shows an earlier one. */
+const UNSET_CLOCK_MAX_S = 1e9;
+
+/**
+ * Every input of a restore (docs/formats/restore-plan.md). Raft takes replicas at the same position for equal, and
+ * never compares them. So the state that a node restores must depend only on the plan and the backup: not on its clock,
+ * its settings, its release, or the other groups in its share.
+ */
+export interface RestorePlan {
+  /** The version and feature level of the code that restores, as a node registers them. */
+  readonly release: string;
+  readonly createdAtMs: number;
+  /** Random, so that no two plans give the same cluster ID. */
+  readonly nonce: string;
+  readonly backup: { readonly id: string; readonly clusterId: string; readonly digest: string };
+  /** Whether the clients of the backup's cluster accept the new one. */
+  readonly replaces: boolean;
+  /** The term of all restored applied states. */
+  readonly term: number;
+  readonly featureLevel: number;
+  /** Ascending by ID. */
+  readonly members: readonly PlannedNode[];
+  /** By group index: the workers that have a replica, the preferred leader first. */
+  readonly groups: readonly (readonly MemberId[])[];
+}
+
+export interface PlanRequest {
+  readonly reader: BackupReader;
+  /** At least one, with distinct IDs. */
+  readonly members: readonly PlannedNode[];
+  /** 1 to 1,024. */
+  readonly groupCount: number;
+  readonly replaces: boolean;
+  readonly nowMs: number;
+  readonly randomBytes: (length: number) => Uint8Array;
+}
+
+/** Needs only the manifest, unless the backup is a recovery. @throws BackupError */
+export const makePlan = async (request: PlanRequest): Promise<RestorePlan> => {
+  const { reader, groupCount, replaces, nowMs, randomBytes } = request;
+  const { backup } = reader;
+  checkFeatureLevel(backup);
+  const members = request.members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const dataLevel = await levelOfData(reader).catch((error: unknown) => {
+    throw asRestoreError(error, `Cannot read backup ${backup.id}`, undefined, 'Nothing was written.');
+  });
+  return {
+    release: registeredVersion(VERSION),
+    createdAtMs: Math.floor(nowMs),
+    nonce: toHex(randomBytes(16)),
+    backup: { id: backup.id, clusterId: backup.clusterId, digest: digestOf(backup) },
+    replaces,
+    term: termAfter(backup, nowMs),
+    featureLevel: Math.max(dataLevel, members.some(({ workers }) => workers > 1) ? WORKERS_LEVEL : 0),
+    members,
+    groups: placeReplicas(members, groupCount),
+  };
+};
+
+/** Leaves out where the bytes are stored, which a prune changes. */
+const digestOf = (backup: Backup): string => {
+  const { clusterId, id, timeMs, kind, featureLevel, groupOfShard, users } = backup;
+  const groups = [...backup.groups]
+    .sort(([a], [b]) => a - b)
+    .map(([group, { snapshotPosition: from, position: to, snapshotBytes, logBytes }]) => [
+      ...[group, from.term, from.index, to.term, to.index],
+      ...[snapshotBytes, logBytes],
+    ]);
+  const fields = [clusterId, id, timeMs, kind === 'recovery', featureLevel, [...groupOfShard], toHex(users), groups];
+  return sha256(new TextEncoder().encode(JSON.stringify(fields)));
+};
+
+/** The source may have held elections after the cut, but fewer than one per second since 1970. */
+const termAfter = (backup: Backup, nowMs: number): number => {
+  const termMin = Math.max(0, ...Array.from(backup.groups.values(), ({ position }) => position.term + 1));
+  const nowS = Math.floor(nowMs / 1000);
+  // The cut's time stands in only for a clock that is evidently behind: it would give two restores the same term.
+  const isBehind = nowS <= Math.max(termMin, UNSET_CLOCK_MAX_S);
+  return isBehind ? Math.max(nowS, termMin, Math.floor(backup.timeMs / 1000)) : nowS;
+};
+
+/**
+ * A recovery takes its level from a survivor's meta state, which can lag behind the entries of the data groups. The
+ * formats of their applied states and entries show what the restored ones need.
+ */
+const levelOfData = async (reader: BackupReader): Promise<number> => {
+  const { kind, featureLevel, groups } = reader.backup;
+  if (kind !== 'recovery' || featureLevel >= EXPIRY_LEVEL) return featureLevel;
+  let level = featureLevel;
+  const raise = (hasEffects: boolean, hasExpiries: boolean): void => {
+    level = Math.max(level, hasEffects ? TRANSACTIONS_LEVEL : 0, hasExpiries ? EXPIRY_LEVEL : 0);
+  };
+  for (const group of groups.keys()) {
+    const chunks = reader.snapshot(group)[Symbol.asyncIterator]();
+    try {
+      const { appliedState } = await splitSnapshot(group, { [Symbol.asyncIterator]: () => chunks });
+      const machine = GroupStateMachine.fromAppliedState(group, appliedState);
+      raise(machine.recordsEffects, machine.expiriesSince !== undefined);
+    } finally {
+      await chunks.return?.();
+    }
+  }
+  for await (const { entries } of reader.entries([...groups.keys()])) {
+    for (const { data } of entries) {
+      if (data.length === 0) continue;
+      const from = new ByteReader(data);
+      from.varint();
+      const format = decodeEntryFormat(from);
+      raise(format > 2, format > 3);
+    }
+  }
+  return level;
+};
+
+export const planRefusal = (why: string, advice: string): BackupError =>
+  new BackupError('RESTORE_REFUSED', `${why}. Nothing was restored. ${advice}.`);
+
+export const NEW_PLAN_ADVICE = 'write a new plan with --members, and restore every node from it';
+
+/** The node's entry in a plan that it may run now. @throws BackupError `RESTORE_REFUSED` */
+export const checkPlan = (plan: RestorePlan, nodeId: string, nowMs: number): PlannedNode => {
+  const { release, createdAtMs, members } = plan;
+  if (release !== registeredVersion(VERSION)) {
+    const why = `The plan was written by norikv ${release}, and this is ${registeredVersion(VERSION)}`;
+    throw planRefusal(why, 'Write the plan and restore all nodes with the same version');
+  }
+  const member = members.find(({ id }) => id === nodeId);
+  if (member === undefined) {
+    const ids = members.map(({ id }) => id);
+    const nearest = nearestName(nodeId, ids);
+    throw planRefusal(
+      `Node ${nodeId} is not in the plan, whose members are ${ids.join(', ')}`,
+      `Set --node-id to the ID of this node${nearest === undefined ? '' : `, such as ${nearest}`}`,
+    );
+  }
+  const hours = Math.floor(Math.abs(nowMs - createdAtMs) / HOUR_MS);
+  if (nowMs - createdAtMs > PLAN_LIFETIME_MS) {
+    throw planRefusal(
+      `The plan is ${hours} hours old by this machine's clock, and a plan is valid for one day`,
+      `If the other members run, start this node with an empty data directory. Otherwise ${NEW_PLAN_ADVICE}`,
+    );
+  }
+  if (createdAtMs - nowMs > PLAN_LIFETIME_MS) {
+    const why = `The plan is dated ${hours} hours ahead of this machine's clock`;
+    throw planRefusal(why, `Correct this clock. If it is right, correct the other one, ${NEW_PLAN_ADVICE}`);
+  }
+  return member;
+};
+
+/** @throws BackupError `RESTORE_REFUSED` unless the plan was written for this backup */
+export const checkPlannedBackup = ({ backup: planned }: RestorePlan, backup: Backup): void => {
+  if (digestOf(backup) === planned.digest) return;
+  const found = backup.clusterId === planned.clusterId ? 'has other contents' : `is of cluster ${backup.clusterId}`;
+  throw planRefusal(
+    `The plan is for backup ${planned.id} of cluster ${planned.clusterId}, but this destination's ${backup.id} ${found}`,
+    'Give the destination that the plan was written from, or a copy of it',
+  );
+};

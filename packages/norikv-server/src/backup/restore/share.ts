@@ -1,0 +1,66 @@
+import { CROSS_SHARD_LEVEL } from '../../domain/cluster/features.js';
+import { evenRanges, type GroupId, groupIndexOf, SHARD_COUNT } from '../../domain/cluster/groups.js';
+import type { MemberId } from '../../domain/cluster/hosts.js';
+import type { Backup } from '../repository/backup.js';
+import { allGroups, archivedBytes } from './archived-groups.js';
+import type { RestorePlan } from './plan.js';
+import { Regrouping } from './regroup.js';
+
+/** Space that must be free beside the data, for compactions and for the node's log. Less for a small share. */
+const SPARE_BYTES_MAX = 128 * 1024 * 1024;
+
+/** The groups of a plan that one node restores, and what that takes. */
+export class Share {
+  /** Ascending. */
+  readonly groups: readonly GroupId[];
+  /** Undefined if the new cluster assigns the shards as the backup's cluster did. */
+  readonly regrouping: Regrouping | undefined;
+  readonly #backup: Backup;
+  readonly #plan: RestorePlan;
+  /** The groups of the backup that have a shard of the share, with the part of their shards that is in it. */
+  readonly #sources = new Map<GroupId, number>();
+
+  constructor(backup: Backup, plan: RestorePlan, workers: readonly MemberId[]) {
+    this.#backup = backup;
+    this.#plan = plan;
+    const groupCount = plan.groups.length;
+    this.groups = workers.flatMap((id) => this.groupsOf(id)).sort((a, b) => a - b);
+    const groupOfShard = evenRanges(SHARD_COUNT, groupCount);
+    const keepsLayout = groupOfShard.every((group, shard) => group === backup.groupOfShard[shard]);
+    this.regrouping = keepsLayout ? undefined : new Regrouping(backup, groupCount, this.groups);
+    const own = new Set<number>(this.groups);
+    for (const source of backup.groups.keys()) {
+      const targets = groupOfShard.filter((_, shard) => backup.groupOfShard[shard] === source);
+      const shards = targets.filter((target) => own.has(target)).length;
+      if (shards > 0) this.#sources.set(source, shards / targets.length);
+    }
+  }
+
+  groupsOf(worker: MemberId): GroupId[] {
+    const { groups } = this.#plan;
+    return allGroups(groups.length).filter((group) => groups[groupIndexOf(group)]!.includes(worker));
+  }
+
+  /** Without the homes of prepared transactions, which only the replay finds. */
+  get readBytes(): number {
+    return (
+      this.regrouping?.roundBytes.reduce((sum, bytes) => sum + bytes, 0) ?? archivedBytes(this.#backup, this.groups)
+    );
+  }
+
+  /** An estimate of the most disk space that the restore takes. Regrouping assumes that a group's shards are even. */
+  get neededBytes(): number {
+    const backup = this.#backup;
+    let [dataBytes, logBytes] = [0, 0];
+    for (const [source, part] of this.#sources) {
+      dataBytes += part * archivedBytes(backup, [source]);
+      logBytes += part * backup.groups.get(source)!.logBytes;
+    }
+    const roundBytes = Math.max(0, ...(this.regrouping?.roundBytes ?? []));
+    // The homes of prepared transactions in other shares are replayed one at a time.
+    const mayHaveHomes = backup.featureLevel >= CROSS_SHARD_LEVEL || backup.kind === 'recovery';
+    const others = mayHaveHomes ? [...backup.groups.keys()].filter((group) => !this.#sources.has(group)) : [];
+    const homeBytes = Math.max(0, ...others.map((group) => archivedBytes(backup, [group])));
+    return Math.ceil(dataBytes + roundBytes + homeBytes + Math.min(SPARE_BYTES_MAX, logBytes + dataBytes / 4));
+  }
+}

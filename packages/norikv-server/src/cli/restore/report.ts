@@ -1,0 +1,128 @@
+// What `norikv restore` prints.
+import type { Backup } from '../../backup/repository/backup.js';
+import { workersOf } from '../../backup/restore/initial-cluster.js';
+import { PLAN_LIFETIME_MS, type RestorePlan } from '../../backup/restore/plan.js';
+import { clusterIdOf } from '../../backup/restore/plan-file.js';
+import type { DoubtfulTxn } from '../../backup/restore/prepared-txns.js';
+import { Share } from '../../backup/restore/share.js';
+import { displayKey } from '../../domain/display-text.js';
+import { formatTime } from '../backup/time.js';
+import { formatTable, type OutputFormat, writeResult } from '../output.js';
+import { formatBytes } from '../units.js';
+
+/** The result, as `-o json` prints it. */
+interface Restored {
+  readonly backup: string;
+  readonly time: string;
+  readonly dataDir: string;
+  readonly nodeId: string;
+  readonly clusterId: string;
+  /** Null without `--replace`. */
+  readonly replacesClusterId: string | null;
+  readonly members: readonly string[];
+  readonly groups: number;
+  /** The number of groups in this node's share. */
+  readonly replicas: number;
+  readonly backupGroups: number;
+  readonly bytes: number;
+  readonly users: number;
+  readonly startCommand: string;
+  /** Only for a recovery that has any. */
+  readonly doubtfulTransactions?: readonly Doubt[];
+}
+
+/** A {@link DoubtfulTxn}, with its keys as text. */
+type Doubt = Omit<DoubtfulTxn, 'keys'> & { readonly keys?: readonly string[] };
+
+const DOUBTS_SHOWN_MAX = 20;
+const KEYS_SHOWN_MAX = 3;
+
+export interface Outcome {
+  readonly restored: Restored;
+  readonly ownerNote: string | undefined;
+  readonly isDefaultId: boolean;
+}
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+/** @param source the destination and the flags for its keys, quoted for the shell */
+export const describePlan = (plan: RestorePlan, backup: Backup, source: string): string => {
+  const { members, groups, createdAtMs } = plan;
+  const rows = members.map((member) => {
+    const share = new Share(backup, plan, workersOf(member));
+    const counts = [member.workers, share.groups.length].map(String);
+    return [member.id, member.zone || '-', ...counts, formatBytes(share.neededBytes)];
+  });
+  const workers = members.flatMap(workersOf).length;
+  return [
+    `Planned cluster ${clusterIdOf(plan)} from backup ${backup.id} of ${formatTime(backup.timeMs)}, ` +
+      `with ${counted(groups.length, 'Raft group')}. Nothing is restored yet.`,
+    formatTable([['NODE', 'ZONE', 'WORKERS', 'GROUPS', 'FREE SPACE NEEDED'], ...rows]).trimEnd(),
+    ...(workers > groups.length
+      ? [`Only ${groups.length} of ${workers} workers can lead: see --replication-groups.`]
+      : []),
+    `Save the plan as plan.json, copy that file to every node, and run this there before ` +
+      `${formatTime(createdAtMs + PLAN_LIFETIME_MS)}:`,
+    `  norikv restore ${source} --plan plan.json --node-id ID --data-dir DIR` +
+      (backup.isSourceEncrypted ? ' --data-encryption-key-file DATA_KEY_FILE' : ''),
+  ].join('\n');
+};
+
+export const doubtOf = (txn: DoubtfulTxn): Doubt =>
+  txn.kind === 'undecided' ? { ...txn, keys: txn.keys.map(displayKey) } : txn;
+
+const describeDoubt = ({ home, group, keys }: Doubt): string => {
+  if (keys === undefined) return `  Committed in Raft group ${home}, but its writes to group ${group} are lost.`;
+  const shown = keys.slice(0, KEYS_SHOWN_MAX).join(', ') + (keys.length > KEYS_SHOWN_MAX ? ', ...' : '');
+  return `  Undecided in Raft group ${home}, so its writes to group ${group} were dropped: ${shown}`;
+};
+
+const describeDoubts = (doubts: readonly Doubt[]): string =>
+  [
+    'These transactions may be applied in part. An undecided one is safe if its deciding group kept its quorum:',
+    ...doubts.slice(0, DOUBTS_SHOWN_MAX).map(describeDoubt),
+    ...(doubts.length > DOUBTS_SHOWN_MAX
+      ? [`  ... and ${doubts.length - DOUBTS_SHOWN_MAX} more (-o json lists all)`]
+      : []),
+  ].join('\n');
+
+const describe = ({ restored, ownerNote, isDefaultId }: Outcome): string => {
+  const { backup, time, dataDir, nodeId, clusterId, replacesClusterId, members, groups, bytes, users } = restored;
+  const isAlone = members.length === 1;
+  return [
+    `Restored backup ${backup} of ${time} to ${dataDir}: ${formatBytes(bytes)} in ` +
+      `${isAlone ? '' : `${restored.replicas} of `}${counted(groups, 'Raft group')}, and ${counted(users, 'user')}.`,
+    `Node ${nodeId} is ${isAlone ? 'the only member' : `one of ${members.length} members`} of the new cluster ${clusterId}.`,
+    isDefaultId ? `${nodeId} is the default ID. For a node with another ID, restore again with --node-id.` : undefined,
+    replacesClusterId === null
+      ? 'Clients that are still running refuse a new cluster until they are restarted.'
+      : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
+    users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
+    restored.doubtfulTransactions && describeDoubts(restored.doubtfulTransactions),
+    'Point scheduled backups to a new destination: this one belongs to the former cluster.',
+    ownerNote,
+    isAlone
+      ? 'Start the node, and then any other nodes with empty data directories:'
+      : 'Restore the other members from the same plan file. Then start all, with their gossip addresses in --join:',
+    `  ${restored.startCommand}`,
+  ]
+    .filter((line) => line !== undefined)
+    .join('\n');
+};
+
+export const writeOutcome = (output: OutputFormat, outcome: Outcome): Promise<void> => {
+  const { backup, time, nodeId, clusterId, groups, bytes, users } = outcome.restored;
+  return writeResult(output, {
+    json: outcome.restored,
+    table: {
+      BACKUP: backup,
+      TIME: time,
+      NODE: nodeId,
+      CLUSTER: clusterId,
+      GROUPS: String(groups),
+      SIZE: formatBytes(bytes),
+      USERS: String(users),
+    },
+    plain: describe(outcome),
+  });
+};

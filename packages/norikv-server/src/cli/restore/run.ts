@@ -1,0 +1,221 @@
+// The three forms of `norikv restore`. Without --members and --plan, it runs a plan with one member at once.
+import { randomBytes } from 'node:crypto';
+import { systemClock as clock, encryptedFileSystem, type Keyring, nodeFileSystem } from 'nori-io';
+import { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
+import { readBoundedFile } from '../../adapters/process/bounded-input.js';
+import { limitGarbage } from '../../adapters/process/garbage-limit.js';
+import type { Backup, BackupReader } from '../../backup/repository/backup.js';
+import { noteRestored, wasRestored } from '../../backup/repository/notes.js';
+import type { PlannedNode } from '../../backup/restore/initial-cluster.js';
+import { checkPlan, makePlan, planRefusal, type RestorePlan } from '../../backup/restore/plan.js';
+import { clusterIdOf, decodePlan, encodePlan } from '../../backup/restore/plan-file.js';
+import { type RestoreOptions, restoreBackup } from '../../backup/restore/restore.js';
+import { checkRestoreKeys } from '../../backup/source-encryption.js';
+import { refuseStrayKeyVariable } from '../../config/key-source.js';
+import type { LoadedConfig } from '../../config/load.js';
+import { shown } from '../../config/text.js';
+import { SHARD_COUNT } from '../../domain/cluster/groups.js';
+import { type BackupKeyFlags, keyFlagsOf } from '../backup/keys.js';
+import { planOwnerChange } from '../backup/ownership.js';
+import { describeTransfer, ProgressLine } from '../backup/progress.js';
+import { withBackup } from '../backup/reader.js';
+import { formatTime } from '../backup/time.js';
+import { CommandFailure, usageFailure } from '../failure.js';
+import { loadNodeConfig } from '../node-options.js';
+import { type OutputFormat, quoted, writeError, writeJson, writeOut } from '../output.js';
+import { StopSignal } from '../stop-signal.js';
+import { compareSettings, parseMembers, sourceOf } from './members.js';
+import { describePlan, doubtOf, type Outcome, writeOutcome } from './report.js';
+
+/** Several times the largest plan. */
+const PLAN_BYTES_MAX = 4 * 1024 * 1024;
+
+export interface RestoreFlags extends BackupKeyFlags, Readonly<Record<string, unknown>> {
+  readonly members?: string;
+  readonly plan?: string;
+  readonly at?: string;
+  readonly dataEncryptionKeyFile?: string;
+  readonly dataEncryptionKeyCommand?: string;
+  readonly dataEncryptionKeyOnce?: true;
+  readonly dataUnencrypted?: true;
+  readonly replace?: boolean;
+}
+
+/** One run of the command. */
+interface Request {
+  readonly destination: string;
+  readonly flags: RestoreFlags;
+  readonly loaded: LoadedConfig;
+}
+
+export const runRestore = async (destination: string, flags: RestoreFlags, output: OutputFormat): Promise<void> => {
+  // A restore listens nowhere, so it accepts addresses that the node's own flags will secure.
+  const settings = { ...flags, encryptionKeyFile: undefined, encryptionKeyCommand: undefined, insecure: true };
+  const request = { destination, flags, loaded: await loadNodeConfig(settings) };
+  if (flags.members !== undefined) return printPlan(request, flags.members, output);
+  await writeOutcome(
+    output,
+    await (flags.plan === undefined ? restoreAll(request) : restoreShare(request, flags.plan)),
+  );
+};
+
+const printPlan = async (request: Request, list: string, output: OutputFormat): Promise<void> => {
+  const { destination, flags, loaded } = request;
+  const members = parseMembers(list, loaded.config.hasAutoWorkers ? undefined : loaded.config.workers);
+  await withBackup(destination, flags, async (reader) => {
+    const plan = await planFor(request, reader, members);
+    if (output === 'json') return writeJson(encodePlan(plan));
+    await writeOut(`${JSON.stringify(encodePlan(plan), undefined, 2)}\n`);
+    const source = [quoted(destination), ...keyFlagsOf(flags), ...(flags.unencrypted ? ['--unencrypted'] : [])];
+    writeError(describePlan(plan, reader.backup, source.join(' ')));
+  });
+};
+
+const restoreAll = (request: Request): Promise<Outcome> =>
+  withBackup(request.destination, request.flags, async (reader) => {
+    const member = { id: request.loaded.config.nodeId, zone: '', workers: 1 };
+    return restore(request, { reader, plan: await planFor(request, reader, [member]) });
+  });
+
+const restoreShare = async (request: Request, path: string): Promise<Outcome> => {
+  const { destination, flags, loaded } = request;
+  const { nodeId } = loaded.config;
+  const plan = await readPlan(path);
+  if (plan.members.length > 1 && sourceOf(loaded, 'node-id').kind === 'default') {
+    const why = `The plan is for the nodes ${plan.members.map(({ id }) => id).join(', ')}, and no node ID is set`;
+    throw planRefusal(why, "Give --node-id, or the node's --config");
+  }
+  for (const warning of compareSettings(loaded, checkPlan(plan, nodeId, clock.now())))
+    writeError(`WARNING: ${warning}`);
+  const clusterId = clusterIdOf(plan);
+  return withBackup(destination, { ...flags, at: plan.backup.id }, async (reader, store) => {
+    const outcome = await restore(request, { reader, plan, wasRestored: () => wasRestored(store, clusterId, nodeId) });
+    if ((await noteRestored(store, clusterId, nodeId)) === undefined) {
+      writeError(
+        `WARNING: ${store.location} is not writable, so it cannot record that ${nodeId} is restored. ` +
+          `Never restore ${nodeId} from this plan again. If its data is lost, start it with an empty data directory.`,
+      );
+    }
+    return outcome;
+  });
+};
+
+const readPlan = async (path: string): Promise<RestorePlan> => {
+  const advice = 'Set --plan to the file with the output of norikv restore --members';
+  const bytes = await readBoundedFile(path, PLAN_BYTES_MAX).catch((error: Error) => {
+    throw planRefusal(`Cannot read the plan ${shown(path)} (${error.message})`, advice);
+  });
+  if (bytes === undefined) throw planRefusal(`${shown(path)} is too large for a restore plan`, advice);
+  return decodePlan(bytes, shown(path));
+};
+
+const planFor = ({ flags, loaded }: Request, reader: BackupReader, members: PlannedNode[]): Promise<RestorePlan> => {
+  const { backup } = reader;
+  const groupCount = groupCountOf(backup, loaded);
+  if (groupCount !== backup.groupCount) {
+    writeError(
+      `Changing the number of Raft groups from ${backup.groupCount} to ${groupCount}. ` +
+        `--replication-groups ${backup.groupCount} would keep it.`,
+    );
+  }
+  return makePlan({ reader, members, groupCount, replaces: flags.replace === true, nowMs: clock.now(), randomBytes });
+};
+
+/**
+ * The configured number of groups, or else the backup's. One group per shard was the only layout of the first release,
+ * so it is rarely a choice, and it makes a cluster much slower to replicate.
+ */
+const groupCountOf = (backup: Backup, loaded: LoadedConfig): number =>
+  loaded.config.hasDefaultGroups && backup.groupCount !== SHARD_COUNT
+    ? backup.groupCount
+    : loaded.config.replicationGroups!;
+
+const restore = async (
+  request: Request,
+  options: Pick<RestoreOptions, 'reader' | 'plan' | 'wasRestored'>,
+): Promise<Outcome> => {
+  const { flags, loaded } = request;
+  const { reader, plan } = options;
+  const { backup } = reader;
+  const { dataDir, nodeId } = loaded.config;
+  const dataKeys = await loadDataKeys(flags, loaded);
+  if (dataKeys === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  checkRestoreKeys(backup, dataKeys, flags.dataUnencrypted === true);
+  const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
+  const owner = await planOwnerChange(dataDir);
+  process.umask(0o077);
+  limitGarbage();
+
+  const stop = new AbortController();
+  void new StopSignal().received.then((name) =>
+    stop.abort(new CommandFailure('CANCELLED', `The restore was stopped by ${name}. Nothing was restored.`)),
+  );
+  const line = new ProgressLine();
+  if (backup.keyId !== undefined && dataKeys?.current === undefined && !flags.dataUnencrypted) {
+    line.note(`WARNING: The backup is encrypted, but ${dataDir} will not be. --data-encryption-key-file encrypts it.`);
+  }
+  const startMs = clock.monotonic();
+  const { bytes, replicas, users, doubtfulTxns } = await restoreBackup({
+    ...options,
+    ...{ dataDir, nodeId, fs, clock, random: Math.random, signal: stop.signal },
+    onProgress: ({ doneBytes, totalBytes }) =>
+      line.update(() => `Restoring: ${describeTransfer(doneBytes, totalBytes, clock.monotonic() - startMs)}`),
+    beforeCommit: owner?.apply,
+  }).finally(() => line.end());
+
+  const restored = {
+    backup: backup.id,
+    time: formatTime(backup.timeMs),
+    dataDir,
+    nodeId,
+    clusterId: clusterIdOf(plan),
+    replacesClusterId: plan.replaces ? backup.clusterId : null,
+    members: plan.members.map(({ id }) => id),
+    groups: plan.groups.length,
+    replicas,
+    backupGroups: backup.groupCount,
+    bytes,
+    users,
+    startCommand: startCommandOf(request, plan),
+    ...(doubtfulTxns && { doubtfulTransactions: doubtfulTxns.map(doubtOf) }),
+  };
+  const isDefaultId = flags.plan === undefined && sourceOf(loaded, 'node-id').kind === 'default';
+  return { restored, ownerNote: ownerNoteOf(dataDir, owner?.uid), isDefaultId };
+};
+
+const loadDataKeys = async (flags: RestoreFlags, { config }: LoadedConfig): Promise<Keyring | undefined> => {
+  const given = { file: flags.dataEncryptionKeyFile, command: flags.dataEncryptionKeyCommand };
+  const isGiven = (given.file ?? given.command) !== undefined;
+  const source = { ...(isGiven ? given : keySourceOf(config)), ...(flags.dataEncryptionKeyOnce && { once: true }) };
+  const options = { outside: config.dataDir, ...(isGiven && { option: 'data-encryption-key' }) };
+  const keys = await loadEncryptionKeys(source, options);
+  await assertKeyRetrievable(source, keys, options);
+  if (flags.dataUnencrypted && keys?.current !== undefined) {
+    throw usageFailure("--data-unencrypted contradicts the data key in the options or the node's configuration");
+  }
+  return keys;
+};
+
+/** Repeats the flags that the node needs to find the directory, and adds those that the plan expects. */
+const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan): string => {
+  const { dataDir, nodeId, join } = loaded.config;
+  const { zone, workers } = members.find(({ id }) => id === nodeId)!;
+  const kindOf = (key: string): string => sourceOf(loaded, key).kind;
+  const words = [
+    ...(flags.config === undefined ? [] : ['--config', loaded.file!]),
+    ...(kindOf('data-dir') === 'file' ? [] : ['--data-dir', dataDir]),
+    ...(['flag', 'env'].includes(kindOf('node-id')) ? ['--node-id', nodeId] : []),
+    ...(zone === '' || loaded.config.zone ? [] : ['--zone', zone]),
+    ...(workers === 1 || kindOf('workers') !== 'default' ? [] : ['--workers', String(workers)]),
+    ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES']),
+    ...(flags.dataEncryptionKeyFile === undefined ? [] : ['--encryption-key-file', flags.dataEncryptionKeyFile]),
+    ...(flags.dataEncryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
+  ];
+  return ['norikv', 'start', ...words.map(quoted)].join(' ');
+};
+
+const ownerNoteOf = (dataDir: string, uid: number | undefined): string | undefined => {
+  if (uid !== undefined) return `The files belong to user ${uid}, like the directory. Run the node as that user.`;
+  if (process.geteuid?.() !== 0 || process.env.SUDO_USER === undefined) return undefined;
+  return `The files belong to root. For a node that runs as another user: sudo chown -R USER: ${quoted(dataDir)}`;
+};

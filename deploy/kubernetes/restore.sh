@@ -11,20 +11,44 @@ UNCHANGED='No data was changed.'
 [ "$(grep ' image:' "$dir/verify.yaml")" = "$(grep ' image:' "$dir/restore.yaml")" ] ||
   fail "verify.yaml and restore.yaml must name the same image. $UNCHANGED"
 
-# Runs the Job of $1.yaml on the backup $2. Leaves its conditions in $result, and its output in $log.
-run_job() {
+JOBS=app.kubernetes.io/name=norikv,app.kubernetes.io/component=restore
+destination=$(kube get configmap norikv-backup --output 'jsonpath={.data.DESTINATION}')
+access=$(kube get pvc norikv-backups --output 'jsonpath={.spec.accessModes}')
+count=$(planned '{.spec.replicas}')
+# Jobs that share a ReadWriteOnce volume would create all data volumes in its zone, or on its machine.
+case $destination:$access:${ALL_PODS:-} in s3://* | *Many* | *:1) ;; *)
+  count=1
+  echo 'Only one machine can mount the backups, so norikv-0 restores all data, and the other pods copy it from there.'
+  ;;
+esac
+workers=$(sed -n 's/^ *NORIKV_WORKERS: *["'"'"']\{0,1\}\([0-9]*\).*/\1/p' "$dir/config.yaml")
+pods=$(seq 0 $((count - 1)) | sed 's/^/norikv-/')
+members=$(echo "$pods" | sed "s/\$/:${workers:-1}/" | paste -s -d , -)
+
+# Gives the jobs their variables, which are its arguments.
+configure() {
   kube delete configmap norikv-restore --ignore-not-found
-  kube create configmap norikv-restore --from-literal "BACKUP=$2"
-  kube apply --filename "$dir/$1.yaml"
-  echo "Waiting for the job. \`kubectl describe pod norikv-$1\` shows its state."
+  kube create configmap norikv-restore "$@"
+}
+
+# Applies $1.yaml for the pod $2. A job that reads from S3 does not mount the volume of the backups.
+start_job() {
+  volume=
+  case $destination in s3://*) volume='s/persistentVolumeClaim: { claimName: norikv-backups }/emptyDir: {}/' ;; esac
+  sed -e "s/norikv-0/$2/g" -e "$volume" "$dir/$1.yaml" | kube apply --filename -
+}
+
+# Waits for the job $1, and deletes it. Leaves its output in $log, and its conditions in $result.
+finish_job() {
+  echo "Waiting for the job. \`kubectl describe pod $1\` shows its state, and \`kubectl logs job/$1\` its progress."
   result=
   until echo "$result" | grep -Eqw 'Complete|Failed'; do
     sleep 1
-    result=$(kube get job "norikv-$1" --output 'jsonpath={.status.conditions[?(@.status=="True")].type}')
+    result=$(kube get job "$1" --output 'jsonpath={.status.conditions[?(@.status=="True")].type}')
   done
-  log=$(kube logs "job/norikv-$1")
-  printf '%s\n' "$log"
-  kube delete job "norikv-$1" --cascade=foreground
+  log=$(kube logs "job/$1")
+  printf '%s\n' "$log" | sed '/^{"restorePlan"/d'
+  kube delete job "$1" --cascade=foreground
 }
 
 suspend_backups() {
@@ -43,15 +67,25 @@ running=$(echo "$backups" | grep -Evw 'Complete|Failed') || true
 
 # The jobs of an interrupted run say nothing about this one.
 kube delete job norikv-verify norikv-restore --ignore-not-found --cascade=foreground
-run_job verify "$1"
+kube delete job --selector "$JOBS" --cascade=foreground
+configure --from-literal "BACKUP=$1" --from-literal "MEMBERS=$members"
+start_job verify norikv-0
+finish_job norikv-verify
 echo "$result" | grep -qw Complete || fail "The backup could not be verified. $UNCHANGED"
 id=$(echo "$log" | sed -n 's/^Whole: \(b[0-9]*\)$/\1/p')
 [ -n "$id" ] || fail "The log of the job names no whole backup. $UNCHANGED"
+plan=$(printf '%s\n' "$log" | grep '^{"restorePlan"') || fail "The log of the job has no plan. $UNCHANGED"
+configure --from-literal "PLAN=$plan"
 
 kube delete statefulset norikv --ignore-not-found --cascade=foreground
 kube delete pvc --selector "$NODES"
-run_job restore "$id"
-echo "$result" | grep -qw Complete || fail "The restore failed, and the cluster is down. Fix the cause, and run: $0 $id"
+for pod in $pods; do start_job restore "$pod"; done
+failed=
+for pod in $pods; do
+  finish_job "restore-$pod"
+  echo "$result" | grep -qw Complete || failed="$failed $pod"
+done
+[ -z "$failed" ] || fail "The restore of$failed failed, and the cluster is down. Fix the cause, and run: $0 $id"
 kube delete configmap norikv-restore
 kubectl apply --kustomize "$dir"
 retry safe_to_stop norikv-0 norikv-0 ||

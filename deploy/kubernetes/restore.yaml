@@ -1,4 +1,4 @@
-# Restores a verified backup to a new volume for norikv-0. restore.sh applies it.
+# Restores the share of one pod to a new volume. restore.sh applies it for each pod, with that name in place of norikv-0.
 # Keep the claim like the StatefulSet's template.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -15,10 +15,17 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: norikv-restore
+  name: restore-norikv-0
+  labels:
+    app.kubernetes.io/name: norikv
+    app.kubernetes.io/component: restore
 spec:
   backoffLimit: 0
   template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: norikv
+        app.kubernetes.io/component: restore
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -30,11 +37,34 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # A new volume stays where its job runs, so the jobs spread as the nodes do.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: norikv
+                  app.kubernetes.io/component: restore
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: norikv
+              app.kubernetes.io/component: restore
       containers:
         - name: restore
           # Name the same image as in kustomization.yaml.
           image: norikv:0.3.0
-          args: [restore, $(DESTINATION), --at, $(BACKUP), --node-id, norikv-0, --data-dir, /data, --replace]
+          command: [sh, -ec]
+          args:
+            - |
+              printf '%s\n' "$PLAN" > "$0"
+              exec norikv restore "$DESTINATION" --plan "$0" --node-id norikv-0 --data-dir "$1"
+            - /tmp/plan.json
+            - /data
           envFrom:
             - configMapRef: { name: norikv-data-key, optional: true }
             - configMapRef: { name: norikv-backup-key, optional: true }

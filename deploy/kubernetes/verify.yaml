@@ -1,4 +1,4 @@
-# Reads all of one backup, before restore.sh deletes any volume.
+# Reads all of one backup and prints the plan for its restore, before restore.sh deletes any volume.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -28,7 +28,8 @@ spec:
                 norikv backup list "$DESTINATION" --output json > "$0"
                 BACKUP=$(node --print 'require(process.argv[1]).backups.at(-1)?.id ?? "b1"' "$0")
               fi
-              exec norikv verify "$DESTINATION" --at "$BACKUP"
+              norikv verify "$DESTINATION" --at "$BACKUP"
+              exec norikv restore "$DESTINATION" --at "$BACKUP" --replace --members "$MEMBERS" --output json
             - /tmp/backups.json
           envFrom:
             - configMapRef: { name: norikv-backup-key, optional: true }

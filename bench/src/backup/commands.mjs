@@ -24,8 +24,10 @@ export const runCommand = async (args, outputFile) => {
   return { seconds: (performance.now() - startMs) / 1000, peakMib };
 };
 
-/** The size of all files below a directory. */
-export const bytesBelow = (dir) =>
-  readdirSync(dir, { recursive: true, withFileTypes: true })
+/** The size of all files below a directory. A file with several links counts once. */
+export const bytesBelow = (dir) => {
+  const files = readdirSync(dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).size, 0);
+    .map((entry) => statSync(join(entry.parentPath, entry.name)));
+  return [...new Map(files.map(({ ino, size }) => [ino, size])).values()].reduce((sum, size) => sum + size, 0);
+};

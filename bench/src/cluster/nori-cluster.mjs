@@ -176,6 +176,7 @@ class NoriCluster {
  * @param env further environment variables
  * @param access `{ ca, token }` for the HTTP ports of a secured cluster
  * @param workers of each node, as `flags` set them
+ * @param settles whether to wait until all replicas and leaders are in place
  */
 export const openNori = async ({
   nodes,
@@ -187,11 +188,12 @@ export const openNori = async ({
   env = {},
   access = {},
   workers = 1,
+  settles = true,
 }) => {
   const gossip = (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`);
   const start = (at) => startNode(at, gossip, { dir, root, execArgv, flags, env });
   for (let at = 0; at < nodes; at++) servers.push(start(at));
   const cluster = new NoriCluster(servers, await Promise.all(servers.map(readyLineOf)), start, access);
-  await cluster.settle(workers);
+  if (settles) await cluster.settle(workers);
   return cluster;
 };

@@ -13,6 +13,7 @@ import { placement } from './placement.mjs';
 import { raftCore } from './raft-core.mjs';
 import { raftMulti } from './raft-multi.mjs';
 import { repair } from './repair.mjs';
+import { restore } from './restore.mjs';
 import { sdks } from './sdks.mjs';
 import { security } from './security.mjs';
 import { snapshots } from './snapshots.mjs';
@@ -42,6 +43,7 @@ export const SUITES = {
   security,
   encryption,
   backup,
+  restore,
   'long-link': longLink,
   repair,
   impaired,

@@ -1,5 +1,5 @@
 // The choices and the report of `norikv restore`. end-to-end/restore.test.ts runs the restored nodes.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { expect, test } from 'vitest';
@@ -58,4 +58,20 @@ test('the backup of an encrypted cluster needs a stored data key, or an explicit
     expect(generated).toMatchObject({ code: 2, stderr: expect.stringContaining('not generate one') });
     expect(existsSync(data)).toBe(false);
     expect(await restore('--data-unencrypted')).toMatchObject({ code: 0 });
+  }));
+
+test('a plan is restored once for each node, and only with its ID and a data key', () =>
+  withDirectory(async (dir) => {
+    const [backups, data, plan] = ['backups', 'data', 'my plan'].map((name) => join(dir, name));
+    await writeRepository(backups, 2, true);
+    const planned = await norikv(['restore', backups, '--members', 'n1=a:2,n2=b', '--members', 'n3=c']);
+    expect(planned.stderr).toMatch(/^n1 +a +2 +2 .*--plan plan.json .* --data-encryption-key-file/ms);
+    writeFileSync(plan, planned.text);
+    const restore = (...flags: string[]) => norikv(['restore', backups, '--plan', plan, '--data-dir', data, ...flags]);
+    expect((await restore()).stderr).toContain('no node ID is set');
+    expect((await restore('--node-id', 'n1')).stderr).toContain('encrypted at rest');
+    const { text } = await restore('--node-id', 'n1', '--data-unencrypted');
+    expect(text).toMatch(/one of 3 members.*--node-id n1 --zone a --workers 2 --join GOSSIP_ADDRESSES/s);
+    rmSync(data, { recursive: true });
+    expect((await restore('--node-id', 'n1', '--data-unencrypted')).stderr).toContain('already been restored');
   }));

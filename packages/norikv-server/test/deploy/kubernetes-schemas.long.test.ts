@@ -176,7 +176,7 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
 
     beforeAll(() => {
       // These two need a container. Both always approve, so the states in Kubernetes alone must stop the scripts.
-      const stubs = 'case $3 in exec) exit ;; logs) echo Whole: b7; exit ;; esac';
+      const stubs = `case $3 in exec) exit ;; logs) echo Whole: b7; echo '{"restorePlan":1}'; exit ;; esac`;
       file('kubectl', `#!/bin/sh\n${stubs}\nPATH=\${PATH#*:}\nexec kubectl "$@"\n`);
       const kubeconfig = join(dir, 'kubeconfig');
       const common = { 'secure-port': 0, 'leader-elect': 'false' };
@@ -228,7 +228,8 @@ describe.skipIf(isSkipped)('a Kubernetes API server', { timeout: TIMEOUT_MS }, (
       expect(await run('restore.sh latest')).toMatch(/could not be verified.*exit 1$/s);
       expect(claim()).toBe(before);
       kubelet.isBroken = false;
-      expect(await run('restore.sh latest')).toMatch(/OK restored b7.*exit 0$/s);
+      output('patch configmap norikv-backup --patch {"data":{"DESTINATION":"s3://backups"}}');
+      expect(await run('restore.sh latest')).toMatch(/restore-norikv-2.*OK restored b7.*exit 0$/s);
       await expect.poll(claim, POLL).not.toBe(before);
       expect(output('get cronjob norikv-backup --output jsonpath={.spec.suspend}')).toBe('false');
     });

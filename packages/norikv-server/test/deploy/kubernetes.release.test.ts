@@ -225,7 +225,7 @@ test.skipIf(platform() !== 'linux')('the commands of the page operate a cluster'
   expect(cluster.get('CronJob', 'norikv-backup').spec.suspend).toBe(false);
   await expectCluster(5);
   flipBits();
-  expect(await follow('Restore')).toContain('OK restored b1');
+  expect(await follow('Restore')).toMatch(/norikv-0 is the only member.*OK restored b1/s);
   await writer.check();
   expect((await status()).clusterId).not.toBe(clusterId);
 
@@ -269,4 +269,13 @@ test.skipIf(platform() !== 'linux')('no command of the page stops a second pod',
   await rollout;
   expect(replaced().slice(3)).toEqual(['norikv-0', 'norikv-1']);
   await writer.check();
+});
+
+test.skipIf(platform() !== 'linux')('restore.sh restores the share of every pod', { timeout: 600_000 }, async () => {
+  const { cluster, shell } = await startKubernetes();
+  await shell([...blocksOf('Install'), ...blocksOf('Connect')].join(''));
+  await shell(`${ADMIN}admin put restored yes\n${blocksOf('Back up')[0]}admin put restored no\n`);
+  cluster.get('PersistentVolumeClaim', 'norikv-backups').spec.accessModes = ['ReadWriteMany'];
+  expect(await shell(blocksOf('Restore')[0]!)).toMatch(/norikv-2 is one of 3 members.*OK restored b1/s);
+  expect(await shell(`${ADMIN}admin get restored\nadmin check\n`)).toMatch(/yes.*EQUAL/s);
 });

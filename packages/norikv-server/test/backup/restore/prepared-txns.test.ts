@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { readKeys } from '../../../src/backup/restore/read-keys.js';
 import type { Outcome } from '../../../src/domain/dedup/outcome.js';
 import { check, putOf, txnOf } from '../../core/txns.js';
-import { bytesOf, openRestored, restore, SourceGroups, textOf } from './source-groups.js';
+import { bytesOf, nodesOf, openRestored, planOf, restore, restoreAll, SourceGroups, textOf } from './source-groups.js';
 
 const GROUPS = 4;
 
@@ -61,6 +61,14 @@ test.each([GROUPS, 1, 24].flatMap((groupCount) => [true, false].map((inSnapshots
     expect([...restored.machines.values()].filter(({ txns }) => !txns.isEmpty)).toEqual([]);
   },
 );
+
+test.each([GROUPS, 9])('shares of %i groups have whole transactions, also without their home', async (groupCount) => {
+  await using source = await openSource();
+  const reader = oneByOne(source);
+  const plan = await planOf(reader, { members: nodesOf('a,b,c,d,e,f'), groupCount });
+  expect(plan.groups[0].filter((id) => !plan.groups.at(-1).includes(id))).not.toEqual([]);
+  expect((await restoreAll(reader, plan)).rows).toEqual(source.rows);
+});
 
 test('an export has whole transactions, also if its prefix selects only a participant', async () => {
   await using source = await openSource();

@@ -23,6 +23,7 @@ import { type Command, encodeCommands } from '../../../src/domain/kv/command.js'
 import type { WriteOperation } from '../../../src/domain/kv/operation.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { LogEntry, LogPosition } from '../../../src/ports/backup.js';
+import { compareShares } from './shares.js';
 
 export const START_MS = 1_700_000_000_000;
 export const DATA_DIR = '/var/data';
@@ -181,15 +182,27 @@ export const restore = async (
 export const describeRow = ({ value, version, expiresAtMs }: Omit<KeyRow, 'key'>): string =>
   `${textOf(value)} ${version.term}.${version.index} ${expiresAtMs}`;
 
-/** The tables of a restored directory. @param groupCount of the cluster, if the directory has only a share */
-export const openRestored = async (fs: FileSystem, dir = DATA_DIR, groupCount?: number) => {
+/** Restores every node of a plan to a disk of its own, and compares them. @param more by the node's position */
+export const restoreAll = async (
+  reader: BackupReader,
+  plan: RestorePlan,
+  more: (at: number) => Partial<RestoreOptions> = () => ({}),
+): Promise<{ disks: Map<string, FileSystem>; rows: Record<string, string> }> => {
+  const disks = new Map(plan.members.map(({ id }, at) => [id, more(at).fs ?? new MemoryFileSystem()]));
+  for (const [at, [nodeId, fs]] of [...disks].entries()) await restore(fs, reader, { plan, nodeId, ...more(at) });
+  const rows = await compareShares(plan, disks, DATA_DIR, systemClock);
+  return { disks, rows: Object.fromEntries(rows.map((row) => [textOf(row.key), describeRow(row)])) };
+};
+
+/** The tables of a restored directory. */
+export const openRestored = async (fs: FileSystem) => {
   const machines = new Map<GroupId, GroupStateMachine>();
-  const dirs = { tables: `${dir}/store-0/tables`, incoming: `${dir}/store-0/snapshots` };
+  const dirs = { tables: `${DATA_DIR}/store-0/tables`, incoming: `${DATA_DIR}/store-0/snapshots` };
   const storage = await openScratchStorage({ fs, clock: systemClock }, dirs, machines);
   for (const [group, state] of storage.appliedStates()) {
     machines.set(group, GroupStateMachine.fromAppliedState(group, state));
   }
-  const router = await routerFor(groupCount ?? machines.size);
+  const router = await routerFor(machines.size);
   return {
     storage,
     machines,

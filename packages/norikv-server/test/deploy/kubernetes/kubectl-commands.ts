@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { LocalKubernetes } from './local-kubernetes.js';
-import { type Kind, matches, readKustomization, readObjects } from './objects.js';
+import { type Kind, matches, parseObjects, readKustomization, readObjects } from './objects.js';
 
 export interface KubectlResult {
   readonly code: number | null;
@@ -80,6 +80,10 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
       await cluster.apply([JSON.parse(input)]);
       break;
     case 'apply': {
+      if (values.filename === '-') {
+        await cluster.apply(parseObjects(input));
+        break;
+      }
       const objects =
         values.kustomize === undefined
           ? readObjects(join(cluster.dir, values.filename!))
@@ -96,6 +100,8 @@ export const kubectl = async (cluster: LocalKubernetes, args: string[], input: s
       await cluster.apply([{ ...set, spec: { ...set.spec, replicas: Number(values.replicas) } }]);
       break;
     }
+    case 'get configmap':
+    case 'get pvc':
     case 'get statefulset':
     case 'get cronjob':
       return { ...ok, text: fieldsOf(cluster.get(KINDS[words[0]!]!, name), values.output!) };

@@ -79,8 +79,10 @@ export type KubernetesObject<K extends Kind = Kind> = {
   };
 }[K];
 
-export const readObjects = (path: string): KubernetesObject[] =>
-  parseAllDocuments(readFileSync(path, 'utf8')).map((document) => document.toJS() as KubernetesObject);
+export const parseObjects = (text: string): KubernetesObject[] =>
+  parseAllDocuments(text).map((document) => document.toJS() as KubernetesObject);
+
+export const readObjects = (path: string): KubernetesObject[] => parseObjects(readFileSync(path, 'utf8'));
 
 export const readKustomization = (path: string): { namespace: string; objects: KubernetesObject[] } => {
   const { namespace, resources } = parse(readFileSync(path, 'utf8')) as { namespace: string; resources: string[] };

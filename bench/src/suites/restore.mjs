@@ -33,10 +33,15 @@ const size = {
   id: 'size',
   measure: (_, { records }) => measureRestoreSize(records),
   rows: [
-    costRow('peak disk use of the fullest of six nodes; of one node', (run) => run.six.peakBytes / run.one.peakBytes, times, {
-      floor: 0.7,
-      goal: 0.55,
-    }),
+    costRow(
+      'peak disk use of the fullest of six nodes; of one node',
+      (run) => run.six.peakBytes / run.one.peakBytes,
+      times,
+      {
+        floor: 0.7,
+        goal: 0.55,
+      },
+    ),
     costRow("a share's peak memory; at a tenth of the data", (run) => run.six.peakMib / run.tenth.peakMib, times, {
       floor: 1.3,
       goal: 1,

@@ -6,7 +6,14 @@ import type { RestoreFlags } from './restore/run.js';
 import { outputFormatOf } from './session.js';
 
 /** What each node chooses for itself. */
-const NODE_OPTIONS = ['dataDir', 'nodeId', 'dataEncryptionKeyFile', 'dataEncryptionKeyCommand', 'dataEncryptionKeyOnce', 'dataUnencrypted'];
+const NODE_OPTIONS = [
+  'dataDir',
+  'nodeId',
+  'dataEncryptionKeyFile',
+  'dataEncryptionKeyCommand',
+  'dataEncryptionKeyOnce',
+  'dataUnencrypted',
+];
 /** What a plan fixes. */
 const PLAN_OPTIONS = ['members', 'at', 'replicationGroups', 'replace'];
 

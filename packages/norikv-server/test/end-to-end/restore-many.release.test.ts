@@ -251,7 +251,10 @@ test.each(readdirSync(GOLDEN))('the golden %s is restored into four nodes', LONG
   const parsed = (lines: readonly string[]): unknown[] => lines.map((line) => JSON.parse(line));
   expect(parsed(await cluster.rows())).toEqual(parsed(Object.values(golden.rows).at(-1)!));
   for (const id of cluster.ids) {
-    const meta = await MetaGroup.open(new AtomicFile(nodeFileSystem, join(cluster.dir, id, 'store-0/meta')), systemClock);
+    const meta = await MetaGroup.open(
+      new AtomicFile(nodeFileSystem, join(cluster.dir, id, 'store-0/meta')),
+      systemClock,
+    );
     expect(meta.users.userOfToken(golden.tokenHash)?.name).toBe('shop');
   }
 });

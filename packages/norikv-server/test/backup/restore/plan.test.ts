@@ -13,19 +13,27 @@ import { compareSettings, parseMembers } from '../../../src/cli/restore/members.
 import { loadConfig } from '../../../src/config/load.js';
 import { mixedRestoreError } from '../../../src/core/cluster/mixed-restore.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
-import { GroupStateMachine } from '../../../src/core/state-machine/group-state-machine.js';
 import { TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../../src/domain/cluster/features.js';
 import { MetaState } from '../../../src/domain/cluster/meta-state.js';
 import { planChanges } from '../../../src/domain/cluster/placement-plan.js';
 import { UserTable } from '../../../src/domain/users/user-table.js';
 import { incrementOf, txnOf } from '../../core/txns.js';
-import { DATA_DIR, nodesOf, openRestored, planOf, restore, restoreAll, SourceGroups, START_MS } from './source-groups.js';
+import {
+  DATA_DIR,
+  nodesOf,
+  openRestored,
+  planOf,
+  restore,
+  restoreAll,
+  SourceGroups,
+  START_MS,
+} from './source-groups.js';
 
 const SEED = seedFromEnv();
 const HOUR_MS = 3_600_000;
 const MIB = 1024 * 1024;
 const SIX = nodesOf('n1=a,n2=b,n3=c,n4=a,n5=b,n6=c');
-const GOLDEN = new URL('./golden/restore-plan-1.json', import.meta.url);
+const GOLDEN = new URL('./golden/restore-plan-1', import.meta.url);
 
 const source = await SourceGroups.open(24);
 afterAll(() => source.storage.close());
@@ -77,13 +85,13 @@ describe('the shares of a plan', () => {
     await using small = await SourceGroups.open(1);
     await small.put('a', 'one');
     const [[group, machine]] = small.machines;
-    Object.assign(machine, { recordsEffects: true, expiriesSince: 1 });
+    Object.assign(machine, { recordsEffects: true, expiriesSince: 1, timeMs: START_MS + 5000 });
     await small.snapshot(group);
-    expect(machine.horizonMs).toBe(0);
+    expect(machine.horizonMs).toBe(START_MS);
     const fs = new MemoryFileSystem();
     await restore(fs, small.reader());
     await using restored = await openRestored(fs);
-    expect(GroupStateMachine.fromAppliedState(group, restored.storage.appliedStates().get(group)!).horizonMs).toBe(START_MS);
+    expect(restored.machines.get(group)!.horizonMs).toBe(START_MS + 5000);
   });
 
   test('with workers can be restored again after a power failure', async () => {
@@ -92,7 +100,9 @@ describe('the shares of a plan', () => {
     const fs = new MemoryFileSystem();
     let crashed!: MemoryFileSystem;
     await restore(fs, reader, { plan, beforeCommit: async () => void (crashed = fs.crash(new Rng(SEED))) });
-    await expect(openDataDir({ fs: crashed, dir: DATA_DIR, nodeId: 'n1', nowMs: 0 })).rejects.toThrow('was interrupted');
+    await expect(openDataDir({ fs: crashed, dir: DATA_DIR, nodeId: 'n1', nowMs: 0 })).rejects.toThrow(
+      'was interrupted',
+    );
     const { rows } = await restoreAll(reader, plan, (at) => (at === 0 ? { fs: crashed } : {}));
     expect(Object.keys(rows)).toHaveLength(96);
   });
@@ -106,11 +116,17 @@ describe('the shares of a plan', () => {
       });
       const state = stateOf(nodes, rng.pick([1, 5, 24, 72]));
       const context = `NORI_SEED=${SEED}: ${JSON.stringify(nodes)}`;
-      expect(planChanges(state, () => 'up', 8), context).toEqual([]);
+      expect(
+        planChanges(state, () => 'up', 8),
+        context,
+      ).toEqual([]);
       const { voters } = metaConfigOf(state);
       const voting = [...state.nodes.values()].filter(({ number }) => voters.includes(number));
       if (zones < 3 || count < 3) continue;
-      for (const ids of [voting.map(({ id }) => id), ...state.groups.map((each) => each.replicas.map((r) => r.nodeId))]) {
+      for (const ids of [
+        voting.map(({ id }) => id),
+        ...state.groups.map((each) => each.replicas.map((r) => r.nodeId)),
+      ]) {
         const inZone = (id: string): number => ids.filter((other) => state.zoneOf(other) === state.zoneOf(id)).length;
         expect(2 * Math.max(...ids.map(inZone)), context).toBeLessThan(ids.length);
       }
@@ -262,7 +278,9 @@ test('a restored node gives up only before its first start, and unless most runn
   };
   expect(errorWith([], ['n2', 'n3'])).toContain('into cluster aa, but other members of its plan belong to another: n2');
   expect(errorWith([], ['n2'])).toContain('n2 to bb');
-  expect([errorWith([], []), errorWith([], ['x']), errorWith(['n2'], ['n2', 'n3'])]).toEqual(new Array(3).fill(undefined));
+  expect([errorWith([], []), errorWith([], ['x']), errorWith(['n2'], ['n2', 'n3'])]).toEqual(
+    new Array(3).fill(undefined),
+  );
   state.apply({ type: 'register', node: { ...state.nodes.get('n1')!, incarnation: 'log.1.a' } }, 4);
   expect(errorWith([], ['n2', 'n3'])).toBeUndefined();
 });

@@ -135,7 +135,9 @@ func (ReplicaVerdict) EnumDescriptor() ([]byte, []int) {
 }
 
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Checks now whether the node could start again. That runs its encryption key command, and can take a minute.
+	CheckRestart  bool `protobuf:"varint,1,opt,name=check_restart,json=checkRestart,proto3" json:"check_restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,6 +170,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StatusRequest) GetCheckRestart() bool {
+	if x != nil {
+		return x.CheckRestart
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -207,7 +216,9 @@ type StatusResponse struct {
 	// those that are down. Empty from older nodes.
 	UnlinkedMembers []string `protobuf:"bytes,20,rep,name=unlinked_members,json=unlinkedMembers,proto3" json:"unlinked_members,omitempty"`
 	// Encryption at rest. Absent from older nodes.
-	Encryption    *EncryptionStatus `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	Encryption *EncryptionStatus `protobuf:"bytes,21,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
+	Restart       *RestartStatus `protobuf:"bytes,22,opt,name=restart,proto3" json:"restart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +400,67 @@ func (x *StatusResponse) GetEncryption() *EncryptionStatus {
 	return nil
 }
 
+func (x *StatusResponse) GetRestart() *RestartStatus {
+	if x != nil {
+		return x.Restart
+	}
+	return nil
+}
+
+type RestartStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The errors with which the next start would fail.
+	Obstacles []string `protobuf:"bytes,1,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	// The inputs of that start which the node cannot see, as sentences.
+	Unchecked     []string `protobuf:"bytes,2,rep,name=unchecked,proto3" json:"unchecked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartStatus) Reset() {
+	*x = RestartStatus{}
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartStatus) ProtoMessage() {}
+
+func (x *RestartStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartStatus.ProtoReflect.Descriptor instead.
+func (*RestartStatus) Descriptor() ([]byte, []int) {
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RestartStatus) GetObstacles() []string {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+func (x *RestartStatus) GetUnchecked() []string {
+	if x != nil {
+		return x.Unchecked
+	}
+	return nil
+}
+
 // Keys appear as their IDs, in hex. The ID "plaintext" stands for no key.
 type EncryptionStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -406,7 +478,7 @@ type EncryptionStatus struct {
 
 func (x *EncryptionStatus) Reset() {
 	*x = EncryptionStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +490,7 @@ func (x *EncryptionStatus) String() string {
 func (*EncryptionStatus) ProtoMessage() {}
 
 func (x *EncryptionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[2]
+	mi := &file_norikv_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +503,7 @@ func (x *EncryptionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionStatus.ProtoReflect.Descriptor instead.
 func (*EncryptionStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EncryptionStatus) GetEnabled() bool {
@@ -473,7 +545,7 @@ type EncryptionKeyUsage struct {
 
 func (x *EncryptionKeyUsage) Reset() {
 	*x = EncryptionKeyUsage{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +557,7 @@ func (x *EncryptionKeyUsage) String() string {
 func (*EncryptionKeyUsage) ProtoMessage() {}
 
 func (x *EncryptionKeyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[3]
+	mi := &file_norikv_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +570,7 @@ func (x *EncryptionKeyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionKeyUsage.ProtoReflect.Descriptor instead.
 func (*EncryptionKeyUsage) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EncryptionKeyUsage) GetKeyId() string {
@@ -530,7 +602,7 @@ type OldEncryptionKey struct {
 
 func (x *OldEncryptionKey) Reset() {
 	*x = OldEncryptionKey{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +614,7 @@ func (x *OldEncryptionKey) String() string {
 func (*OldEncryptionKey) ProtoMessage() {}
 
 func (x *OldEncryptionKey) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[4]
+	mi := &file_norikv_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +627,7 @@ func (x *OldEncryptionKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldEncryptionKey.ProtoReflect.Descriptor instead.
 func (*OldEncryptionKey) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *OldEncryptionKey) GetKeyId() string {
@@ -598,7 +670,7 @@ type VotingShards struct {
 
 func (x *VotingShards) Reset() {
 	*x = VotingShards{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +682,7 @@ func (x *VotingShards) String() string {
 func (*VotingShards) ProtoMessage() {}
 
 func (x *VotingShards) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[5]
+	mi := &file_norikv_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +695,7 @@ func (x *VotingShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VotingShards.ProtoReflect.Descriptor instead.
 func (*VotingShards) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VotingShards) GetWorker() uint32 {
@@ -664,7 +736,7 @@ type WorkerStatus struct {
 
 func (x *WorkerStatus) Reset() {
 	*x = WorkerStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +748,7 @@ func (x *WorkerStatus) String() string {
 func (*WorkerStatus) ProtoMessage() {}
 
 func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[6]
+	mi := &file_norikv_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +761,7 @@ func (x *WorkerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStatus.ProtoReflect.Descriptor instead.
 func (*WorkerStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WorkerStatus) GetNumber() uint32 {
@@ -780,7 +852,7 @@ type FeatureLevelStatus struct {
 
 func (x *FeatureLevelStatus) Reset() {
 	*x = FeatureLevelStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +864,7 @@ func (x *FeatureLevelStatus) String() string {
 func (*FeatureLevelStatus) ProtoMessage() {}
 
 func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[7]
+	mi := &file_norikv_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +877,7 @@ func (x *FeatureLevelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureLevelStatus.ProtoReflect.Descriptor instead.
 func (*FeatureLevelStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FeatureLevelStatus) GetCurrent() uint32 {
@@ -859,7 +931,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +943,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[8]
+	mi := &file_norikv_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +956,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Problem) GetCode() string {
@@ -943,7 +1015,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -955,7 +1027,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[9]
+	mi := &file_norikv_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -968,7 +1040,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StorageStatus) GetMemtableBytes() uint64 {
@@ -1044,7 +1116,7 @@ type LogStatus struct {
 
 func (x *LogStatus) Reset() {
 	*x = LogStatus{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1128,7 @@ func (x *LogStatus) String() string {
 func (*LogStatus) ProtoMessage() {}
 
 func (x *LogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[10]
+	mi := &file_norikv_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1141,7 @@ func (x *LogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStatus.ProtoReflect.Descriptor instead.
 func (*LogStatus) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LogStatus) GetSegments() uint32 {
@@ -1094,7 +1166,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1178,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[11]
+	mi := &file_norikv_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1191,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 type FlushResponse struct {
@@ -1130,7 +1202,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1214,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[12]
+	mi := &file_norikv_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1227,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 type DecommissionRequest struct {
@@ -1169,7 +1241,7 @@ type DecommissionRequest struct {
 
 func (x *DecommissionRequest) Reset() {
 	*x = DecommissionRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1253,7 @@ func (x *DecommissionRequest) String() string {
 func (*DecommissionRequest) ProtoMessage() {}
 
 func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[13]
+	mi := &file_norikv_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1266,7 @@ func (x *DecommissionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionRequest.ProtoReflect.Descriptor instead.
 func (*DecommissionRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DecommissionRequest) GetNodeId() string {
@@ -1223,7 +1295,7 @@ type DecommissionResponse struct {
 
 func (x *DecommissionResponse) Reset() {
 	*x = DecommissionResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1307,7 @@ func (x *DecommissionResponse) String() string {
 func (*DecommissionResponse) ProtoMessage() {}
 
 func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[14]
+	mi := &file_norikv_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1320,7 @@ func (x *DecommissionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecommissionResponse.ProtoReflect.Descriptor instead.
 func (*DecommissionResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DecommissionResponse) GetReplicas() uint32 {
@@ -1279,7 +1351,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1363,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[15]
+	mi := &file_norikv_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1376,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckRequest) GetGroups() []uint32 {
@@ -1342,7 +1414,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1426,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[16]
+	mi := &file_norikv_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1439,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckResponse) GetEvent() isCheckResponse_Event {
@@ -1436,7 +1508,7 @@ type CheckPlan struct {
 
 func (x *CheckPlan) Reset() {
 	*x = CheckPlan{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1520,7 @@ func (x *CheckPlan) String() string {
 func (*CheckPlan) ProtoMessage() {}
 
 func (x *CheckPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[17]
+	mi := &file_norikv_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1533,7 @@ func (x *CheckPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPlan.ProtoReflect.Descriptor instead.
 func (*CheckPlan) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckPlan) GetGroups() []uint32 {
@@ -1484,7 +1556,7 @@ type CheckProgress struct {
 
 func (x *CheckProgress) Reset() {
 	*x = CheckProgress{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[18]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1568,7 @@ func (x *CheckProgress) String() string {
 func (*CheckProgress) ProtoMessage() {}
 
 func (x *CheckProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[18]
+	mi := &file_norikv_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1581,7 @@ func (x *CheckProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
 func (*CheckProgress) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckProgress) GetGroup() uint32 {
@@ -1546,7 +1618,7 @@ type GroupCheck struct {
 
 func (x *GroupCheck) Reset() {
 	*x = GroupCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[19]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1558,7 +1630,7 @@ func (x *GroupCheck) String() string {
 func (*GroupCheck) ProtoMessage() {}
 
 func (x *GroupCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[19]
+	mi := &file_norikv_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1571,7 +1643,7 @@ func (x *GroupCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCheck.ProtoReflect.Descriptor instead.
 func (*GroupCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GroupCheck) GetGroup() uint32 {
@@ -1621,7 +1693,7 @@ type ReplicaCheck struct {
 
 func (x *ReplicaCheck) Reset() {
 	*x = ReplicaCheck{}
-	mi := &file_norikv_v1_admin_proto_msgTypes[20]
+	mi := &file_norikv_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1705,7 @@ func (x *ReplicaCheck) String() string {
 func (*ReplicaCheck) ProtoMessage() {}
 
 func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_norikv_v1_admin_proto_msgTypes[20]
+	mi := &file_norikv_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1718,7 @@ func (x *ReplicaCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheck.ProtoReflect.Descriptor instead.
 func (*ReplicaCheck) Descriptor() ([]byte, []int) {
-	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_norikv_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReplicaCheck) GetNodeId() string {
@@ -1702,8 +1774,9 @@ var File_norikv_v1_admin_proto protoreflect.FileDescriptor
 
 const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"\x0f\n" +
-	"\rStatusRequest\"\xde\x06\n" +
+	"\x15norikv/v1/admin.proto\x12\tnorikv.v1\"4\n" +
+	"\rStatusRequest\x12#\n" +
+	"\rcheck_restart\x18\x01 \x01(\bR\fcheckRestart\"\x92\a\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1b\n" +
@@ -1731,9 +1804,13 @@ const file_norikv_v1_admin_proto_rawDesc = "" +
 	"\x10unlinked_members\x18\x14 \x03(\tR\x0funlinkedMembers\x12;\n" +
 	"\n" +
 	"encryption\x18\x15 \x01(\v2\x1b.norikv.v1.EncryptionStatusR\n" +
-	"encryptionB\x11\n" +
+	"encryption\x122\n" +
+	"\arestart\x18\x16 \x01(\v2\x18.norikv.v1.RestartStatusR\arestartB\x11\n" +
 	"\x0f_last_backup_msB\t\n" +
-	"\a_worker\"\xbd\x01\n" +
+	"\a_worker\"K\n" +
+	"\rRestartStatus\x12\x1c\n" +
+	"\tobstacles\x18\x01 \x03(\tR\tobstacles\x12\x1c\n" +
+	"\tunchecked\x18\x02 \x03(\tR\tunchecked\"\xbd\x01\n" +
 	"\x10EncryptionStatus\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12$\n" +
 	"\x0ecurrent_key_id\x18\x02 \x01(\tR\fcurrentKeyId\x121\n" +
@@ -1862,61 +1939,63 @@ func file_norikv_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_norikv_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_norikv_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_norikv_v1_admin_proto_goTypes = []any{
 	(GroupVerdict)(0),            // 0: norikv.v1.GroupVerdict
 	(ReplicaVerdict)(0),          // 1: norikv.v1.ReplicaVerdict
 	(*StatusRequest)(nil),        // 2: norikv.v1.StatusRequest
 	(*StatusResponse)(nil),       // 3: norikv.v1.StatusResponse
-	(*EncryptionStatus)(nil),     // 4: norikv.v1.EncryptionStatus
-	(*EncryptionKeyUsage)(nil),   // 5: norikv.v1.EncryptionKeyUsage
-	(*OldEncryptionKey)(nil),     // 6: norikv.v1.OldEncryptionKey
-	(*VotingShards)(nil),         // 7: norikv.v1.VotingShards
-	(*WorkerStatus)(nil),         // 8: norikv.v1.WorkerStatus
-	(*FeatureLevelStatus)(nil),   // 9: norikv.v1.FeatureLevelStatus
-	(*Problem)(nil),              // 10: norikv.v1.Problem
-	(*StorageStatus)(nil),        // 11: norikv.v1.StorageStatus
-	(*LogStatus)(nil),            // 12: norikv.v1.LogStatus
-	(*FlushRequest)(nil),         // 13: norikv.v1.FlushRequest
-	(*FlushResponse)(nil),        // 14: norikv.v1.FlushResponse
-	(*DecommissionRequest)(nil),  // 15: norikv.v1.DecommissionRequest
-	(*DecommissionResponse)(nil), // 16: norikv.v1.DecommissionResponse
-	(*CheckRequest)(nil),         // 17: norikv.v1.CheckRequest
-	(*CheckResponse)(nil),        // 18: norikv.v1.CheckResponse
-	(*CheckPlan)(nil),            // 19: norikv.v1.CheckPlan
-	(*CheckProgress)(nil),        // 20: norikv.v1.CheckProgress
-	(*GroupCheck)(nil),           // 21: norikv.v1.GroupCheck
-	(*ReplicaCheck)(nil),         // 22: norikv.v1.ReplicaCheck
+	(*RestartStatus)(nil),        // 4: norikv.v1.RestartStatus
+	(*EncryptionStatus)(nil),     // 5: norikv.v1.EncryptionStatus
+	(*EncryptionKeyUsage)(nil),   // 6: norikv.v1.EncryptionKeyUsage
+	(*OldEncryptionKey)(nil),     // 7: norikv.v1.OldEncryptionKey
+	(*VotingShards)(nil),         // 8: norikv.v1.VotingShards
+	(*WorkerStatus)(nil),         // 9: norikv.v1.WorkerStatus
+	(*FeatureLevelStatus)(nil),   // 10: norikv.v1.FeatureLevelStatus
+	(*Problem)(nil),              // 11: norikv.v1.Problem
+	(*StorageStatus)(nil),        // 12: norikv.v1.StorageStatus
+	(*LogStatus)(nil),            // 13: norikv.v1.LogStatus
+	(*FlushRequest)(nil),         // 14: norikv.v1.FlushRequest
+	(*FlushResponse)(nil),        // 15: norikv.v1.FlushResponse
+	(*DecommissionRequest)(nil),  // 16: norikv.v1.DecommissionRequest
+	(*DecommissionResponse)(nil), // 17: norikv.v1.DecommissionResponse
+	(*CheckRequest)(nil),         // 18: norikv.v1.CheckRequest
+	(*CheckResponse)(nil),        // 19: norikv.v1.CheckResponse
+	(*CheckPlan)(nil),            // 20: norikv.v1.CheckPlan
+	(*CheckProgress)(nil),        // 21: norikv.v1.CheckProgress
+	(*GroupCheck)(nil),           // 22: norikv.v1.GroupCheck
+	(*ReplicaCheck)(nil),         // 23: norikv.v1.ReplicaCheck
 }
 var file_norikv_v1_admin_proto_depIdxs = []int32{
-	11, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
-	12, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
-	10, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
-	9,  // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
-	8,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
-	7,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
-	4,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
-	5,  // 7: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
-	6,  // 8: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
-	19, // 9: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
-	20, // 10: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
-	21, // 11: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
-	0,  // 12: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
-	22, // 13: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
-	1,  // 14: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
-	2,  // 15: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
-	13, // 16: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
-	15, // 17: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
-	17, // 18: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
-	3,  // 19: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
-	14, // 20: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
-	16, // 21: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
-	18, // 22: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	12, // 0: norikv.v1.StatusResponse.storage:type_name -> norikv.v1.StorageStatus
+	13, // 1: norikv.v1.StatusResponse.log:type_name -> norikv.v1.LogStatus
+	11, // 2: norikv.v1.StatusResponse.problems:type_name -> norikv.v1.Problem
+	10, // 3: norikv.v1.StatusResponse.feature_level:type_name -> norikv.v1.FeatureLevelStatus
+	9,  // 4: norikv.v1.StatusResponse.workers:type_name -> norikv.v1.WorkerStatus
+	8,  // 5: norikv.v1.StatusResponse.voting_shards:type_name -> norikv.v1.VotingShards
+	5,  // 6: norikv.v1.StatusResponse.encryption:type_name -> norikv.v1.EncryptionStatus
+	4,  // 7: norikv.v1.StatusResponse.restart:type_name -> norikv.v1.RestartStatus
+	6,  // 8: norikv.v1.EncryptionStatus.keys:type_name -> norikv.v1.EncryptionKeyUsage
+	7,  // 9: norikv.v1.EncryptionStatus.old_keys:type_name -> norikv.v1.OldEncryptionKey
+	20, // 10: norikv.v1.CheckResponse.plan:type_name -> norikv.v1.CheckPlan
+	21, // 11: norikv.v1.CheckResponse.progress:type_name -> norikv.v1.CheckProgress
+	22, // 12: norikv.v1.CheckResponse.result:type_name -> norikv.v1.GroupCheck
+	0,  // 13: norikv.v1.GroupCheck.verdict:type_name -> norikv.v1.GroupVerdict
+	23, // 14: norikv.v1.GroupCheck.replicas:type_name -> norikv.v1.ReplicaCheck
+	1,  // 15: norikv.v1.ReplicaCheck.verdict:type_name -> norikv.v1.ReplicaVerdict
+	2,  // 16: norikv.v1.Admin.Status:input_type -> norikv.v1.StatusRequest
+	14, // 17: norikv.v1.Admin.Flush:input_type -> norikv.v1.FlushRequest
+	16, // 18: norikv.v1.Admin.Decommission:input_type -> norikv.v1.DecommissionRequest
+	18, // 19: norikv.v1.Admin.Check:input_type -> norikv.v1.CheckRequest
+	3,  // 20: norikv.v1.Admin.Status:output_type -> norikv.v1.StatusResponse
+	15, // 21: norikv.v1.Admin.Flush:output_type -> norikv.v1.FlushResponse
+	17, // 22: norikv.v1.Admin.Decommission:output_type -> norikv.v1.DecommissionResponse
+	19, // 23: norikv.v1.Admin.Check:output_type -> norikv.v1.CheckResponse
+	20, // [20:24] is the sub-list for method output_type
+	16, // [16:20] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_norikv_v1_admin_proto_init() }
@@ -1925,8 +2004,8 @@ func file_norikv_v1_admin_proto_init() {
 		return
 	}
 	file_norikv_v1_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[9].OneofWrappers = []any{}
-	file_norikv_v1_admin_proto_msgTypes[16].OneofWrappers = []any{
+	file_norikv_v1_admin_proto_msgTypes[10].OneofWrappers = []any{}
+	file_norikv_v1_admin_proto_msgTypes[17].OneofWrappers = []any{
 		(*CheckResponse_Plan)(nil),
 		(*CheckResponse_Progress)(nil),
 		(*CheckResponse_Result)(nil),
@@ -1937,7 +2016,7 @@ func file_norikv_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_norikv_v1_admin_proto_rawDesc), len(file_norikv_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

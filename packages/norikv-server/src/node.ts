@@ -16,6 +16,7 @@ import { loadKeyHasher } from 'norikv-protocol';
 import { version as VERSION } from '../package.json';
 import { EventHub } from './adapters/http/event-hub.js';
 import type { WorkerLink } from './adapters/process/worker-link.js';
+import type { RestartWatcher } from './adapters/restart/restart-watcher.js';
 import { AtomicFile } from './adapters/storage/atomic-file.js';
 import { type DataDir, findDataDir, openDataDir } from './adapters/storage/data-dir.js';
 import { KeySurvey } from './adapters/storage/key-survey.js';
@@ -46,6 +47,7 @@ import { encodeClockReading } from './domain/peer-calls/clock-reading.js';
 import { asStartupError, type StartupError } from './domain/startup-error.js';
 import type { Logger } from './ports/logger.js';
 import { PEER_METHOD } from './ports/peer-calls.js';
+import type { RestartCheck } from './ports/restart-check.js';
 import { serveBackups } from './wiring/backup.js';
 import { ClusterRuntime } from './wiring/cluster.js';
 import { withinFileLimit } from './wiring/file-limit.js';
@@ -125,6 +127,13 @@ export const startNode = async (config: NodeConfig, dependencies: NodeDependenci
   if ((config.workers ?? 1) === 1) return startNodeOn(withinFileLimit(systemHost), config, dependencies);
   throw new ConfigError('INVALID_CONFIG', ['workers: only the command `norikv start` can run several; set it to 1']);
 };
+
+/** {@link startNode} for `norikv start`, which knows how the node would start again. */
+export const startWatchedNode = (
+  config: NodeConfig,
+  dependencies: NodeDependencies,
+  restartWatcher: RestartWatcher,
+): Promise<RunningNode> => startNodeOn({ ...withinFileLimit(systemHost), restartWatcher }, config, dependencies);
 
 /** {@link startNode} for one worker of a node, in a process that a supervisor has started. */
 export const startWorker = (
@@ -270,6 +279,7 @@ class NodeLifecycle {
       service: this.#service,
       readiness: () => this.#listeners?.readiness.verdict(),
       parts: this.#parts,
+      restartCheck: this.#restartCheck,
       workers: () => host.link?.workers(),
     });
   }
@@ -305,6 +315,7 @@ class NodeLifecycle {
     const signal = AbortSignal.any([this.#signal, abortOnFailure.signal]);
     const cluster = await this.#health.join.during(this.#openCluster(dataDir, listeners, signal));
     this.#parts.cluster = cluster;
+    this.#host.restartWatcher?.start(cluster.gossipAddress !== '');
     this.#telemetry.setClusterId(cluster.clusterId);
     const time = this.#time;
     cluster.serve(PEER_METHOD.readClock, async () => encodeClockReading(time.reading()));
@@ -342,6 +353,10 @@ class NodeLifecycle {
         return this.#stopping;
       },
     };
+  }
+
+  get #restartCheck(): RestartCheck | undefined {
+    return this.#host.link?.restartCheck ?? this.#host.restartWatcher;
   }
 
   #monitorKeys(dataDir: DataDir, dir: string): void {
@@ -397,6 +412,7 @@ class NodeLifecycle {
     let backgroundClosed: Promise<unknown> | undefined;
     return [
       () => this.#stopProcessMetrics?.(),
+      () => this.#host.restartWatcher?.close(),
       () => security?.credentials.close(),
       () => {
         // These may wait for the disk, which must not delay the leadership transfers.
@@ -448,6 +464,7 @@ class NodeLifecycle {
     const { link } = this.#host;
     const listeners = this.#host.ports({
       link,
+      restartCheck: this.#restartCheck,
       config: this.#config,
       node: this.#service,
       forwarder: this.#forwarder,

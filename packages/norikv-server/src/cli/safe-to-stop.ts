@@ -1,14 +1,28 @@
 // norikv status --safe-to-stop: gathers the state of all members for the rule in stop-safety.ts.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterView } from 'norikv-protocol';
 import { REPORT_INTERVAL_MS, SILENT_MS } from '../adapters/workers/messages.js';
-import { type MemberStatus, type MemberStatuses, stopObstacles } from '../core/monitoring/stop-safety.js';
-import { asHostId, distinctHosts, memberIdOf } from '../domain/cluster/hosts.js';
+import { withNodeId } from '../core/monitoring/merge.js';
+import { cannotRestart } from '../core/monitoring/restart-checks.js';
+import {
+  type MemberStatus,
+  type MemberStatuses,
+  reportedRestartObstacles,
+  stopObstacles,
+} from '../core/monitoring/stop-safety.js';
+import { asHostId, distinctHosts, hostOf, memberIdOf } from '../domain/cluster/hosts.js';
 import { asSentence } from '../domain/punctuation.js';
 import { callAdmin, readView, replicasByShard } from './admin.js';
 import { isCredentialFailure } from './connection.js';
 import { CommandFailure, usageFailure } from './failure.js';
 import type { SessionOptions } from './session.js';
+
+/** A key command may take 30 s. It runs twice for a new key, and perhaps after a periodic run. */
+const RESTART_CHECK_TIMEOUT_MS = 100_000;
+/** After a longer restart check, the members are asked again. */
+const SURVEY_VALID_MS = 1_000;
+const SKIP_ADVICE = 'Correct that first. Add --skip-restart-check only if the node will not start like this again.';
 
 /** {@link stopObstacles} for the view that clients receive. */
 export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nodeId: string): string[] => {
@@ -19,13 +33,15 @@ export const obstaclesToStop = (view: ClusterView, statuses: MemberStatuses, nod
 interface Survey {
   readonly statuses: Map<string, MemberStatus | undefined>;
   readonly responding: string[];
+  /** One of those for each node. */
+  readonly endpointOf: Map<string, string>;
   /** The refusals of credentials. */
   readonly causes: string[];
 }
 
 const survey = async (session: SessionOptions, view: ClusterView, endpoints: readonly string[]): Promise<Survey> => {
   const { timeoutMs } = session;
-  const found: Survey = { statuses: new Map(), responding: [], causes: [] };
+  const found: Survey = { statuses: new Map(), responding: [], endpointOf: new Map(), causes: [] };
   const call = async (endpoint: string): Promise<void> => {
     try {
       const status = await callAdmin(session, endpoint, (admin) => admin.status({}, { timeoutMs }));
@@ -33,6 +49,7 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
       if (Buffer.compare(status.clusterId, view.clusterId) !== 0) return;
       const { nodeId: host, workers, problems, unlinkedMembers } = status;
       found.responding.push(endpoint);
+      found.endpointOf.set(host, endpoint);
       for (const { number, ready } of workers.length > 0 ? workers : [{ number: 0, ready: status.ready }]) {
         const votingShards = status.votingShards.find(({ worker }) => worker === number)?.bounds;
         found.statuses.set(memberIdOf(asHostId(host), number), { ready, problems, votingShards, unlinkedMembers });
@@ -46,8 +63,42 @@ const survey = async (session: SessionOptions, view: ClusterView, endpoints: rea
   return found;
 };
 
-/** Asks every member, at the address that the cluster advertises for it. @throws CommandFailure */
-export const checkSafeToStop = async (session: SessionOptions, nodeId: string): Promise<string[]> => {
+export interface StopVerdict {
+  /** Empty: the node is safe to stop. */
+  readonly reasons: readonly string[];
+  /** What the restart check could not see. */
+  readonly unchecked: readonly string[];
+}
+
+/**
+ * Asks every member, at the address that the cluster advertises for it. Only if the cluster can spare the node does it
+ * ask the node for a restart check, so that a loop which waits for the cluster does not call a KMS.
+ * @throws CommandFailure
+ */
+export const checkSafeToStop = async (
+  session: SessionOptions,
+  nodeId: string,
+  checksRestart: boolean,
+): Promise<StopVerdict> => {
+  const first = await checkQuorums(session, nodeId);
+  if (!checksRestart) return { reasons: first.reasons, unchecked: [] };
+  if (first.reasons.length > 0) {
+    const reported = reportedRestartObstacles(first.found.statuses, asHostId(nodeId));
+    return { reasons: [...reported, ...first.reasons], unchecked: [] };
+  }
+  const startMs = performance.now();
+  const verdict = await checkRestart(session, nodeId, first);
+  if (verdict.reasons.length > 0 || performance.now() - startMs < SURVEY_VALID_MS) return verdict;
+  return { ...verdict, reasons: (await checkQuorums(session, nodeId)).reasons };
+};
+
+interface QuorumCheck {
+  readonly view: ClusterView;
+  readonly found: Survey;
+  readonly reasons: readonly string[];
+}
+
+const checkQuorums = async (session: SessionOptions, nodeId: string): Promise<QuorumCheck> => {
   const view = await readView(session);
   const ids = distinctHosts(view.nodes.map((node) => node.nodeId));
   if (!ids.includes(asHostId(nodeId))) {
@@ -63,5 +114,40 @@ export const checkSafeToStop = async (session: SessionOptions, nodeId: string): 
     await sleep(Math.max(0, startMs + SILENT_MS + 2 * REPORT_INTERVAL_MS - performance.now()));
     obstacles = obstaclesOf(await survey(session, view, first.responding));
   }
-  return obstacles.length === 0 ? [] : [...obstacles, ...first.causes.sort()];
+  return { view, found: first, reasons: obstacles.length === 0 ? [] : [...obstacles, ...first.causes.sort()] };
+};
+
+const checkRestart = async (
+  session: SessionOptions,
+  nodeId: string,
+  { view, found }: QuorumCheck,
+): Promise<StopVerdict> => {
+  const unconfirmed = (why: string): StopVerdict => ({
+    reasons: [`Node ${nodeId} has not confirmed that it could start again: ${asSentence(why)}`, SKIP_ADVICE],
+    unchecked: [],
+  });
+  const endpoint = found.endpointOf.get(nodeId);
+  if (endpoint === undefined) {
+    const { NodeState } = await import('norikv-protocol');
+    const isRunning = view.nodes.some((node) => hostOf(node.nodeId) === nodeId && node.state === NodeState.ALIVE);
+    if (isRunning) return unconfirmed(['it runs, but does not respond.', ...found.causes].join(' '));
+    return { reasons: [], unchecked: ['Its next start is not checked, because it is down.'] };
+  }
+  const timeoutMs = Math.max(session.timeoutMs, RESTART_CHECK_TIMEOUT_MS);
+  try {
+    const { restart } = await callAdmin(session, endpoint, (admin) =>
+      admin.status({ checkRestart: true }, { timeoutMs }),
+    );
+    if (restart === undefined) {
+      return {
+        reasons: [],
+        unchecked: ['Its next start is not checked, because it runs an older release or is embedded.'],
+      };
+    }
+    const reasons = restart.obstacles.map((why) => withNodeId(cannotRestart(why), nodeId));
+    return { reasons: reasons.length === 0 ? [] : [...reasons, SKIP_ADVICE], unchecked: restart.unchecked };
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    return unconfirmed(error.message);
+  }
 };

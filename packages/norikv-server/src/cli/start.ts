@@ -7,15 +7,18 @@
 // Exit code 4 means that a restart would not help (see failure.ts).
 // With several workers this process is their supervisor, and each worker runs the same command.
 // stdout carries the ready line and nothing else; the log goes to stderr.
+
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
 import { notifyReady } from '../adapters/process/notify-ready.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
+import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
 import { WORKER_OPTION } from '../adapters/workers/messages.js';
 import { formatAddress } from '../config/address.js';
 import { refuseStrayKeyVariable } from '../config/key-source.js';
+import type { LoadedConfig } from '../config/load.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';
 import { escapeControls } from '../domain/display-text.js';
@@ -34,9 +37,8 @@ export const startCommand = (): Command =>
     .addOption(new Option(`${WORKER_OPTION} <ID>`).hideHelp())
     .action(async (flags: Readonly<Record<string, unknown>>) => {
       if (flags.supervisedWorker !== undefined) return runWorker();
-      const loaded = await loadNodeConfig(flags);
+      const loaded = await loadStartConfig(flags);
       const { config, file } = loaded;
-      if (!config.encryptionKeyFile && !config.encryptionKeyCommand) refuseStrayKeyVariable(process.env, 'NORIKV_');
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;
@@ -51,13 +53,49 @@ export const startCommand = (): Command =>
         const { nodeFileSystem: fs } = await import('nori-io');
         const dataDir = await (await import('../adapters/storage/data-dir.js')).findDataDir(fs, config.dataDir);
         const stored = await storedWorkers(fs, dataDir);
-        if (config.workers! > 1 || stored.length > 0) {
-          return runSupervisor({ loaded, dataDir, stored, logger }, stopped, announce);
-        }
-        const { startNode } = await import('../node.js');
-        await runNode(config, (signal) => startNode(config, { ...dependencies, signal }), logger, stopped, announce);
+        await withRestartWatcher({ loaded, dir: dataDir, flags, logger }, async (restartCheck) => {
+          if (config.workers! > 1 || stored.length > 0) {
+            return runSupervisor({ loaded, dataDir, stored, logger, restartCheck }, stopped, announce);
+          }
+          const { startWatchedNode } = await import('../node.js');
+          const start = (signal: AbortSignal) => startWatchedNode(config, { ...dependencies, signal }, restartCheck);
+          await runNode(config, start, logger, stopped, announce);
+        });
       });
     });
+
+const loadStartConfig = async (flags: Readonly<Record<string, unknown>>): Promise<LoadedConfig> => {
+  const loaded = await loadNodeConfig(flags);
+  const { encryptionKeyFile, encryptionKeyCommand } = loaded.config;
+  if (!encryptionKeyFile && !encryptionKeyCommand) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  return loaded;
+};
+
+interface Start {
+  readonly loaded: LoadedConfig;
+  readonly dir: string;
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly logger: Logger;
+}
+
+/** Runs `work` with a watcher that it must start. A key command of the watcher does not outlive it. */
+const withRestartWatcher = async (
+  { loaded, dir, flags, logger }: Start,
+  work: (watcher: RestartWatcher) => Promise<void>,
+): Promise<void> => {
+  const { systemClock: clock } = await import('nori-io');
+  const { StartDryRun } = await import('../adapters/restart/start-dry-run.js');
+  const ended = new AbortController();
+  const reload = () => loadStartConfig(flags);
+  const { run } = new StartDryRun({ loaded, dir, reload, env: process.env, clock, signal: ended.signal });
+  const watcher = new (await import('../adapters/restart/restart-watcher.js')).RestartWatcher(clock, run, logger);
+  try {
+    await work(watcher);
+  } finally {
+    watcher.close();
+    ended.abort();
+  }
+};
 
 type Addresses = Pick<RunningNode, 'rpcAddress' | 'httpAddress'>;
 
@@ -137,7 +175,7 @@ const runWorker = async (): Promise<void> => {
 };
 
 const runSupervisor = async (
-  options: SupervisorOptions,
+  options: SupervisorOptions & { readonly restartCheck: RestartWatcher },
   stopped: Promise<NodeJS.Signals>,
   onServing: (addresses: Addresses) => void,
 ): Promise<void> => {
@@ -157,6 +195,7 @@ const runSupervisor = async (
   const { rpc, http } = await supervisor.open();
   const ended = Promise.race([stopped, supervisor.failed]);
   if ((await Promise.race([ended, supervisor.started])) === undefined) {
+    options.restartCheck.start(true);
     onServing({ rpcAddress: formatAddress(rpc), httpAddress: formatAddress(http) });
   }
   const end = await ended;

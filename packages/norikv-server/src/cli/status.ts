@@ -9,8 +9,8 @@ import { distinctHosts, hostOf } from '../domain/cluster/hosts.js';
 import { NO_KEY } from '../ports/encryption.js';
 import type { Problem } from '../ports/monitoring.js';
 import { callAdmin, readView } from './admin.js';
-import { CommandFailure } from './failure.js';
-import { formatTable, writeJson, writeOut } from './output.js';
+import { CommandFailure, usageFailure } from './failure.js';
+import { formatTable, writeError, writeJson, writeOut } from './output.js';
 import { checkSafeToStop } from './safe-to-stop.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { formatBytes, formatDuration } from './units.js';
@@ -25,6 +25,7 @@ interface StatusFlags {
   readonly cluster?: true;
   readonly failOnCritical?: true;
   readonly safeToStop?: string;
+  readonly skipRestartCheck?: true;
 }
 
 /** A repeated option would check only the last node, and seem to approve stopping both. */
@@ -41,14 +42,18 @@ export const statusCommand = (): Command =>
     .addOption(
       new Option(
         '--safe-to-stop <node-id>',
-        'exit with 0 only if every Raft group keeps a caught-up majority without this node',
+        'exit with 0 only if every Raft group keeps a caught-up majority without this node, and the node could start again',
       )
         .conflicts('failOnCritical')
         .argParser(onlyOnce),
     )
+    .option('--skip-restart-check', 'with --safe-to-stop: do not ask whether the node could start again')
     .action(async (flags: StatusFlags, command: Command) => {
       const session = sessionOptions(command);
-      if (flags.safeToStop !== undefined) return reportSafeToStop(session, trimmed(flags.safeToStop));
+      if (flags.safeToStop !== undefined) {
+        return reportSafeToStop(session, trimmed(flags.safeToStop), !flags.skipRestartCheck);
+      }
+      if (flags.skipRestartCheck) throw usageFailure('--skip-restart-check needs --safe-to-stop');
       const results = await (flags.cluster ? queryCluster(session) : queryAll(session));
       if (session.output === 'json') await writeJson(results.map(resultObject));
       else {
@@ -64,11 +69,14 @@ export const statusCommand = (): Command =>
       throw new CommandFailure('UNAVAILABLE', `${failed.endpoint}: the node is not ready.`);
     });
 
-const reportSafeToStop = async (session: SessionOptions, nodeId: string): Promise<void> => {
-  const reasons = await checkSafeToStop(session, nodeId);
+const reportSafeToStop = async (session: SessionOptions, nodeId: string, checksRestart: boolean): Promise<void> => {
+  const { reasons, unchecked } = await checkSafeToStop(session, nodeId, checksRestart);
   const safe = reasons.length === 0;
-  if (session.output === 'json') await writeJson({ nodeId, safe, reasons });
-  else if (safe) await writeOut(`OK ${nodeId} is safe to stop\n`);
+  if (session.output === 'json') await writeJson({ nodeId, safe, reasons, ...(unchecked.length > 0 && { unchecked }) });
+  else if (safe) {
+    for (const note of unchecked) writeError(`WARNING: ${nodeId}: ${note}`);
+    await writeOut(`OK ${nodeId} is safe to stop\n`);
+  }
   if (!safe) throw new CommandFailure('NOT_SAFE_TO_STOP', `Node ${nodeId} is not safe to stop. ${reasons.join(' ')}`);
 };
 

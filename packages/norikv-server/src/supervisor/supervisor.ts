@@ -9,6 +9,7 @@ import { workerConfig } from '../config/workers.js';
 import { isWorkerReady } from '../core/monitoring/host-status.js';
 import { CommandFailure, EXIT, type ExitCode } from '../domain/command-failure.js';
 import type { Logger } from '../ports/logger.js';
+import type { RestartCheck } from '../ports/restart-check.js';
 import type { ListenAddress } from '../ports/transport.js';
 import type { WorkerAdmission, WorkerInfo } from '../ports/workers.js';
 import { Handover } from './handover.js';
@@ -33,6 +34,8 @@ export interface SupervisorOptions {
   readonly stored: readonly number[];
   /** Loaded once, so that a worker that restarts has the same keys as the others. */
   readonly keys?: Keyring | undefined;
+  /** One for all workers, so that a key command does not run for each. */
+  readonly restartCheck: RestartCheck;
   readonly logger: Logger;
 }
 
@@ -218,7 +221,8 @@ export class Supervisor {
     );
     if (isPeriodic || essence !== this.#broadcastEssence) {
       // Messages for a frozen worker would pile up.
-      for (const process of this.#processes) if (!process.isSilent) process.send({ type: 'workers', workers });
+      const message = { type: 'workers', workers, restart: this.#options.restartCheck.report } as const;
+      for (const process of this.#processes) if (!process.isSilent) process.send(message);
     }
     this.#broadcastEssence = essence;
     this.#onChange();
@@ -259,6 +263,7 @@ export class Supervisor {
       },
       onRoom: (room) => this.#handover.onRoom(worker, room),
       gather: (task) => this.#gather(task, slot),
+      checkRestart: () => this.#options.restartCheck.refresh(),
     });
     slot.process = worker;
     void worker.exited.then((exit) => this.#onExit(slot, exit));

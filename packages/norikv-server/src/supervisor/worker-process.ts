@@ -11,6 +11,7 @@ import {
   type WorkerStart,
 } from '../adapters/workers/messages.js';
 import type { AcceptedConnection, SupervisorHost, WorkerChannel } from '../adapters/workers/supervisor-host.js';
+import type { RestartReport } from '../ports/restart-check.js';
 import type { WorkerReport } from '../ports/workers.js';
 
 /** Why a worker's process has ended. */
@@ -26,6 +27,7 @@ export interface WorkerProcessEvents {
   onRoom(room: Room): void;
   /** The worker wants a task run in all workers. */
   gather(task: Task): Promise<ReadonlyMap<number, TaskResult>>;
+  checkRestart(): Promise<RestartReport>;
 }
 
 /** The supervisor's side of one run of a worker. */
@@ -138,6 +140,11 @@ export class WorkerProcess {
         void this.#events
           .gather(message.task)
           .then((results) => this.send({ type: 'gathered', id: message.id, results }));
+        return;
+      case 'check-restart':
+        void this.#events
+          .checkRestart()
+          .then((restart) => this.send({ type: 'restart-checked', id: message.id, restart }));
         return;
       case 'room':
         this.#events.onRoom(message.room);

@@ -24,6 +24,7 @@ import type { Credentials } from '../ports/credentials.js';
 import type { KvNode, KvOperations } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { ClusterWatch } from '../ports/monitoring.js';
+import type { RestartCheck } from '../ports/restart-check.js';
 import type { Tracing } from '../ports/trace.js';
 import type { NodeUsers } from '../ports/users.js';
 
@@ -51,6 +52,7 @@ export interface ListenerDependencies {
   readonly connectionLimits?: ConnectionLimits;
   /** Set in a worker, whose supervisor listens on the node's addresses. */
   readonly link?: WorkerLink | undefined;
+  readonly restartCheck?: RestartCheck | undefined;
 }
 
 /** Puts everything that the ports serve behind access control. */
@@ -116,10 +118,16 @@ export class Listeners {
     };
     this.readiness = common.readiness;
     const heldBytesMax = defaultBufferBudget(config.memoryBudgetBytes);
-    const { link } = deps;
+    const { link, restartCheck } = deps;
     this.#link = link;
     const flushOthers = link && ((): Promise<void> => link.flushOthers());
-    this.#clientPort = new ClientPort({ ...common, address: config.rpcAddr, limits: { heldBytesMax }, flushOthers });
+    this.#clientPort = new ClientPort({
+      ...common,
+      address: config.rpcAddr,
+      limits: { heldBytesMax },
+      flushOthers,
+      restartCheck,
+    });
     this.#httpPort = new HttpPort({ ...common, dashboardFile, address: config.httpAddr, heldBytesMax });
   }
 

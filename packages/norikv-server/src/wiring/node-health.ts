@@ -18,6 +18,7 @@ import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
 import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
+import { sampleRestart } from '../core/monitoring/restart-checks.js';
 import { shardBounds } from '../core/monitoring/stop-safety.js';
 import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
@@ -31,6 +32,7 @@ import { hexToBytes } from '../domain/codec/hex.js';
 import type { ClusterSnapshot, NodeStatus } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { BackupStatus, NodeReport } from '../ports/monitoring.js';
+import type { RestartCheck } from '../ports/restart-check.js';
 import type { WorkerInfo, WorkerReport } from '../ports/workers.js';
 import type { ServedBackups } from './backup.js';
 import type { ClusterRuntime } from './cluster.js';
@@ -49,6 +51,7 @@ const LOGGED_PROBLEMS: readonly string[] = [
   'UDP_BLOCKED',
   'KEYS_LOCKED',
   'KEY_CONTENDED',
+  'RESTART_BLOCKED',
 ];
 
 /** The parts of a node that appear during its start. */
@@ -83,6 +86,7 @@ export interface NodeHealthDependencies {
   /** Readiness as clients see it, which also covers a drain and access control. Undefined before the node listens. */
   readonly readiness: () => Verdict | undefined;
   readonly parts: Readonly<StartedParts>;
+  readonly restartCheck: RestartCheck | undefined;
   /** Undefined unless the node has a supervisor. */
   readonly workers: () => readonly WorkerInfo[] | undefined;
 }
@@ -139,7 +143,7 @@ export class NodeHealth {
 
   /** Runs the health checks, and updates the gauges and the history. */
   sample(process: ProcessSample): void {
-    const { clock, config, monitor, registry, service, time } = this.#deps;
+    const { clock, config, meter, monitor, registry, restartCheck, service, time } = this.#deps;
     const { backups, cluster, integrity, opened, security } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
     const measures = readHealthCounters(registry, service.writes, process.lateMs);
@@ -174,6 +178,7 @@ export class NodeHealth {
       measures,
       security: security?.sample(view, cluster?.calls),
       encryption: this.#deps.parts.encryption?.sample(),
+      restart: restartCheck && sampleRestart(restartCheck.report, meter),
       integrity: integrity?.status(),
       backup: this.#backupStatus(),
       groupCount: this.#deps.parts.router?.groupCount,

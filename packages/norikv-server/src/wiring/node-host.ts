@@ -5,6 +5,7 @@ import type { MembershipOptions } from '../adapters/membership/swim-membership.j
 import type { PortName } from '../adapters/net/tls-reporter.js';
 import type { PeerConnections } from '../adapters/peer/peer-transport.js';
 import type { WorkerLink } from '../adapters/process/worker-link.js';
+import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
 import type { Membership } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
@@ -18,6 +19,8 @@ export interface NodeHost {
   readonly featureLevel?: number;
   /** Set if the process is one of a node's workers. */
   readonly link?: WorkerLink;
+  /** Set if `norikv start` runs the node in a single process. The node starts and closes it. */
+  readonly restartWatcher?: RestartWatcher;
   /** Creates the client-facing listeners. */
   ports(
     deps: ListenerDependencies,

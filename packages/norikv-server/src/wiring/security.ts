@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
 import { coversHost } from '../adapters/credentials/certificate-check.js';
-import { CredentialsDirectory } from '../adapters/credentials/credentials-directory.js';
+import { CredentialsDirectory, credentialNeedsOf } from '../adapters/credentials/credentials-directory.js';
 import { TlsFrontEnd } from '../adapters/net/tls-front-end.js';
 import { isWildcard, parseAddress } from '../config/address.js';
 import type { NodeConfig } from '../config/node-config.js';
@@ -43,16 +43,10 @@ export class NodeSecurity {
 
   /** Resolves with undefined for `tls=off`, without reading `certs-dir`. @throws ConfigError or CredentialsError */
   static async open(deps: SecurityDependencies): Promise<NodeSecurity | undefined> {
-    const { certsDir, join, workers = 1 } = deps.config;
-    const nodeId = hostOf(deps.config.nodeId);
     const modes = securityModesOf(deps.config);
     if (modes.tls === 'off') return undefined;
-    const needs = { hasPeers: join.length > 0 || workers > 1, needsRootToken: modes.auth !== 'off' };
-    return new NodeSecurity(
-      deps,
-      modes,
-      await CredentialsDirectory.open({ ...deps, ...needs, dir: certsDir!, nodeId }),
-    );
+    const credentials = await CredentialsDirectory.open({ ...deps, ...credentialNeedsOf(deps.config) });
+    return new NodeSecurity(deps, modes, credentials);
   }
 
   /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */

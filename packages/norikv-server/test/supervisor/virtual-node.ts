@@ -1,7 +1,10 @@
 // The real supervisor in virtual time, with scripted workers at the other end of its IPC channels.
+
 import { VirtualClock } from 'nori-testkit';
+import { RestartWatcher } from '../../src/adapters/restart/restart-watcher.js';
 import { loadConfig } from '../../src/config/load.js';
 import { workerNumberOf } from '../../src/domain/cluster/hosts.js';
+import { NOTHING_FOUND } from '../../src/ports/restart-check.js';
 import { Supervisor } from '../../src/supervisor/supervisor.js';
 
 class ScriptedWorker {
@@ -87,7 +90,8 @@ export const startVirtualNode = async ({ count = 2, recoveryMs = () => 10, openF
     memory,
   });
   const logger = { info: record, warn: record, error: record };
-  const supervisor = new Supervisor({ loaded, dataDir: 'data', stored: [], logger }, host);
+  const restartCheck = new RestartWatcher(clock, async () => NOTHING_FOUND, logger);
+  const supervisor = new Supervisor({ loaded, dataDir: 'data', stored: [], logger, restartCheck }, host);
   await supervisor.open();
   await clock.advanceAsync(500);
   return {

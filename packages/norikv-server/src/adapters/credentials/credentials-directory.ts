@@ -1,6 +1,9 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
+import type { NodeConfig } from '../../config/node-config.js';
+import { securityModesOf } from '../../config/security-modes.js';
 import { sleep } from '../../core/time/waiting.js';
+import { hostOf } from '../../domain/cluster/hosts.js';
 import type { CredentialSet, Credentials, CredentialsError } from '../../ports/credentials.js';
 import type { Logger } from '../../ports/logger.js';
 import { type CertificateUser, checkCertificate, type NodeCertificate } from './certificate-check.js';
@@ -12,10 +15,24 @@ const POLL_INTERVAL_MS = 2_000;
 /** A change is applied only if the files are still the same after this long. */
 const SETTLE_MS = 200;
 
-export interface CredentialsDirectoryOptions extends CertificateUser {
+/** What a node needs of its directory. */
+interface CredentialNeeds extends CertificateUser {
   readonly dir: string;
   /** Whether `root-token.sha256` must exist. */
   readonly needsRootToken: boolean;
+}
+
+/** For a node with TLS. */
+export const credentialNeedsOf = (config: NodeConfig): CredentialNeeds => ({
+  dir: config.certsDir!,
+  nodeId: hostOf(config.nodeId),
+  hasPeers: config.join.length > 0 || (config.workers ?? 1) > 1,
+  needsRootToken: securityModesOf(config).auth !== 'off',
+});
+
+type CheckOptions = CredentialNeeds & Pick<CredentialsDirectoryOptions, 'clock' | 'readFile'>;
+
+export interface CredentialsDirectoryOptions extends CredentialNeeds {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
@@ -75,8 +92,7 @@ export class CredentialsDirectory implements Credentials {
   /** Loads the directory and starts polling it. @throws CredentialsError */
   static async open(options: CredentialsDirectoryOptions): Promise<CredentialsDirectory> {
     const files = await read(options);
-    await files.assertIsNodeDirectory(options.nodeId, options.readFile ?? readCredentialFile);
-    return new CredentialsDirectory(options, files, await loadParts(files, options));
+    return new CredentialsDirectory(options, files, await checkNodeFiles(files, options));
   }
 
   get current(): CredentialSet {
@@ -220,10 +236,16 @@ const setOf = ({ certificate, ...lists }: Parts): CredentialSet => ({ tls: certi
 const contentOf = (parts: Parts, part: keyof Parts): string =>
   JSON.stringify(part === 'certificate' ? parts.certificate.tls : parts[part]);
 
+/** The validation of a start. @throws CredentialsError */
+export const checkNodeFiles = async (files: NodeFiles, options: CheckOptions): Promise<Parts> => {
+  await files.assertIsNodeDirectory(options.nodeId, options.readFile ?? readCredentialFile);
+  return loadParts(files, options);
+};
+
 /** @param recover returns the value of a part that failed. Default: the failure is thrown. */
 const loadParts = async (
   files: NodeFiles,
-  options: CredentialsDirectoryOptions,
+  options: CheckOptions,
   recover?: <P extends keyof Parts>(part: P, error: CredentialsError) => Parts[P],
 ): Promise<Parts> => {
   const { hasPeers, needsRootToken, clock } = options;

@@ -1,13 +1,13 @@
 // Loads encryption keys from a file or a command. No message quotes their text, or a value that may be a key.
-import { realpath, stat } from 'node:fs/promises';
-import { resolve, sep } from 'node:path';
+import { stat } from 'node:fs/promises';
+import { sep } from 'node:path';
 import { Keyring } from 'nori-io';
 import { ConfigError } from '../../config/config-error.js';
 import { keyCommandProblem, keyPathProblem, shownKeySource } from '../../config/key-source.js';
 import type { NodeConfig } from '../../config/node-config.js';
 import { trimmed } from '../../config/text.js';
 import { StartupError } from '../../domain/startup-error.js';
-import { isReadableAgain, readBoundedFile } from '../process/bounded-input.js';
+import { isReadableAgain, readBoundedFile, realPathOf } from '../process/bounded-input.js';
 import { KEY_TEXT_BYTES_MAX, type KeyCommandOptions, runKeyCommand } from './key-command.js';
 
 const READABLE_BY_OTHERS = 0o004;
@@ -118,8 +118,6 @@ const fromFile = async (path: string, name: string, { outside, warn }: LoadKeysO
     throw invalid(name, (error as Error).message);
   }
 };
-
-const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
 
 const fromCommand = (command: string, name: string, options: LoadKeysOptions): Promise<Keyring> => {
   const problem = command === '' ? 'it is empty' : keyCommandProblem(command);

@@ -1,5 +1,6 @@
 // Reads a small input whole: a file, a pipe, a device or stdin. A wrong path must not exhaust the memory.
-import { open, stat } from 'node:fs/promises';
+import { open, realpath, stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 
 /** Some network file systems report no links for any file, so only these paths are judged by that count. */
 const DESCRIPTOR = /^\/(dev|proc)\//;
@@ -36,3 +37,6 @@ export const isReadableAgain = async (path: string): Promise<boolean> => {
   const stats = await stat(path).catch(() => undefined);
   return stats === undefined || stats.isDirectory() || (stats.isFile() && (stats.nlink > 0 || !DESCRIPTOR.test(path)));
 };
+
+/** Follows symbolic links if the path exists. */
+export const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { MetricSnapshot } from 'nori-observe';
+import type { RestartCheck } from '../../ports/restart-check.js';
 import type { ListenAddress } from '../../ports/transport.js';
 import type { WorkerInfo, WorkerReport } from '../../ports/workers.js';
 import type { PortName } from '../net/tls-reporter.js';
@@ -19,6 +20,8 @@ export interface LocalWorker {
 export interface WorkerLink {
   /** Where the supervisor listens for HTTP. A worker has no HTTP port of its own. */
   readonly httpAddress: ListenAddress;
+  /** The supervisor's, which has the node's settings and keys. */
+  readonly restartCheck: RestartCheck;
   /** All workers of the node, by ascending number. */
   workers(): readonly WorkerInfo[];
   /** Call it once the worker listens. */

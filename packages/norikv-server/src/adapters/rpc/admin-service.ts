@@ -1,4 +1,5 @@
 // The `Admin` service: status, flush, decommission and the consistency check.
+
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { ServiceImpl } from '@connectrpc/connect';
 import {
@@ -17,6 +18,7 @@ import { NodeError } from '../../domain/node-error.js';
 import type { CheckEvent, CheckRequest } from '../../ports/check.js';
 import { type EncryptionStatus, NO_KEY } from '../../ports/encryption.js';
 import type { KvNode, NodeStatus } from '../../ports/kv.js';
+import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Readiness } from '../requests/readiness.js';
 import { toInteger } from './request-fields.js';
 
@@ -46,8 +48,10 @@ export const adminService = (
   readiness: Readiness,
   drainSignal: AbortSignal,
   flushOthers?: () => Promise<void>,
+  restartCheck?: RestartCheck,
 ): ServiceImpl<typeof Admin> => ({
-  status() {
+  async status({ checkRestart }) {
+    const restart = checkRestart ? await restartCheck?.refresh() : undefined;
     const { storage, log, featureLevel, ...status } = hostStatus(node.status());
     const self = node.cluster().nodes.find(({ nodeId }) => nodeId === status.nodeId);
     return {
@@ -78,6 +82,9 @@ export const adminService = (
       ...(status.lastBackupMs !== undefined && { lastBackupMs: BigInt(status.lastBackupMs) }),
       ...(featureLevel && { featureLevel: { ...featureLevel, heldBy: [...featureLevel.heldBy] } }),
       ...(status.encryption && { encryption: encryptionOf(status.encryption) }),
+      ...(restart && {
+        restart: { obstacles: restart.obstacles.map(({ message }) => message), unchecked: [...restart.unchecked] },
+      }),
       leaving: self?.leaving ?? false,
       zone: self?.zone ?? '',
       problems: status.problems.map(({ isCritical, sinceMs, ...problem }) => ({

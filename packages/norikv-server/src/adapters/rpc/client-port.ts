@@ -10,6 +10,7 @@ import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { Logger } from '../../ports/logger.js';
+import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
 import { BufferBudget, defaultBufferBudget, type Holder } from '../net/buffer-budget.js';
@@ -43,6 +44,7 @@ export interface ClientPortOptions extends ListenerOptions, GateOptions {
   readonly limits?: Partial<ClientPortLimits>;
   /** Flushes the node's other workers, if it has a supervisor. */
   readonly flushOthers?: (() => Promise<void>) | undefined;
+  readonly restartCheck?: RestartCheck | undefined;
   /** Replaces `net.createServer` in simulations. */
   readonly createServer?: typeof net.createServer;
 }
@@ -168,6 +170,7 @@ export class ClientPort implements Transport {
       tracing,
       readiness,
       flushOthers: options.flushOthers,
+      restartCheck: options.restartCheck,
       logger,
       drainSignal,
       shutdownSignal,

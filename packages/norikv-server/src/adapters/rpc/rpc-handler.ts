@@ -1,6 +1,7 @@
 // Serves all RPC services through connect-node: routing, limits and error details, for Connect, gRPC and gRPC-web. It
 // uses Connect's universal handlers directly, so that oversized requests get NoriKV's own error before they are
 // decoded, and failures reach the node's log.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import type { DescService } from '@bufbuild/protobuf';
@@ -34,6 +35,7 @@ import { Refusal } from '../../core/access/access.js';
 import type { Caller } from '../../core/access/caller.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
+import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Tracing } from '../../ports/trace.js';
 import { backupHandlers } from '../backup/messages.js';
 import type { BufferBudget } from '../net/buffer-budget.js';
@@ -68,6 +70,7 @@ export interface RpcContext {
   readonly tracing?: Tracing | undefined;
   readonly readiness: Readiness;
   readonly flushOthers?: (() => Promise<void>) | undefined;
+  readonly restartCheck?: RestartCheck | undefined;
   readonly logger: Logger;
   /** Aborted when the node begins to drain: ends the streams of cluster views and health. */
   readonly drainSignal: AbortSignal;
@@ -185,7 +188,9 @@ const addServices = (router: ConnectRouter, context: RpcContext): void => {
     router.service(service, perCaller(service, build));
   addGuarded(Kv, ({ forwarder }) => kvService({ node: forwarder, clock, metrics, logger, tracing }));
   addGuarded(Meta, ({ node }) => metaService(node, drainSignal));
-  addGuarded(Admin, ({ node }) => adminService(node, readiness, drainSignal, context.flushOthers));
+  addGuarded(Admin, ({ node }) =>
+    adminService(node, readiness, drainSignal, context.flushOthers, context.restartCheck),
+  );
   addGuarded(Users, ({ users }) => usersService(users));
   addGuarded(Backup, ({ backup }) => backupHandlers(backup));
   router.service(Health, healthService(readiness, names(DEPENDENT), names(INDEPENDENT), drainSignal));

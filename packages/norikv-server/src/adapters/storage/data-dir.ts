@@ -138,7 +138,7 @@ const lockDir = async (fs: FileSystem, dir: string): Promise<DirectoryLock> => {
 export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => {
   const { fs, dir } = options;
   try {
-    await inspect(options);
+    await inspectDataDir(options);
     // Files that were put back by hand may need a key that the identity file does not list.
     if (fs.encryption) {
       // An unreadable file is left to its reader, because a table can be repaired.
@@ -148,7 +148,7 @@ export const openDataDir = async (options: DataDirOptions): Promise<DataDir> => 
     await fs.mkdir(dir, OWNER_ONLY);
     const lock = await lockDir(fs, dir);
     try {
-      let identity = await inspect(options);
+      let identity = await inspectDataDir(options);
       await syncParents(fs, dir);
       if (fs.encryption && identity !== undefined) identity = await adoptCurrentKey(options, identity);
       const update = async (change: Partial<IdentityFields>): Promise<void> => {
@@ -244,7 +244,7 @@ export const isAllowedWhenBlank = (name: string): boolean =>
   BLANK_NAMES.has(name) || name.startsWith(`${LOCK_FILE}.`) || HARMLESS.test(name);
 
 /** The directory's identity, or undefined if it is blank. Throws if this node must not use it. */
-const inspect = async (options: DataDirOptions): Promise<DataIdentity | undefined> => {
+export const inspectDataDir = async (options: Omit<DataDirOptions, 'nowMs'>): Promise<DataIdentity | undefined> => {
   const { fs, dir, nodeId } = options;
   const stat = await fs.stat(dir);
   if (stat === undefined) return undefined;

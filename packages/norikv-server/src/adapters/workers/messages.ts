@@ -1,6 +1,8 @@
 // The messages on the IPC channel between the supervisor and a worker. Both always run the same release.
+
 import type { MetricSnapshot } from 'nori-observe';
 import type { NodeConfig } from '../../config/node-config.js';
+import type { RestartReport } from '../../ports/restart-check.js';
 import type { ListenAddress } from '../../ports/transport.js';
 import type { WorkerInfo, WorkerReport } from '../../ports/workers.js';
 import type { PortName } from '../net/tls-reporter.js';
@@ -30,7 +32,8 @@ export interface WorkerStart {
 
 export type ToWorker =
   | ({ readonly type: 'start'; readonly version: string } & WorkerStart)
-  | { readonly type: 'workers'; readonly workers: readonly WorkerInfo[] }
+  | { readonly type: 'workers'; readonly workers: readonly WorkerInfo[]; readonly restart: RestartReport }
+  | { readonly type: 'restart-checked'; readonly id: number; readonly restart: RestartReport }
   | { readonly type: 'ask-room' }
   /** Comes with a socket. Node.js drops the message if the worker cannot open another file. */
   | { readonly type: 'connection'; readonly port: PortName }
@@ -44,6 +47,7 @@ export type ToSupervisor =
   | { readonly type: 'hello' }
   | { readonly type: 'report'; readonly report: WorkerReport; readonly isStarted: boolean }
   | { readonly type: 'gather'; readonly id: number; readonly task: Task }
+  | { readonly type: 'check-restart'; readonly id: number }
   | { readonly type: 'result'; readonly id: number; readonly result: TaskResult }
   /** The response to `ask-room`. Every earlier `connection` has been received or dropped by now. */
   | { readonly type: 'room'; readonly room: Room }

@@ -3,6 +3,7 @@ import type { MetricSnapshot } from 'nori-observe';
 import { version } from '../../../package.json';
 import { CommandFailure, EXIT } from '../../domain/command-failure.js';
 import { NodeError } from '../../domain/node-error.js';
+import { NOTHING_FOUND, type RestartReport } from '../../ports/restart-check.js';
 import type { ListenAddress } from '../../ports/transport.js';
 import type { WorkerInfo } from '../../ports/workers.js';
 import type { LocalWorker, WorkerLink } from '../process/worker-link.js';
@@ -35,6 +36,15 @@ export class SupervisorLink implements WorkerLink {
   /** Resolves when the node stops, or at a SIGTERM for this worker alone. */
   readonly stopped: Promise<NodeJS.Signals>;
   httpAddress!: ListenAddress;
+  readonly restartCheck: { report: RestartReport; refresh(): Promise<RestartReport> } = {
+    report: NOTHING_FOUND,
+    refresh: (): Promise<RestartReport> => {
+      const id = this.#nextId++;
+      void send({ type: 'check-restart', id });
+      return new Promise((resolve) => this.#checking.set(id, resolve));
+    },
+  };
+  readonly #checking = new Map<number, (report: RestartReport) => void>();
   readonly #allDrained: Promise<void>;
   readonly #gathering = new Map<number, (results: ReadonlyMap<number, TaskResult>) => void>();
   #local: LocalWorker | undefined;
@@ -121,7 +131,12 @@ export class SupervisorLink implements WorkerLink {
     switch (message.type) {
       case 'workers':
         this.#workers = message.workers;
+        this.restartCheck.report = message.restart;
         this.#heardMs = performance.now();
+        return;
+      case 'restart-checked':
+        this.#checking.get(message.id)?.(message.restart);
+        this.#checking.delete(message.id);
         return;
       case 'ask-room':
         void send({ type: 'room', room: { rpc: this.#local!.room('rpc'), http: this.#local!.room('http') } });

@@ -365,6 +365,7 @@ const CHECKS: readonly Check[] = [
   leadershipConditions,
   connectionConditions,
   ({ encryption }) => encryption ?? NONE,
+  ({ restart }) => restart ?? NONE,
 ];
 
 /** Runs every check. */

@@ -16,7 +16,7 @@ import { combineReports } from './host-report.js';
 import { hostMembers } from './host-status.js';
 import { mergeProblems } from './merge.js';
 import { groupsOf, type ObservedGroup } from './replication.js';
-import { stopObstacles } from './stop-safety.js';
+import { reportedRestartObstacles, stopObstacles } from './stop-safety.js';
 
 const POLL_INTERVAL_MS = 900;
 const CALL_TIMEOUT_MS = 2000;
@@ -169,7 +169,12 @@ export class ClusterWatcher implements ClusterWatch {
     }));
     // The node is starting, and does not know the placement yet.
     if (groups.length === 0) return new Map();
-    return new Map(distinctHosts(reports.keys()).map((id) => [id, stopObstacles({ nodes, groups }, reports, id)]));
+    return new Map(
+      distinctHosts(reports.keys()).map((id) => [
+        id,
+        [...reportedRestartObstacles(reports, id), ...stopObstacles({ nodes, groups }, reports, id)],
+      ]),
+    );
   }
 
   #newestMs(nodeId: string): number {

@@ -101,6 +101,8 @@ export interface HealthInput {
   readonly backup?: BackupStatus | undefined;
   /** What `EncryptionMonitor` has found. Undefined without encryption keys. */
   readonly encryption?: readonly Condition[] | undefined;
+  /** Why the node could not start again. Undefined unless `norikv start` runs it. */
+  readonly restart?: readonly Condition[] | undefined;
   /** The number of data groups. */
   readonly groupCount?: number | undefined;
   /** Undefined unless the node has a supervisor. */

@@ -82,6 +82,14 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, host: H
   return obstacles.length > 0 ? obstacles : linkObstacles(statuses, (id) => !stops(id) && isReady(id));
 };
 
+/** The health problems of a node that say why it could not start again. */
+export const reportedRestartObstacles = (statuses: MemberStatuses, host: HostId): string[] => {
+  const problems = [...statuses].flatMap(([id, status]) => (hostOf(id) === host && status?.problems) || []);
+  return [
+    ...new Set(problems.flatMap(({ code, message }) => (code === 'RESTART_BLOCKED' ? withNodeId(message, host) : []))),
+  ];
+};
+
 /** Both ends of a missing link are ready while a third node leads, and report the link only after some seconds. */
 const linkObstacles = (statuses: MemberStatuses, remains: (id: MemberId) => boolean): string[] => {
   for (const [id, status] of statuses) {

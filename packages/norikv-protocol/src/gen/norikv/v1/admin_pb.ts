@@ -12,12 +12,18 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file norikv/v1/admin.proto.
  */
 export const file_norikv_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSIPCg1TdGF0dXNSZXF1ZXN0Iv4ECg5TdGF0dXNSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEQoJdXB0aW1lX21zGAMgASgEEg0KBXJlYWR5GAQgASgIEhIKCmNsdXN0ZXJfaWQYBSABKAwSEwoLc2hhcmRfY291bnQYBiABKA0SFQoNYWN0aXZlX3NoYXJkcxgHIAEoDRIpCgdzdG9yYWdlGAggASgLMhgubm9yaWt2LnYxLlN0b3JhZ2VTdGF0dXMSIQoDbG9nGAkgASgLMhQubm9yaWt2LnYxLkxvZ1N0YXR1cxIPCgdsZWF2aW5nGAogASgIEiQKCHByb2JsZW1zGAsgAygLMhIubm9yaWt2LnYxLlByb2JsZW0SEwoLZ3JvdXBfY291bnQYDCABKA0SFQoNYWN0aXZlX2dyb3VwcxgNIAEoDRIbCg5sYXN0X2JhY2t1cF9tcxgOIAEoBEgAiAEBEgwKBHpvbmUYDyABKAkSNAoNZmVhdHVyZV9sZXZlbBgQIAEoCzIdLm5vcmlrdi52MS5GZWF0dXJlTGV2ZWxTdGF0dXMSEwoGd29ya2VyGBEgASgNSAGIAQESKAoHd29ya2VycxgSIAMoCzIXLm5vcmlrdi52MS5Xb3JrZXJTdGF0dXMSLgoNdm90aW5nX3NoYXJkcxgTIAMoCzIXLm5vcmlrdi52MS5Wb3RpbmdTaGFyZHMSGAoQdW5saW5rZWRfbWVtYmVycxgUIAMoCRIvCgplbmNyeXB0aW9uGBUgASgLMhsubm9yaWt2LnYxLkVuY3J5cHRpb25TdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIilwEKEEVuY3J5cHRpb25TdGF0dXMSDwoHZW5hYmxlZBgBIAEoCBIWCg5jdXJyZW50X2tleV9pZBgCIAEoCRIrCgRrZXlzGAMgAygLMh0ubm9yaWt2LnYxLkVuY3J5cHRpb25LZXlVc2FnZRItCghvbGRfa2V5cxgEIAMoCzIbLm5vcmlrdi52MS5PbGRFbmNyeXB0aW9uS2V5IjMKEkVuY3J5cHRpb25LZXlVc2FnZRIOCgZrZXlfaWQYASABKAkSDQoFYnl0ZXMYAiABKAQiWAoQT2xkRW5jcnlwdGlvbktleRIOCgZrZXlfaWQYASABKAkSEAoIcmVsZWFzZWQYAiABKAgSEQoJbmVlZGVkX2J5GAMgAygJEg8KB3Vua25vd24YBCADKAkiLgoMVm90aW5nU2hhcmRzEg4KBndvcmtlchgBIAEoDRIOCgZib3VuZHMYAiADKA0iuAEKDFdvcmtlclN0YXR1cxIOCgZudW1iZXIYASABKA0SDQoFc3RhdGUYAiABKAkSDQoFcmVhZHkYAyABKAgSDwoHc3VycGx1cxgEIAEoCBIOCgZkZXRhaWwYBSABKAkSCwoDcGlkGAYgASgNEhAKCHJlc3RhcnRzGAcgASgNEg8KB2FkZHJlc3MYCCABKAkSFQoNYWN0aXZlX2dyb3VwcxgJIAEoDRISCgpsZWRfZ3JvdXBzGAogASgNInMKEkZlYXR1cmVMZXZlbFN0YXR1cxIPCgdjdXJyZW50GAEgASgNEhEKCXN1cHBvcnRlZBgCIAEoDRIPCgdoZWxkX2F0GAMgASgNEg8KB2hlbGRfYnkYBCADKAkSFwoPY29uZmlndXJlZF9ob2xkGAUgASgNIlwKB1Byb2JsZW0SDAoEY29kZRgBIAEoCRIQCghjcml0aWNhbBgCIAEoCBIQCghzaW5jZV9tcxgDIAEoBBIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCSLyAQoNU3RvcmFnZVN0YXR1cxIWCg5tZW10YWJsZV9ieXRlcxgBIAEoBBIRCgltZW10YWJsZXMYAiABKA0SEwoLdGFibGVfYnl0ZXMYAyABKAQSFAoMbGV2ZWxfdGFibGVzGAQgAygNEhMKC2xldmVsX2J5dGVzGAUgAygBEhkKEWJsb2NrX2NhY2hlX2J5dGVzGAYgASgEEhYKCWtleV9maWxlcxgHIAEoDUgAiAEBEhYKDmtleV9maWxlX2J5dGVzGAggASgEEh0KFWtleV9maWxlX21lbW9yeV9ieXRlcxgJIAEoBEIMCgpfa2V5X2ZpbGVzIiwKCUxvZ1N0YXR1cxIQCghzZWdtZW50cxgBIAEoDRINCgVieXRlcxgCIAEoBCIOCgxGbHVzaFJlcXVlc3QiDwoNRmx1c2hSZXNwb25zZSI2ChNEZWNvbW1pc3Npb25SZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkSDgoGY2FuY2VsGAIgASgIIjkKFERlY29tbWlzc2lvblJlc3BvbnNlEhAKCHJlcGxpY2FzGAEgASgNEg8KB3JlbW92ZWQYAiABKAgiSAoMQ2hlY2tSZXF1ZXN0Eg4KBmdyb3VwcxgBIAMoDRIYChBieXRlc19wZXJfc2Vjb25kGAIgASgEEg4KBnJlcGFpchgDIAEoCCKVAQoNQ2hlY2tSZXNwb25zZRIkCgRwbGFuGAEgASgLMhQubm9yaWt2LnYxLkNoZWNrUGxhbkgAEiwKCHByb2dyZXNzGAIgASgLMhgubm9yaWt2LnYxLkNoZWNrUHJvZ3Jlc3NIABInCgZyZXN1bHQYAyABKAsyFS5ub3Jpa3YudjEuR3JvdXBDaGVja0gAQgcKBWV2ZW50IhsKCUNoZWNrUGxhbhIOCgZncm91cHMYASADKA0iQQoNQ2hlY2tQcm9ncmVzcxINCgVncm91cBgBIAEoDRINCgVieXRlcxgCIAEoBBISCgpyZWJ1aWxkaW5nGAMgASgJIn8KCkdyb3VwQ2hlY2sSDQoFZ3JvdXAYASABKA0SKAoHdmVyZGljdBgCIAEoDjIXLm5vcmlrdi52MS5Hcm91cFZlcmRpY3QSDQoFaW5kZXgYAyABKAQSKQoIcmVwbGljYXMYBCADKAsyFy5ub3Jpa3YudjEuUmVwbGljYUNoZWNrIpcBCgxSZXBsaWNhQ2hlY2sSDwoHbm9kZV9pZBgBIAEoCRIqCgd2ZXJkaWN0GAIgASgOMhkubm9yaWt2LnYxLlJlcGxpY2FWZXJkaWN0EgwKBGhhc2gYAyABKAkSDAoEa2V5cxgEIAEoBBINCgVieXRlcxgFIAEoBBIOCgZyZWFzb24YBiABKAkSDwoHcmVidWlsdBgHIAEoCCqAAQoMR3JvdXBWZXJkaWN0Eh0KGUdST1VQX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIXChNHUk9VUF9WRVJESUNUX0VRVUFMEAESGgoWR1JPVVBfVkVSRElDVF9ESVZFUkdFRBACEhwKGEdST1VQX1ZFUkRJQ1RfSU5DT01QTEVURRADKqgBCg5SZXBsaWNhVmVyZGljdBIfChtSRVBMSUNBX1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIaChZSRVBMSUNBX1ZFUkRJQ1RfQUdSRUVTEAESHAoYUkVQTElDQV9WRVJESUNUX01JTk9SSVRZEAISHAoYUkVQTElDQV9WRVJESUNUX0RJU1BVVEVEEAMSHQoZUkVQTElDQV9WRVJESUNUX1VOQ0hFQ0tFRBAEMpECCgVBZG1pbhI9CgZTdGF0dXMSGC5ub3Jpa3YudjEuU3RhdHVzUmVxdWVzdBoZLm5vcmlrdi52MS5TdGF0dXNSZXNwb25zZRI6CgVGbHVzaBIXLm5vcmlrdi52MS5GbHVzaFJlcXVlc3QaGC5ub3Jpa3YudjEuRmx1c2hSZXNwb25zZRJPCgxEZWNvbW1pc3Npb24SHi5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVxdWVzdBofLm5vcmlrdi52MS5EZWNvbW1pc3Npb25SZXNwb25zZRI8CgVDaGVjaxIXLm5vcmlrdi52MS5DaGVja1JlcXVlc3QaGC5ub3Jpa3YudjEuQ2hlY2tSZXNwb25zZTABQloKE2lvLmdpdGh1Yi5ub3Jpa3YudjFQAVo1Z2l0aHViLmNvbS9ub3Jpa3Yvbm9yaWt2L2NsaWVudHMvZ28vbm9yaWt2cGI7bm9yaWt2cGKqAglOb3JpS1YuVjFiBnByb3RvMw");
+  fileDesc("ChVub3Jpa3YvdjEvYWRtaW4ucHJvdG8SCW5vcmlrdi52MSImCg1TdGF0dXNSZXF1ZXN0EhUKDWNoZWNrX3Jlc3RhcnQYASABKAgiqQUKDlN0YXR1c1Jlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgl1cHRpbWVfbXMYAyABKAQSDQoFcmVhZHkYBCABKAgSEgoKY2x1c3Rlcl9pZBgFIAEoDBITCgtzaGFyZF9jb3VudBgGIAEoDRIVCg1hY3RpdmVfc2hhcmRzGAcgASgNEikKB3N0b3JhZ2UYCCABKAsyGC5ub3Jpa3YudjEuU3RvcmFnZVN0YXR1cxIhCgNsb2cYCSABKAsyFC5ub3Jpa3YudjEuTG9nU3RhdHVzEg8KB2xlYXZpbmcYCiABKAgSJAoIcHJvYmxlbXMYCyADKAsyEi5ub3Jpa3YudjEuUHJvYmxlbRITCgtncm91cF9jb3VudBgMIAEoDRIVCg1hY3RpdmVfZ3JvdXBzGA0gASgNEhsKDmxhc3RfYmFja3VwX21zGA4gASgESACIAQESDAoEem9uZRgPIAEoCRI0Cg1mZWF0dXJlX2xldmVsGBAgASgLMh0ubm9yaWt2LnYxLkZlYXR1cmVMZXZlbFN0YXR1cxITCgZ3b3JrZXIYESABKA1IAYgBARIoCgd3b3JrZXJzGBIgAygLMhcubm9yaWt2LnYxLldvcmtlclN0YXR1cxIuCg12b3Rpbmdfc2hhcmRzGBMgAygLMhcubm9yaWt2LnYxLlZvdGluZ1NoYXJkcxIYChB1bmxpbmtlZF9tZW1iZXJzGBQgAygJEi8KCmVuY3J5cHRpb24YFSABKAsyGy5ub3Jpa3YudjEuRW5jcnlwdGlvblN0YXR1cxIpCgdyZXN0YXJ0GBYgASgLMhgubm9yaWt2LnYxLlJlc3RhcnRTdGF0dXNCEQoPX2xhc3RfYmFja3VwX21zQgkKB193b3JrZXIiNQoNUmVzdGFydFN0YXR1cxIRCglvYnN0YWNsZXMYASADKAkSEQoJdW5jaGVja2VkGAIgAygJIpcBChBFbmNyeXB0aW9uU3RhdHVzEg8KB2VuYWJsZWQYASABKAgSFgoOY3VycmVudF9rZXlfaWQYAiABKAkSKwoEa2V5cxgDIAMoCzIdLm5vcmlrdi52MS5FbmNyeXB0aW9uS2V5VXNhZ2USLQoIb2xkX2tleXMYBCADKAsyGy5ub3Jpa3YudjEuT2xkRW5jcnlwdGlvbktleSIzChJFbmNyeXB0aW9uS2V5VXNhZ2USDgoGa2V5X2lkGAEgASgJEg0KBWJ5dGVzGAIgASgEIlgKEE9sZEVuY3J5cHRpb25LZXkSDgoGa2V5X2lkGAEgASgJEhAKCHJlbGVhc2VkGAIgASgIEhEKCW5lZWRlZF9ieRgDIAMoCRIPCgd1bmtub3duGAQgAygJIi4KDFZvdGluZ1NoYXJkcxIOCgZ3b3JrZXIYASABKA0SDgoGYm91bmRzGAIgAygNIrgBCgxXb3JrZXJTdGF0dXMSDgoGbnVtYmVyGAEgASgNEg0KBXN0YXRlGAIgASgJEg0KBXJlYWR5GAMgASgIEg8KB3N1cnBsdXMYBCABKAgSDgoGZGV0YWlsGAUgASgJEgsKA3BpZBgGIAEoDRIQCghyZXN0YXJ0cxgHIAEoDRIPCgdhZGRyZXNzGAggASgJEhUKDWFjdGl2ZV9ncm91cHMYCSABKA0SEgoKbGVkX2dyb3VwcxgKIAEoDSJzChJGZWF0dXJlTGV2ZWxTdGF0dXMSDwoHY3VycmVudBgBIAEoDRIRCglzdXBwb3J0ZWQYAiABKA0SDwoHaGVsZF9hdBgDIAEoDRIPCgdoZWxkX2J5GAQgAygJEhcKD2NvbmZpZ3VyZWRfaG9sZBgFIAEoDSJcCgdQcm9ibGVtEgwKBGNvZGUYASABKAkSEAoIY3JpdGljYWwYAiABKAgSEAoIc2luY2VfbXMYAyABKAQSDwoHbWVzc2FnZRgEIAEoCRIOCgZhZHZpY2UYBSABKAki8gEKDVN0b3JhZ2VTdGF0dXMSFgoObWVtdGFibGVfYnl0ZXMYASABKAQSEQoJbWVtdGFibGVzGAIgASgNEhMKC3RhYmxlX2J5dGVzGAMgASgEEhQKDGxldmVsX3RhYmxlcxgEIAMoDRITCgtsZXZlbF9ieXRlcxgFIAMoARIZChFibG9ja19jYWNoZV9ieXRlcxgGIAEoBBIWCglrZXlfZmlsZXMYByABKA1IAIgBARIWCg5rZXlfZmlsZV9ieXRlcxgIIAEoBBIdChVrZXlfZmlsZV9tZW1vcnlfYnl0ZXMYCSABKARCDAoKX2tleV9maWxlcyIsCglMb2dTdGF0dXMSEAoIc2VnbWVudHMYASABKA0SDQoFYnl0ZXMYAiABKAQiDgoMRmx1c2hSZXF1ZXN0Ig8KDUZsdXNoUmVzcG9uc2UiNgoTRGVjb21taXNzaW9uUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEg4KBmNhbmNlbBgCIAEoCCI5ChREZWNvbW1pc3Npb25SZXNwb25zZRIQCghyZXBsaWNhcxgBIAEoDRIPCgdyZW1vdmVkGAIgASgIIkgKDENoZWNrUmVxdWVzdBIOCgZncm91cHMYASADKA0SGAoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBBIOCgZyZXBhaXIYAyABKAgilQEKDUNoZWNrUmVzcG9uc2USJAoEcGxhbhgBIAEoCzIULm5vcmlrdi52MS5DaGVja1BsYW5IABIsCghwcm9ncmVzcxgCIAEoCzIYLm5vcmlrdi52MS5DaGVja1Byb2dyZXNzSAASJwoGcmVzdWx0GAMgASgLMhUubm9yaWt2LnYxLkdyb3VwQ2hlY2tIAEIHCgVldmVudCIbCglDaGVja1BsYW4SDgoGZ3JvdXBzGAEgAygNIkEKDUNoZWNrUHJvZ3Jlc3MSDQoFZ3JvdXAYASABKA0SDQoFYnl0ZXMYAiABKAQSEgoKcmVidWlsZGluZxgDIAEoCSJ/CgpHcm91cENoZWNrEg0KBWdyb3VwGAEgASgNEigKB3ZlcmRpY3QYAiABKA4yFy5ub3Jpa3YudjEuR3JvdXBWZXJkaWN0Eg0KBWluZGV4GAMgASgEEikKCHJlcGxpY2FzGAQgAygLMhcubm9yaWt2LnYxLlJlcGxpY2FDaGVjayKXAQoMUmVwbGljYUNoZWNrEg8KB25vZGVfaWQYASABKAkSKgoHdmVyZGljdBgCIAEoDjIZLm5vcmlrdi52MS5SZXBsaWNhVmVyZGljdBIMCgRoYXNoGAMgASgJEgwKBGtleXMYBCABKAQSDQoFYnl0ZXMYBSABKAQSDgoGcmVhc29uGAYgASgJEg8KB3JlYnVpbHQYByABKAgqgAEKDEdyb3VwVmVyZGljdBIdChlHUk9VUF9WRVJESUNUX1VOU1BFQ0lGSUVEEAASFwoTR1JPVVBfVkVSRElDVF9FUVVBTBABEhoKFkdST1VQX1ZFUkRJQ1RfRElWRVJHRUQQAhIcChhHUk9VUF9WRVJESUNUX0lOQ09NUExFVEUQAyqoAQoOUmVwbGljYVZlcmRpY3QSHwobUkVQTElDQV9WRVJESUNUX1VOU1BFQ0lGSUVEEAASGgoWUkVQTElDQV9WRVJESUNUX0FHUkVFUxABEhwKGFJFUExJQ0FfVkVSRElDVF9NSU5PUklUWRACEhwKGFJFUExJQ0FfVkVSRElDVF9ESVNQVVRFRBADEh0KGVJFUExJQ0FfVkVSRElDVF9VTkNIRUNLRUQQBDKRAgoFQWRtaW4SPQoGU3RhdHVzEhgubm9yaWt2LnYxLlN0YXR1c1JlcXVlc3QaGS5ub3Jpa3YudjEuU3RhdHVzUmVzcG9uc2USOgoFRmx1c2gSFy5ub3Jpa3YudjEuRmx1c2hSZXF1ZXN0Ghgubm9yaWt2LnYxLkZsdXNoUmVzcG9uc2USTwoMRGVjb21taXNzaW9uEh4ubm9yaWt2LnYxLkRlY29tbWlzc2lvblJlcXVlc3QaHy5ub3Jpa3YudjEuRGVjb21taXNzaW9uUmVzcG9uc2USPAoFQ2hlY2sSFy5ub3Jpa3YudjEuQ2hlY2tSZXF1ZXN0Ghgubm9yaWt2LnYxLkNoZWNrUmVzcG9uc2UwAUJaChNpby5naXRodWIubm9yaWt2LnYxUAFaNWdpdGh1Yi5jb20vbm9yaWt2L25vcmlrdi9jbGllbnRzL2dvL25vcmlrdnBiO25vcmlrdnBiqgIJTm9yaUtWLlYxYgZwcm90bzM");
 
 /**
  * @generated from message norikv.v1.StatusRequest
  */
 export type StatusRequest = Message<"norikv.v1.StatusRequest"> & {
+  /**
+   * Checks now whether the node could start again. That runs its encryption key command, and can take a minute.
+   *
+   * @generated from field: bool check_restart = 1;
+   */
+  checkRestart: boolean;
 };
 
 /**
@@ -163,6 +169,13 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
    * @generated from field: norikv.v1.EncryptionStatus encryption = 21;
    */
   encryption?: EncryptionStatus | undefined;
+
+  /**
+   * The result of check_restart. Absent from older nodes, and from nodes that another program embeds.
+   *
+   * @generated from field: norikv.v1.RestartStatus restart = 22;
+   */
+  restart?: RestartStatus | undefined;
 };
 
 /**
@@ -171,6 +184,32 @@ export type StatusResponse = Message<"norikv.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_norikv_v1_admin, 1);
+
+/**
+ * @generated from message norikv.v1.RestartStatus
+ */
+export type RestartStatus = Message<"norikv.v1.RestartStatus"> & {
+  /**
+   * The errors with which the next start would fail.
+   *
+   * @generated from field: repeated string obstacles = 1;
+   */
+  obstacles: string[];
+
+  /**
+   * The inputs of that start which the node cannot see, as sentences.
+   *
+   * @generated from field: repeated string unchecked = 2;
+   */
+  unchecked: string[];
+};
+
+/**
+ * Describes the message norikv.v1.RestartStatus.
+ * Use `create(RestartStatusSchema)` to create a new message.
+ */
+export const RestartStatusSchema: GenMessage<RestartStatus> = /*@__PURE__*/
+  messageDesc(file_norikv_v1_admin, 2);
 
 /**
  * Keys appear as their IDs, in hex. The ID "plaintext" stands for no key.
@@ -212,7 +251,7 @@ export type EncryptionStatus = Message<"norikv.v1.EncryptionStatus"> & {
  * Use `create(EncryptionStatusSchema)` to create a new message.
  */
 export const EncryptionStatusSchema: GenMessage<EncryptionStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 2);
+  messageDesc(file_norikv_v1_admin, 3);
 
 /**
  * The files of the node's data directory under one key.
@@ -236,7 +275,7 @@ export type EncryptionKeyUsage = Message<"norikv.v1.EncryptionKeyUsage"> & {
  * Use `create(EncryptionKeyUsageSchema)` to create a new message.
  */
 export const EncryptionKeyUsageSchema: GenMessage<EncryptionKeyUsage> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 3);
+  messageDesc(file_norikv_v1_admin, 4);
 
 /**
  * @generated from message norikv.v1.OldEncryptionKey
@@ -274,7 +313,7 @@ export type OldEncryptionKey = Message<"norikv.v1.OldEncryptionKey"> & {
  * Use `create(OldEncryptionKeySchema)` to create a new message.
  */
 export const OldEncryptionKeySchema: GenMessage<OldEncryptionKey> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 4);
+  messageDesc(file_norikv_v1_admin, 5);
 
 /**
  * The shards in whose Raft groups a member votes. The cluster view also lists the replicas that it is still receiving.
@@ -300,7 +339,7 @@ export type VotingShards = Message<"norikv.v1.VotingShards"> & {
  * Use `create(VotingShardsSchema)` to create a new message.
  */
 export const VotingShardsSchema: GenMessage<VotingShards> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 5);
+  messageDesc(file_norikv_v1_admin, 6);
 
 /**
  * One process of a node. In the cluster view, worker 0 has the node's ID, and worker 3 of "n1" has the ID "n1~3".
@@ -374,7 +413,7 @@ export type WorkerStatus = Message<"norikv.v1.WorkerStatus"> & {
  * Use `create(WorkerStatusSchema)` to create a new message.
  */
 export const WorkerStatusSchema: GenMessage<WorkerStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 6);
+  messageDesc(file_norikv_v1_admin, 7);
 
 /**
  * @generated from message norikv.v1.FeatureLevelStatus
@@ -421,7 +460,7 @@ export type FeatureLevelStatus = Message<"norikv.v1.FeatureLevelStatus"> & {
  * Use `create(FeatureLevelStatusSchema)` to create a new message.
  */
 export const FeatureLevelStatusSchema: GenMessage<FeatureLevelStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 7);
+  messageDesc(file_norikv_v1_admin, 8);
 
 /**
  * @generated from message norikv.v1.Problem
@@ -464,7 +503,7 @@ export type Problem = Message<"norikv.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 8);
+  messageDesc(file_norikv_v1_admin, 9);
 
 /**
  * @generated from message norikv.v1.StorageStatus
@@ -529,7 +568,7 @@ export type StorageStatus = Message<"norikv.v1.StorageStatus"> & {
  * Use `create(StorageStatusSchema)` to create a new message.
  */
 export const StorageStatusSchema: GenMessage<StorageStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 9);
+  messageDesc(file_norikv_v1_admin, 10);
 
 /**
  * @generated from message norikv.v1.LogStatus
@@ -551,7 +590,7 @@ export type LogStatus = Message<"norikv.v1.LogStatus"> & {
  * Use `create(LogStatusSchema)` to create a new message.
  */
 export const LogStatusSchema: GenMessage<LogStatus> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 10);
+  messageDesc(file_norikv_v1_admin, 11);
 
 /**
  * @generated from message norikv.v1.FlushRequest
@@ -564,7 +603,7 @@ export type FlushRequest = Message<"norikv.v1.FlushRequest"> & {
  * Use `create(FlushRequestSchema)` to create a new message.
  */
 export const FlushRequestSchema: GenMessage<FlushRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 11);
+  messageDesc(file_norikv_v1_admin, 12);
 
 /**
  * @generated from message norikv.v1.FlushResponse
@@ -577,7 +616,7 @@ export type FlushResponse = Message<"norikv.v1.FlushResponse"> & {
  * Use `create(FlushResponseSchema)` to create a new message.
  */
 export const FlushResponseSchema: GenMessage<FlushResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 12);
+  messageDesc(file_norikv_v1_admin, 13);
 
 /**
  * @generated from message norikv.v1.DecommissionRequest
@@ -601,7 +640,7 @@ export type DecommissionRequest = Message<"norikv.v1.DecommissionRequest"> & {
  * Use `create(DecommissionRequestSchema)` to create a new message.
  */
 export const DecommissionRequestSchema: GenMessage<DecommissionRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 13);
+  messageDesc(file_norikv_v1_admin, 14);
 
 /**
  * @generated from message norikv.v1.DecommissionResponse
@@ -627,7 +666,7 @@ export type DecommissionResponse = Message<"norikv.v1.DecommissionResponse"> & {
  * Use `create(DecommissionResponseSchema)` to create a new message.
  */
 export const DecommissionResponseSchema: GenMessage<DecommissionResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 14);
+  messageDesc(file_norikv_v1_admin, 15);
 
 /**
  * @generated from message norikv.v1.CheckRequest
@@ -660,7 +699,7 @@ export type CheckRequest = Message<"norikv.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 15);
+  messageDesc(file_norikv_v1_admin, 16);
 
 /**
  * @generated from message norikv.v1.CheckResponse
@@ -695,7 +734,7 @@ export type CheckResponse = Message<"norikv.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 16);
+  messageDesc(file_norikv_v1_admin, 17);
 
 /**
  * @generated from message norikv.v1.CheckPlan
@@ -714,7 +753,7 @@ export type CheckPlan = Message<"norikv.v1.CheckPlan"> & {
  * Use `create(CheckPlanSchema)` to create a new message.
  */
 export const CheckPlanSchema: GenMessage<CheckPlan> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 17);
+  messageDesc(file_norikv_v1_admin, 18);
 
 /**
  * @generated from message norikv.v1.CheckProgress
@@ -745,7 +784,7 @@ export type CheckProgress = Message<"norikv.v1.CheckProgress"> & {
  * Use `create(CheckProgressSchema)` to create a new message.
  */
 export const CheckProgressSchema: GenMessage<CheckProgress> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 18);
+  messageDesc(file_norikv_v1_admin, 19);
 
 /**
  * @generated from message norikv.v1.GroupCheck
@@ -779,7 +818,7 @@ export type GroupCheck = Message<"norikv.v1.GroupCheck"> & {
  * Use `create(GroupCheckSchema)` to create a new message.
  */
 export const GroupCheckSchema: GenMessage<GroupCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 19);
+  messageDesc(file_norikv_v1_admin, 20);
 
 /**
  * @generated from message norikv.v1.ReplicaCheck
@@ -834,7 +873,7 @@ export type ReplicaCheck = Message<"norikv.v1.ReplicaCheck"> & {
  * Use `create(ReplicaCheckSchema)` to create a new message.
  */
 export const ReplicaCheckSchema: GenMessage<ReplicaCheck> = /*@__PURE__*/
-  messageDesc(file_norikv_v1_admin, 20);
+  messageDesc(file_norikv_v1_admin, 21);
 
 /**
  * @generated from enum norikv.v1.GroupVerdict

@@ -1,0 +1,28 @@
+// Whether a running node could start again with the files as they are.
+
+export const RESTART_CAUSES = ['config', 'data-dir', 'credentials', 'keys', 'address'] as const;
+
+export type RestartCause = (typeof RESTART_CAUSES)[number];
+
+export interface RestartObstacle {
+  readonly cause: RestartCause;
+  /** The error with which the start would fail. */
+  readonly message: string;
+  /** A key command has failed, but too briefly for a health problem. */
+  readonly isTentative?: boolean;
+}
+
+export interface RestartReport {
+  readonly obstacles: readonly RestartObstacle[];
+  /** The inputs of the next start that the node cannot see, as sentences. */
+  readonly unchecked: readonly string[];
+}
+
+export const NOTHING_FOUND: RestartReport = { obstacles: [], unchecked: [] };
+
+export interface RestartCheck {
+  /** The result of the last check. */
+  readonly report: RestartReport;
+  /** The result of a check that begins after this call. */
+  refresh(): Promise<RestartReport>;
+}

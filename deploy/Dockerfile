@@ -29,6 +29,8 @@ USER node
 # /readyz responds in plaintext and without a token, even on a secure node.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.NORIKV_HTTP_ADDR.split(':').pop()}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
-# Exec form, so that SIGTERM reaches the node.
-ENTRYPOINT ["node", "--min-semi-space-size=8", "--max-semi-space-size=32", "/usr/local/bin/norikv"]
+# A core dump would hold data and encryption keys, and Kubernetes cannot set that limit. The shell replaces itself, so
+# that SIGTERM reaches the node.
+ENTRYPOINT ["sh", "-c", "ulimit -c 0 && exec \"$@\"", "sh", \
+  "node", "--min-semi-space-size=8", "--max-semi-space-size=32", "/usr/local/bin/norikv"]
 CMD ["start"]

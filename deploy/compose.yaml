@@ -20,6 +20,8 @@ x-node: &node
   restart: unless-stopped
   ulimits:
     nofile: 65536
+    # A core dump would hold data and encryption keys.
+    core: 0
 
 x-cluster: &cluster
   NORIKV_JOIN: db1:7449,db2:7449,db3:7449

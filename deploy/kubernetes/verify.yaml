@@ -24,6 +24,7 @@ spec:
           command: [sh, -ec]
           args:
             - |
+              ulimit -c 0
               if [ "$BACKUP" = latest ]; then
                 norikv backup list "$DESTINATION" --output json > "$0"
                 BACKUP=$(node --print 'require(process.argv[1]).backups.at(-1)?.id ?? "b1"' "$0")

@@ -180,6 +180,30 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.job }} is dated in the future"
           description: Its age is unknown. Synchronize the clocks, then run `norikv backup`.
+      - alert: NoriKVCannotRestart
+        expr: max by (job, instance, cause) (norikv_restart_blocked) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} could not start again (cause: {{ $labels.cause }})"
+          description: Do not restart it. Its memory may hold the only copy of a key. `norikv status` names the file and the rescue.
+      - alert: NoriKVNodeUnencrypted
+        expr: min by (job, instance) (norikv_encryption_enabled) == 0 and on (job) max by (job) (norikv_encryption_enabled) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} stores its replicas in plaintext, while other nodes encrypt"
+          description: Finish the rolling restart that turns encryption at rest on or off.
+      - alert: NoriKVReencryptionStuck
+        expr: >-
+          sum by (job, instance, key) (
+            (norikv_encryption_bytes > 0) >= norikv_encryption_bytes offset 30m and norikv_encryption_key_current == 0
+          )
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanize1024 }}B on {{ $labels.instance }} remain under the former key {{ $labels.key }}"
+          description: Keep that key. Look for a full disk, a damaged replica or a stray file in the data directory.
       # Only nodes with TLS export the metrics below.
       - alert: NoriKVCertificateExpires
         expr: >-

@@ -79,9 +79,9 @@ export const Storage = ({ model }: { readonly model: Model }) => {
                   <dd>{bytes(report.storage.blockCacheBytes)}</dd>
                   {report.storage.keyFiles !== undefined && (
                     <>
-                      <dt>Key files on disk</dt>
+                      <dt>Scan indexes on disk</dt>
                       <dd>{bytes(report.storage.keyFiles.bytes)}</dd>
-                      <dt>Key files in memory</dt>
+                      <dt>Scan indexes in memory</dt>
                       <dd>{bytes(report.storage.keyFiles.memoryBytes)}</dd>
                     </>
                   )}

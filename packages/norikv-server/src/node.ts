@@ -361,6 +361,8 @@ class NodeLifecycle {
 
   #monitorKeys(dataDir: DataDir, dir: string): void {
     const [fs, clock, logger] = [this.#fs, this.#clock, this.#logger];
+    const help = '1 if the node encrypts the files that it writes, otherwise 0.';
+    this.#meter.gauge('norikv_encryption_enabled', {}, { help }).set(Number(fs.encryption?.keys.current !== undefined));
     if (fs.encryption === undefined) return;
     const { currentId: currentKeyId, keys } = fs.encryption.keys;
     logger.info({ currentKeyId, keyIds: keys.map(({ id }) => id) }, 'Loaded the encryption keys');

@@ -20,6 +20,7 @@ export const STARTUP_EXIT: Readonly<Record<StartupErrorCode, ExitCode>> = {
   DATA_DIR_NEWER_FORMAT: EXIT.needsHelp,
   DATA_CORRUPT: EXIT.needsHelp,
   KEY_MISSING: EXIT.needsHelp,
+  KEY_REQUIRED: EXIT.needsHelp,
   KEY_COMMAND_FAILED: EXIT.failed,
   DATA_OUTDATED: EXIT.needsHelp,
   NODE_REMOVED: EXIT.needsHelp,

@@ -42,7 +42,7 @@ export const startCommand = (): Command =>
       await withLog(config, undefined, async (dependencies, problems) => {
         const { logger } = dependencies;
         const stopped = new StopSignal().received;
-        for (const problem of problems) logger.warn({}, problem);
+        for (const problem of [...(loaded.warnings ?? []), ...problems]) logger.warn({}, problem);
         const announce = (node: Addresses): void => {
           const { tls, auth, dataDir: data } = config;
           logger.info({ rpc: node.rpcAddress, http: node.httpAddress, tls, auth, data, configFile: file }, 'Serving');

@@ -59,7 +59,9 @@ export const statusCommand = (): Command =>
       else {
         const sections = results.filter((result) => 'status' in result || results.length > 1).map(resultText);
         const state = session.output === 'table' ? resultsTable(results) : sections.join('\n');
-        await writeOut(state + oldKeysText(results) + problemsText(results));
+        await writeOut(
+          state + (flags.cluster ? coverageText(results) : '') + oldKeysText(results) + problemsText(results),
+        );
       }
       const critical = flags.failOnCritical ? problemsOf(results).find(({ isCritical }) => isCritical) : undefined;
       if (critical !== undefined) throw new CommandFailure(critical.code, critical.message);
@@ -114,9 +116,12 @@ export const queryCluster = async (session: SessionOptions): Promise<NodeResult[
   return nodeIds.length === 0 ? given : Promise.all(nodeIds.map(query));
 };
 
+const statusesOf = (results: readonly NodeResult[]): StatusResponse[] =>
+  results.flatMap((result) => ('status' in result ? [result.status] : []));
+
 /** The problems of all nodes, critical ones first. */
 const problemsOf = (results: readonly NodeResult[]): Problem[] => {
-  const statuses = results.flatMap((result) => ('status' in result ? [result.status] : []));
+  const statuses = statusesOf(results);
   const found = statuses.map(({ nodeId, problems }): [string, Problem[]] => [
     nodeId,
     problems.map((problem) => ({ ...problem, isCritical: problem.critical, sinceMs: Number(problem.sinceMs) })),
@@ -141,21 +146,61 @@ const oldKeysText = (results: readonly NodeResult[]): string => {
     .join('');
 };
 
-const encryptionRows = ({ encryption }: StatusResponse): string[][] =>
-  encryption?.keys.map(({ keyId, bytes }) => {
-    const size = `${formatBytes(Number(bytes))}${keyId === encryption.currentKeyId ? ' (current)' : ''}`;
-    return ['encryption', `${keyId === NO_KEY ? keyId : `key ${keyId}`}: ${size}`];
-  }) ?? [];
+const hasKeys = ({ encryption }: StatusResponse): boolean => (encryption?.keys.length ?? 0) > 0;
+
+/** A node without keys does not count its files, but all of its tables and its log are plaintext. */
+const usageOf = (status: StatusResponse): { readonly keyId: string; readonly bytes: number }[] =>
+  hasKeys(status)
+    ? status.encryption!.keys.map(({ keyId, bytes }) => ({ keyId, bytes: Number(bytes) }))
+    : [{ keyId: NO_KEY, bytes: tableBytesOf(status) + Number(status.log?.bytes ?? 0) }];
+
+const tableBytesOf = ({ storage }: StatusResponse): number =>
+  Number(storage?.tableBytes ?? 0) + Number(storage?.keyFileBytes ?? 0);
+
+const plaintextBytesOf = (status: StatusResponse): number =>
+  usageOf(status).find(({ keyId }) => keyId === NO_KEY)?.bytes ?? 0;
+
+/** Whether the whole cluster is encrypted. Empty if no node encrypts. @param results one for each node */
+export const coverageText = (results: readonly NodeResult[]): string => {
+  const statuses = statusesOf(results);
+  if (!statuses.some(({ encryption }) => encryption?.enabled)) return '';
+  const plain = statuses.filter((status) => !status.encryption?.enabled || plaintextBytesOf(status) > 0);
+  // A node counts its files before it is ready, and a worker that is down adds nothing to that count.
+  const hasCounted = (status: StatusResponse): boolean =>
+    status.ready &&
+    status.workers.every(({ state }) => state === 'running' || state === 'waiting') &&
+    usageOf(status).some(({ bytes }) => bytes > 0);
+  const unknown = results.flatMap((result) => {
+    if ('code' in result) return result.nodeId ?? result.endpoint;
+    return plain.includes(result.status) || hasCounted(result.status) ? [] : result.status.nodeId;
+  });
+  const doubts = [
+    ...(plain.length > 0 ? [`there is plaintext on ${plain.map(({ nodeId }) => nodeId).join(', ')}`] : []),
+    ...(unknown.length > 0 ? [`there is no current report from ${unknown.join(', ')}`] : []),
+  ];
+  return doubts.length === 0
+    ? '\nAll data of the cluster is encrypted at rest.\n'
+    : `\nEncryption at rest is ${plain.length > 0 ? 'incomplete' : 'unconfirmed'}: ${doubts.join(', and ')}.\n`;
+};
+
+const encryptionRows = (status: StatusResponse): string[][] =>
+  usageOf(status).map(({ keyId, bytes }) => {
+    const note = hasKeys(status) ? (keyId === status.encryption!.currentKeyId ? ' (current)' : '') : ' (no key is set)';
+    return ['encryption', `${keyId === NO_KEY ? keyId : `key ${keyId}`}: ${formatBytes(bytes)}${note}`];
+  });
 
 const HEADER = ['ENDPOINT', 'NODE', 'STATE', 'VERSION', 'UPTIME', 'GROUPS', 'TABLES', 'LOG'];
 
 /** Columns that appear only if a node has a value for them. */
-const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse) => string>> = {
+const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse, all: readonly StatusResponse[]) => string>> = {
   WORKERS: ({ workers }) =>
     workers.length === 0 ? '' : `${workers.filter(({ ready }) => ready).length}/${workers.length}`,
-  ENCRYPTION: ({ encryption }) =>
-    (encryption?.keys ?? [])
-      .map(({ keyId, bytes }) => `${keyId === NO_KEY ? keyId : keyId.slice(0, 8)}: ${formatBytes(Number(bytes))}`)
+  ENCRYPTION: (status, all) =>
+    (all.some((each) => hasKeys(each) || each.problems.some(({ code }) => code === 'ENCRYPTION_DIFFERS'))
+      ? usageOf(status)
+      : []
+    )
+      .map(({ keyId, bytes }) => `${keyId === NO_KEY ? keyId : keyId.slice(0, 8)}: ${formatBytes(bytes)}`)
       .join(', '),
   ZONE: ({ zone }) => zone,
   'HELD-AT': ({ featureLevel }) => String(featureLevel?.heldAt || ''),
@@ -163,8 +208,9 @@ const OPTIONAL_COLUMNS: Readonly<Record<string, (status: StatusResponse) => stri
 
 const resultsTable = (results: readonly NodeResult[]): string => {
   const rows = [[...HEADER], ...results.map(resultRow)];
+  const statuses = statusesOf(results);
   for (const [title, cellOf] of Object.entries(OPTIONAL_COLUMNS)) {
-    const cells = results.map((result) => ('status' in result ? cellOf(result.status) : ''));
+    const cells = results.map((result) => ('status' in result ? cellOf(result.status, statuses) : ''));
     if (cells.some(Boolean)) for (const [at, cell] of [title, ...cells].entries()) rows[at]!.push(cell || '-');
   }
   return formatTable(rows);
@@ -183,7 +229,7 @@ const resultRow = (result: NodeResult): string[] => {
     status.version,
     formatDuration(Number(status.uptimeMs)),
     status.groupCount === 0 ? '-' : `${status.activeGroups}/${status.groupCount}`,
-    formatBytes(Number(status.storage?.tableBytes ?? 0) + Number(status.storage?.keyFileBytes ?? 0)),
+    formatBytes(tableBytesOf(status)),
     formatBytes(Number(status.log?.bytes ?? 0)),
   ];
 };
@@ -214,7 +260,7 @@ const resultText = (result: NodeResult): string => {
     ['shards', `${status.activeShards} of ${status.shardCount} belong to groups with data on this node`],
     ['memtables', `${storage?.memtables ?? 0}, ${formatBytes(Number(storage?.memtableBytes ?? 0))}`],
     ['tables', `${sum(storage?.levelTables)}, ${formatBytes(Number(storage?.tableBytes ?? 0))}`],
-    ...(storage?.keyFiles === undefined ? [] : [['key files', keyFilesText(storage)]]),
+    ...(storage?.keyFiles === undefined ? [] : [['scan indexes', keyFilesText(storage)]]),
     ['block cache', formatBytes(Number(storage?.blockCacheBytes ?? 0))],
     ['log', `${log?.segments ?? 0} segments, ${formatBytes(Number(log?.bytes ?? 0))}`],
     ...encryptionRows(status),
@@ -273,6 +319,7 @@ const resultObject = (result: NodeResult): Record<string, unknown> => {
     ...(encryption && {
       encryption: {
         ...plainNumbers(encryption),
+        plaintextBytes: plaintextBytesOf(result.status),
         keys: encryption.keys.map(plainNumbers),
         oldKeys: encryption.oldKeys.map(plainNumbers),
       },

@@ -31,9 +31,8 @@ export const refuseStrayKeyVariable = (
 ): void => {
   const known = `${prefix}ENCRYPTION_KEY`;
   // Kubernetes sets the names with _PORT and _SERVICE_ for each Service.
-  const stray = new RegExp(
-    `^(?!${known}_(FILE|COMMAND|ONCE)$|.*_(PORT|SERVICE_))${prefix}(DATA_)?(ENC.*KEY|KEY_?COMMAND)`,
-  );
+  const meant = '(DATA_)?(ENC.*KEY|KEY_?(COMMAND|(CMD|FILE|PATH)$))|DATA_KEY$';
+  const stray = new RegExp(`^(?!${known}_(FILE|COMMAND|ONCE)$|.*_(PORT|SERVICE_))${prefix}(${meant})`);
   const name = Object.keys(env).find((each) => stray.test(each) && env[each]?.trim());
   if (name === undefined) return;
   throw new ConfigError('INVALID_CONFIG', [

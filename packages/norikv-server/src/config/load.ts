@@ -5,6 +5,7 @@ import { ConfigError } from './config-error.js';
 import { shownKeyCommand, shownKeySource } from './key-source.js';
 import { type MachineMemory, machineMemory } from './machine-memory.js';
 import { budgetBytesOf, type GivenSizes, type MemoryPlan, pageCacheBytesOf, planMemory } from './memory-budget.js';
+import { nearMisses } from './near-misses.js';
 import type { AuthMode, NodeConfig, PortRange, TlsMode } from './node-config.js';
 import { partialConfigSchema } from './schema.js';
 import { securityModesOf } from './security-modes.js';
@@ -51,6 +52,8 @@ export interface LoadedConfig {
   readonly file: string | undefined;
   /** The memory sizes that were not derived from the budget. */
   readonly givenSizes: GivenSizes;
+  /** Empty settings and unknown variables that leave encryption or TLS off. */
+  readonly warnings?: readonly string[];
 }
 
 /**
@@ -113,7 +116,12 @@ export const loadConfig = async (sources: ConfigSources): Promise<LoadedConfig> 
     const both = `${named('encryption-key-file')}, ${named('encryption-key-command')}`;
     throw new ConfigError('INVALID_CONFIG', [`${both}: set only one of them`]);
   }
-  return { config: checked, resolved, file: file?.path, givenSizes };
+  const warnings = nearMisses(
+    sources.env,
+    (key) => resolved.some(({ setting, value }) => setting.key === key && value !== ''),
+    (key) => (layers[2]!.values.get(key) === '' ? fileLocation(file, key) : undefined),
+  );
+  return { config: checked, resolved, file: file?.path, givenSizes, warnings };
 };
 
 /** A setting's value, or undefined for `auto`. */

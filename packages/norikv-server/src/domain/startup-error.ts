@@ -12,6 +12,8 @@ export type StartupErrorCode =
   | 'DATA_CORRUPT'
   /** The directory needs an encryption key that the node was not given. */
   | 'KEY_MISSING'
+  /** The node has no encryption key, and the members of the cluster that it would join all encrypt. */
+  | 'KEY_REQUIRED'
   /** The program of `encryption-key-command` has failed, or printed no keys. */
   | 'KEY_COMMAND_FAILED'
   /** The directory and the nodes in `--join` belong to different clusters. */

@@ -200,6 +200,7 @@ export class ClusterRuntime {
       membership,
       featureLevel: options.host.featureLevel,
       holdFeatureLevel: config.holdFeatureLevel,
+      keyUse: options.fs.encryption && (options.fs.encryption.keys.current ? 'encrypted' : 'plaintext'),
     });
     if (membership !== undefined) directory.announce({ ...advertisedAddresses(options, membership.address) });
     try {

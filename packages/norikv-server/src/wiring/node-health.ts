@@ -11,7 +11,7 @@ import {
 import { machineMemory } from '../config/machine-memory.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
-import { type EncryptionMonitor, NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
+import { type EncryptionMonitor, keylessConditions, NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
 import { JoinMonitor } from '../core/monitoring/join-monitor.js';
 import { cutOffReason } from '../core/monitoring/network-checks.js';
@@ -177,7 +177,9 @@ export class NodeHealth {
       isFenced: cluster?.fence.isActive ?? false,
       measures,
       security: security?.sample(view, cluster?.calls),
-      encryption: this.#deps.parts.encryption?.sample(),
+      encryption:
+        this.#deps.parts.encryption?.sample() ??
+        keylessConditions(config.nodeId, cluster?.meta.state.nodes.values() ?? []),
       restart: restartCheck && sampleRestart(restartCheck.report, meter),
       integrity: integrity?.status(),
       backup: this.#backupStatus(),

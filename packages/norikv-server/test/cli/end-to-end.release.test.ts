@@ -259,7 +259,7 @@ test('the example session of docs/cli.md prints what the page shows', async () =
     }
     // The session wrote one key, which activates one group and all its shards.
     const { text } = await norikv(['status', '--endpoints', node.rpc]);
-    expect(text).toMatch(/^key files +\d+, .+ on disk, .+ in memory$/m);
+    expect(text).toMatch(/^scan indexes +\d+, .+ on disk, .+ in memory$/m);
     expect(text).toMatch(/^raft groups +1 of 24 have data on this node\nshards +4[23] of 1024 /m);
     expect(await node.stop()).toBe(0);
   });

@@ -80,3 +80,34 @@ tests:
         eval_time: 27h
         exp_samples:
           - { labels: '{alertname="NoriKVBackupOld"}', value: 1 }
+  - name: a node that could not start again alerts once for all its workers, until the repair
+    interval: 5m
+    input_series:
+      - { series: 'norikv_restart_blocked{job="norikv", instance="db1", cause="keys", worker="0"}', values: 0 1x5 0x5 }
+      - { series: 'norikv_restart_blocked{job="norikv", instance="db1", cause="keys", worker="1"}', values: 0 1x5 0x5 }
+      - { series: 'norikv_restart_blocked{job="norikv", instance="db1", cause="config", worker="0"}', values: 0x12 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - { expr: *firing, eval_time: 15m, exp_samples: [{ labels: '{alertname="NoriKVCannotRestart"}', value: 1 }] }
+      - { expr: *firing, eval_time: 45m, exp_samples: [] }
+  - name: only a lasting plaintext node in an encrypted cluster alerts
+    interval: 5m
+    input_series:
+      - { series: 'norikv_encryption_enabled{job="norikv", instance="db1"}', values: 1x20 }
+      - { series: 'norikv_encryption_enabled{job="norikv", instance="db2"}', values: 0x10 1x9 }
+      - { series: 'norikv_encryption_enabled{job="other", instance="db3"}', values: 0x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - { expr: *firing, eval_time: 45m, exp_samples: [{ labels: '{alertname="NoriKVNodeUnencrypted"}', value: 1 }] }
+      - { expr: *firing, eval_time: 70m, exp_samples: [] }
+  - name: bytes under a former key alert only while they do not shrink
+    interval: 5m
+    input_series:
+      - { series: 'norikv_encryption_bytes{job="norikv", instance="db1", key="b"}', values: 900x60 }
+      - { series: 'norikv_encryption_key_current{job="norikv", instance="db1", key="b"}', values: 1x60 }
+      - { series: 'norikv_encryption_bytes{job="norikv", instance="db1", key="a"}', values: 900-10x20 700x20 0x20 }
+      - { series: 'norikv_encryption_key_current{job="norikv", instance="db1", key="a"}', values: 0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 100m, exp_samples: [] }
+      - { expr: *firing, eval_time: 190m, exp_samples: [{ labels: '{alertname="NoriKVReencryptionStuck"}', value: 1 }] }
+      - { expr: *firing, eval_time: 290m, exp_samples: [] }

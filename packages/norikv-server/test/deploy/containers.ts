@@ -80,7 +80,7 @@ export const runContainer = (
   const start = ([program, ...args]: readonly string[]): ChildProcess =>
     spawn(
       program === 'node' ? process.execPath : program!,
-      args.map((each) => at(each).replace('/usr/local/bin/norikv', ENTRY)),
+      args.map((each) => (each === 'node' ? process.execPath : at(each)).replace('/usr/local/bin/norikv', ENTRY)),
       { env: { ...ownEnvironment, ...local, ...here }, stdio: 'pipe' },
     );
   const child = start(command);

@@ -1,4 +1,5 @@
 // One cluster of three processes goes through bootstrap, failover, restarts and its monitoring endpoints.
+
 import { spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,9 +8,10 @@ import { NoriClient } from 'norikv-client';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { lacking, runs } from '../../../../test/prerequisites.js';
 import { createCa } from '../../src/adapters/pki/certificates.js';
-import { nodeFiles } from '../adapters/support/certs-dir.js';
+import { directoryWith, nodeFiles } from '../adapters/support/certs-dir.js';
 import { startSecureNode } from '../adapters/support/secure-node.js';
 import { norikv } from '../cli/norikv.js';
+import { KEY_A } from '../encryption-keys.js';
 import type { NodeProcess } from '../node-process.js';
 import { temporaryDir } from './launch.js';
 import { type ClusterPlan, launchMember, planCluster, reportBackup, waiterFor, withRetries } from './launch-cluster.js';
@@ -180,7 +182,8 @@ test('the manual lists every metric of a cluster that has seen failures', async 
 test('the alerts and the Grafana dashboard use only metrics that nodes export', async () => {
   // Duration histograms appear after their first observation.
   await fetch(`${nodes.get(2)!.http}/kv/measured`, { method: 'PUT', body: 'x' });
-  const secure = await startSecureNode(await nodeFiles(await createCa()));
+  const encryptionKeyFile = `${directoryWith({ key: KEY_A })}/key`;
+  const secure = await startSecureNode(await nodeFiles(await createCa()), { encryptionKeyFile });
   const pages = `${await metricsOf()}${await secure.read('/metrics')}`;
   const served = new Set([...pages.matchAll(/^(\w+)/gm)].map(([, name]) => name!));
   for (const path of ['deploy/prometheus/norikv.rules.yaml', 'deploy/grafana/norikv.json']) {

@@ -46,6 +46,7 @@ const REQUIRED = {
       'second copy refused',
     ],
   },
+  keylessJoins: { common: ['keyless node refused'], rare: ['node replaced', 'other node away'] },
   corruptionAndWipes: { common: ['check passed'], rare: ['replica repaired', 'node replaced', 'wiped while corrupt'] },
   zones: { common: ['zone lost'], rare: ['zones at bootstrap', 'zones added', 'zone re-replicated'] },
   thirtyNodes: { common: ['two nodes replaced'], rare: ['group left without a quorum'] },

@@ -15,6 +15,18 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
     patch('adapters/storage/data-keys', 'if (missing.length === 0) return;', 'return;'),
   ),
   directed(
+    'keyless-node-admitted',
+    nodes('admits the empty n4'),
+    'A new node without a key joins an encrypted cluster.',
+    patch('core/meta/meta-client', "command.type === 'join' || ", ''),
+  ),
+  directed(
+    'keyless-successor-admitted',
+    nodes('admits the empty n3 '),
+    'An emptied node without a key takes the place of an encrypted member.',
+    patch('core/meta/meta-client', " || command.type === 'replace-node') {", ') {'),
+  ),
+  directed(
     'key-listed-late',
     nodes('a rotation'),
     'Files are written under a key that the identity file does not list yet.',

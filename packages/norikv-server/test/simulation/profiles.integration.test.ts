@@ -23,7 +23,7 @@ const ONLY_LONG: readonly ProfileName[] = [
   ...(['largeMove', 'pacedMoveGathered', 'pacedReturn', 'slowLearner', 'hopelessMove'] as const),
   ...(['crossLocks', 'crossBackups', 'scanWorkersGathered'] as const),
   ...(['viewSteps', 'viewWorkers', 'viewMoves', 'viewBackups', 'viewUpgrade', 'viewRepairs', 'viewClocks'] as const),
-  ...(['viewImpaired', 'viewFullDisks'] as const),
+  ...(['viewImpaired', 'viewFullDisks', 'keylessJoins'] as const),
 ];
 const skipped = [...QUICK_PROFILES, ...ONLY_LONG];
 const others = (Object.keys(PROFILES) as ProfileName[]).filter((name) => !skipped.includes(name));
@@ -36,10 +36,11 @@ const placements = (IS_LONG ? ['leaders', 'txnLeaders', 'impaired'] : ['leaders'
 const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
 const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
 const large = IS_LONG ? [firstSeedOf('thirtyNodes')] : [];
+const keyless = IS_LONG ? seedsOf(['keylessJoins'], 1, 2) : [];
 const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 17) : [];
 /** `workers` has spread leaders, so the other profile with workers takes the default. */
 const seedOf = (name: ProfileName): number =>
   name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
-const seeds = [...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...views, ...more])];
+const seeds = [...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...keyless, ...views, ...more])];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

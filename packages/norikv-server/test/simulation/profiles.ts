@@ -27,6 +27,8 @@ export interface Profile {
   readonly nodes?: readonly number[];
   /** Nodes encrypt their disks. Each start picks the key of new files, or plaintext. */
   readonly changesKeys?: boolean;
+  /** Every member encrypts. */
+  readonly encrypts?: boolean;
   /** Raft groups. Default: 8. */
   readonly groups?: number;
   /** Each list feeds one sequence of faults; the sequences run concurrently. A name that is repeated is more likely. */
@@ -431,6 +433,18 @@ const BASIC = {
   txnLocks: LOCKS,
   txnLocksUpgrade: { ...LOCKS, upgrades: true },
   encrypted: { faults: [MIXED, MIXED, ['allRestarted']], callers: EVERYTHING, changesKeys: true },
+  keylessJoins: {
+    nodes: [3, 3, 5],
+    groups: 6,
+    callers: { write: FEW },
+    restMs: 400,
+    repairsItself: true,
+    faults: [
+      ['wipedWithoutKey', 'joinedWithoutKey'],
+      ['jitter', 'paused', 'flushed', 'slowDisk'],
+    ],
+    encrypts: true,
+  },
   fullDisks: {
     ...TXNS,
     groups: 6,
@@ -579,7 +593,7 @@ const COPY_SEEDS = 1_000;
 const SCAN_SEEDS = 1_000;
 const COPY_ROTATION = Object.keys(LARGE_COPIES) as readonly ProfileName[];
 const CROSS_ROTATION = Object.keys(CROSS_GROUP) as readonly ProfileName[];
-/** In a range with transactions, the thousand seeds from this offset on select `fullDisks`; otherwise `encrypted`. */
+/** In a range with transactions, the thousand seeds from this offset on select `fullDisks`; otherwise two others. */
 const FULL_DISKS_OFFSET = 60_000;
 /** In a range without transactions, the thousand seeds from this offset on select `restored`. */
 const RESTORED_OFFSET = 70_000;
@@ -594,7 +608,7 @@ export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
   const offset = (seed - 1) % RANGE;
   if (offset >= FULL_DISKS_OFFSET && offset < FULL_DISKS_OFFSET + 1000) {
-    return hasTransactions ? 'fullDisks' : 'encrypted';
+    return hasTransactions ? 'fullDisks' : offset < FULL_DISKS_OFFSET + 500 ? 'encrypted' : 'keylessJoins';
   }
   if (!hasTransactions && offset >= THIRTY_NODES_OFFSET && offset < THIRTY_NODES_OFFSET + 1000) return 'thirtyNodes';
   if (hasTransactions && offset >= VIEWS_OFFSET && offset < FULL_DISKS_OFFSET) {

@@ -185,6 +185,8 @@ export class SimulatedNode {
   featureLevel: number;
   /** The setting of the next process. */
   holdFeatureLevel = 0;
+  /** The next process starts without the encryption key that its profile gives it. */
+  forgetsKey = false;
   /** Its counters show an event loop that is saturated by reads. */
   isOverloaded = false;
   /** Set when the node has failed without an injected crash. */
@@ -290,10 +292,11 @@ export class SimulatedNode {
     // Without the scrub, corruption stays hidden until something else meets it.
     const scrub = profile.hasSmallTables && { scrubBytesPerSecond: this.#rng.pick(SCRUB_RATES), scrubIntervalMs: 3000 };
     const config = { ...configOf(this, this.#shared), historyBytes, holdFeatureLevel: this.holdFeatureLevel, ...scrub };
+    const fixedKeys = profile.encrypts && !this.forgetsKey ? [KEY_A] : undefined;
     const serving = startNodeOn(this.#host(current), config, {
       logger: logger ?? silentLogger,
       fs,
-      encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : undefined,
+      encryptionKeys: profile.changesKeys ? [this.#rng.pick([KEY_A, KEY_B, 'plaintext']), KEY_A, KEY_B] : fixedKeys,
       clock,
       random: () => this.#rng.next(),
       randomBytes: (length) => this.#rng.bytes(length),

@@ -193,7 +193,41 @@ const emptyTwin: Step = async (sim, rng, node) => {
   sim.count('empty twin ignored');
 };
 
+/** Runs an empty node without its key until it exits, sometimes while a member is away. It must never be admitted. */
+const expectRefusedWithoutKey = async (sim: Simulation, rng: Rng, node: SimulatedNode): Promise<void> => {
+  const { intruders } = sim.selfRepair!;
+  const number = numberOf(sim, node);
+  const away = rng.chance(0.4) ? takeOtherAway(sim, rng.fork(), node) : undefined;
+  sim.log(`${node.nodeId} starts empty and without a key`);
+  intruders.add(node);
+  node.forgetsKey = true;
+  void node.start();
+  for (let waitedMs = 0; node.failure?.code !== 'KEY_REQUIRED'; waitedMs += 50) {
+    if (numberOf(sim, node) > number) throw new Error(`${node.nodeId} was admitted without a key`);
+    if (waitedMs > REPLACEMENT_MS) throw new Error(`${node.nodeId} was not refused: ${node.failure?.message}`);
+    await sim.pause(50);
+  }
+  sim.count('keyless node refused');
+  node.kill(false);
+  node.forgetsKey = false;
+  intruders.delete(node);
+  await away;
+};
+
+const wipedWithoutKey: Step = async (sim, rng, node) => {
+  const formerNumber = numberOf(sim, node);
+  node.swapDisk(new MemoryFileSystem());
+  await expectRefusedWithoutKey(sim, rng, node);
+  await wipe(sim, rng, node);
+  await admission(sim, node, formerNumber);
+};
+
+const joinedWithoutKey = (sim: Simulation, rng: Rng): Promise<void> =>
+  sim.changeMembers(() => expectRefusedWithoutKey(sim, rng, new SimulatedNode('keyless', sim.shared, rng.fork())));
+
 export const WIPE_FAULTS = {
+  wipedWithoutKey: withSpareNode(wipedWithoutKey),
+  joinedWithoutKey,
   wiped: withSpareNode(wiped),
   wipedTwice: withSpareNode(wipedTwice),
   wipedWhileOtherIsAway: withSpareNode(wipedWhileOtherIsAway),

@@ -45,8 +45,14 @@ export const loadEncryptionKeys = async (
   if (file !== undefined && command !== undefined) {
     throw invalid(`${option}-file, ${option}-command`, 'set only one of them');
   }
-  if (file !== undefined) return fromFile(trimmed(file), `${option}-file`, options);
-  return command === undefined ? undefined : fromCommand(command.trim(), `${option}-command`, options);
+  if (file === undefined && command === undefined) return undefined;
+  const keys = await (file === undefined
+    ? fromCommand(command!.trim(), `${option}-command`, options)
+    : fromFile(trimmed(file), `${option}-file`, options));
+  if (keys.currentId === Keyring.from([new Uint8Array(32)]).currentId) {
+    options.warn?.('The encryption key is 32 zero bytes, which anyone can guess. Rotate to one from `norikv key new`');
+  }
+  return keys;
 };
 
 /**

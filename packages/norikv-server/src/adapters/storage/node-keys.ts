@@ -1,4 +1,6 @@
 // Loads the keys of a node's data directory, before anything is written.
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import type { FileSystem, Keyring } from 'nori-io';
 import { ConfigError } from '../../config/config-error.js';
 import type { NodeConfig } from '../../config/node-config.js';
@@ -39,8 +41,29 @@ export const loadNodeKeys = async (
     ]);
   }
   if (!needed.includes(keys.current.id)) await assertKeyRetrievable(keySourceOf(config), keys, options);
+  if (options.warn !== undefined) for (const exposure of await keyExposures(config, dir)) options.warn(exposure);
   if ((config.tls ?? 'off') === 'off' && config.insecure) {
     options.warn?.('The data is encrypted at rest, but crosses the network in plaintext. Set --certs-dir for TLS');
   }
   return keys;
 };
+
+/** The ways in which a copy of the data's disk could come with its key. */
+const keyExposures = async ({ encryptionKeyFile: file }: NodeConfig, dir: string): Promise<string[]> => {
+  const exposures: string[] = [];
+  const limits = await readFile('/proc/self/limits', 'utf8').catch(() => '');
+  if (/^Max core file size +(?!0 )\w/m.test(limits)) {
+    exposures.push('A core dump would hold the encryption keys. Disable core dumps with LimitCORE=0 or ulimit -c 0');
+  }
+  const stats = file ? await stat(file).catch(() => undefined) : undefined;
+  if (stats?.isFile() && stats.dev === (await deviceOf(resolve(dir)))) {
+    exposures.push(
+      `The encryption key file ${file} is on the file system of the data, so a stolen disk or a snapshot has both`,
+    );
+  }
+  return exposures;
+};
+
+/** A data directory that does not exist yet will be on the device of its nearest ancestor. */
+const deviceOf = async (path: string): Promise<number | undefined> =>
+  (await stat(path).catch(() => undefined))?.dev ?? (dirname(path) === path ? undefined : deviceOf(dirname(path)));

@@ -1,4 +1,4 @@
-import { plainVersion, registeredVersion } from '../../domain/cluster/features.js';
+import { type KeyUse, plainVersion, registeredVersion } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { effectiveHold, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import type { NodeDescription } from '../../domain/cluster/meta-command.js';
@@ -23,6 +23,8 @@ export interface DirectoryDependencies {
   readonly featureLevel?: number | undefined;
   /** The setting `hold-feature-level`. Default: 0, which holds nothing. */
   readonly holdFeatureLevel?: number | undefined;
+  /** Undefined without an encryption key source. */
+  readonly keyUse?: KeyUse | undefined;
 }
 
 /** Another node's gossip record. */
@@ -49,6 +51,7 @@ export class ClusterDirectory {
   readonly membership: Membership | undefined;
   readonly #featureLevel: number | undefined;
   readonly #holdFeatureLevel: number;
+  readonly #keyUse: KeyUse | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #unsubscribe: (() => void) | undefined;
   #descriptor: NodeDescriptor;
@@ -66,7 +69,8 @@ export class ClusterDirectory {
   /** Each says whether a node has been disconnected for too long to wait for, although gossip may report it alive. */
   readonly #unresponsiveTests: ((nodeId: MemberId) => boolean)[] = [];
 
-  constructor({ nodeId, descriptor, membership, featureLevel, holdFeatureLevel = 0 }: DirectoryDependencies) {
+  constructor({ nodeId, descriptor, membership, featureLevel, holdFeatureLevel = 0, keyUse }: DirectoryDependencies) {
+    this.#keyUse = keyUse;
     this.#holdFeatureLevel = holdFeatureLevel;
     this.#featureLevel = featureLevel;
     this.nodeId = nodeId;
@@ -101,7 +105,10 @@ export class ClusterDirectory {
   /** This node's version as it registers it. @param state default: the local one */
   self(state: MetaState | undefined = this.#state?.()): NodeVersion {
     const hold = this.#holdFeatureLevel > 0 ? effectiveHold(this.#holdFeatureLevel, state) : undefined;
-    return { id: this.nodeId, version: registeredVersion(this.#descriptor.version, this.#featureLevel, hold) };
+    return {
+      id: this.nodeId,
+      version: registeredVersion(this.#descriptor.version, this.#featureLevel, hold, this.#keyUse),
+    };
   }
 
   /** This node's record for a `register` or `join` command. @param state default: the local one */

@@ -12,6 +12,7 @@ const JOIN_TIMEOUT_MS = 5_000;
 const START_CODES: Readonly<Partial<Record<MetaRefusal, StartupErrorCode>>> = {
   NODE_REMOVED: 'NODE_REMOVED',
   TOO_OLD: 'PROTOCOL_MISMATCH',
+  NO_KEYS: 'KEY_REQUIRED',
   // A further worker may be admitted later.
   NODE_BUSY: 'BOOTSTRAP_REFUSED',
 };

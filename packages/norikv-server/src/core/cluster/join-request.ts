@@ -10,6 +10,7 @@ import { StartupError } from '../../domain/startup-error.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import type { ClusterDirectory } from './cluster-directory.js';
+import { refusedStart } from './join-cluster.js';
 import { QUORUM_ADVICE } from './replacement-gate.js';
 
 const PROPOSE_INTERVAL_MS = 250;
@@ -62,7 +63,10 @@ export class JoinRequest {
     this.#loggedMs = deps.clock.monotonic();
   }
 
-  /** One attempt. Undefined: try again. @throws StartupError `NODE_ID_KNOWN` if a member cannot reuse ids */
+  /**
+   * One attempt. Undefined: try again.
+   * @throws StartupError `KEY_REQUIRED`, or `NODE_ID_KNOWN` if a member cannot reuse ids
+   */
   async poll(): Promise<JoinPermit | undefined> {
     const { clock, client, directory, incarnation, reachable, stored } = this.#deps;
     if (clock.monotonic() - this.#proposedMs < PROPOSE_INTERVAL_MS) return undefined;
@@ -84,8 +88,10 @@ export class JoinRequest {
       const response = await client.propose({ type: 'replace-node', node, formerNumber }, 0);
       this.#learn(response.state);
       if (response.result.ok) return undefined;
+      if (response.result.code === 'NO_KEYS') throw refusedStart(response.result);
       this.#waitForId(response.result.why);
     } catch (error) {
+      if (error instanceof StartupError) throw error;
       const { code, message } = asNodeError((error as Error).cause ?? error);
       const why = code === 'NOT_LEADER' ? 'has no leader' : `is unavailable (${asClause(message)})`;
       this.#waitForId(`the meta group ${why}. ${QUORUM_ADVICE}`);

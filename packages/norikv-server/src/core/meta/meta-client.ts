@@ -2,14 +2,16 @@ import type { Clock } from 'nori-io';
 import {
   buildLevelOf,
   COMMAND_LEVELS,
+  keyUseOf,
   levelOf,
   plainVersion,
   registeredVersion,
 } from '../../domain/cluster/features.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
-import { holdsBelow, levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
+import { holdsBelow, levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
 import { type MetaRefusal, type MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
+import { plaintextRefusal } from '../../domain/cluster/plaintext-gate.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
@@ -108,11 +110,15 @@ export class MetaClient {
   }
 
   async #proposeLocally(command: MetaCommand): Promise<MetaResult> {
-    const { meta, replacementObstacle } = this.#deps;
+    const { meta, replacementObstacle, self } = this.#deps;
     const log = this.#deps.log();
     if (log === undefined) throw new NodeError('UNAVAILABLE', 'The node is starting.');
     const refusal = this.#fenceErrorFor(command) ?? this.#levelRefusalOf(command);
     if (refusal !== undefined) throw refusal;
+    if (command.type === 'join' || command.type === 'replace-node') {
+      const why = plaintextRefusal(command.node, membersWith(meta.state, self?.()));
+      if (why !== undefined) return { ok: false, code: 'NO_KEYS', why };
+    }
     if (command.type === 'replace-node' && meta.state.removedNodes.get(command.node.id) !== command.formerNumber) {
       // The leader's state may lag. A command for another member than the one that was checked must not be proposed.
       const isChecked = meta.state.nodes.get(command.node.id)?.number === command.formerNumber;
@@ -176,7 +182,12 @@ const withHigherHold = (command: MetaCommand, result: MetaResult): MetaCommand |
   const { node } = command;
   const buildLevel = buildLevelOf(node.version);
   if (!holdsBelow(node.version, buildLevel)) return undefined;
-  const version = registeredVersion(plainVersion(node.version), buildLevel, levelOf(node.version) + 1);
+  const version = registeredVersion(
+    plainVersion(node.version),
+    buildLevel,
+    levelOf(node.version) + 1,
+    keyUseOf(node.version),
+  );
   return { ...command, node: { ...node, version } };
 };
 

@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { Meter } from 'nori-observe';
+import { keyUseOf } from '../../domain/cluster/features.js';
 import { distinctHosts } from '../../domain/cluster/hosts.js';
 import { type EncryptionStatus, type KeyUsage, NO_KEY } from '../../ports/encryption.js';
 import type { ClusterMember } from '../../ports/monitoring.js';
@@ -102,18 +103,23 @@ export class EncryptionMonitor {
     const plain = [...this.#reports].flatMap(([id, { status = NOT_ENCRYPTED }]) =>
       status.currentKeyId === NO_KEY ? id : [],
     );
-    if (plain.length === 0) return [];
-    return [
-      {
-        code: 'ENCRYPTION_DIFFERS',
-        subject: '',
-        isCritical: false,
-        message: `Encryption at rest is off on ${distinctHosts(plain.sort()).join(', ')}, and on elsewhere.`,
-        advice: 'Finish the rolling restart. A node without an encryption key stores its replicas in plaintext.',
-      },
-    ];
+    return plain.length === 0 ? [] : [encryptionDiffers(plain)];
   }
 }
+
+const encryptionDiffers = (plain: string[]): Condition => ({
+  code: 'ENCRYPTION_DIFFERS',
+  subject: '',
+  isCritical: false,
+  message: `Encryption at rest is off on ${distinctHosts(plain.sort()).join(', ')}, and on elsewhere.`,
+  advice: 'Finish the rolling restart. A node without an encryption key stores its replicas in plaintext.',
+});
+
+/** The conditions of a node that was started without keys, and so polls no peers. */
+export const keylessConditions = (nodeId: string, members: Iterable<{ readonly version: string }>): Condition[] => {
+  for (const { version } of members) if (keyUseOf(version) === 'encrypted') return [encryptionDiffers([nodeId])];
+  return [];
+};
 
 const filesRemain = ({ currentKeyId, keys }: EncryptionStatus): Condition[] =>
   keys

@@ -99,7 +99,7 @@ export interface HealthInput {
   readonly integrity?: IntegrityStatus | undefined;
   /** Undefined while the node starts. */
   readonly backup?: BackupStatus | undefined;
-  /** What `EncryptionMonitor` has found. Undefined without encryption keys. */
+  /** What `EncryptionMonitor` or `keylessConditions` has found. */
   readonly encryption?: readonly Condition[] | undefined;
   /** Why the node could not start again. Undefined unless `norikv start` runs it. */
   readonly restart?: readonly Condition[] | undefined;

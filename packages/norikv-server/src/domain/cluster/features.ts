@@ -75,7 +75,10 @@ export const COMMAND_LEVELS: Readonly<Record<MetaCommand['type'], number>> = {
   'raise-level': TRANSACTIONS_LEVEL,
 };
 
-const SUFFIX = /[+.](?:held\.from\.(\d+)\.)?(?:supports\.(\d+)\.)?level\.(\d+)$/;
+/** What a node with an encryption key source does with it. `plaintext` is an explicit choice. */
+export type KeyUse = 'encrypted' | 'plaintext';
+
+const SUFFIX = /[+.](?:keys\.(?:encrypted|plaintext)\.)?(?:held\.from\.(\d+)\.)?(?:supports\.(\d+)\.)?level\.(\d+)$/;
 
 /**
  * A version with the level appended as semver build metadata, as nodes register it. Older releases read only `level.N`,
@@ -83,13 +86,24 @@ const SUFFIX = /[+.](?:held\.from\.(\d+)\.)?(?:supports\.(\d+)\.)?level\.(\d+)$/
  * where they do not look: `0.1.0+supports.4.level.3`.
  *
  * @param hold registered as the level, after that of the build: `0.1.0+held.from.6.level.3`
+ * @param keyUse written first, where older releases take it for part of the version: `0.4.0+keys.encrypted.level.3`
  */
-export const registeredVersion = (version: string, buildLevel = FEATURE_LEVEL, hold?: number): string => {
+export const registeredVersion = (
+  version: string,
+  buildLevel = FEATURE_LEVEL,
+  hold?: number,
+  keyUse?: KeyUse,
+): string => {
   const level = Math.min(buildLevel, hold ?? buildLevel);
   const held = hold === undefined ? '' : `held.from.${buildLevel}.`;
   const suffix = level > AUTOMATIC_LEVEL_MAX ? `supports.${level}.level.${AUTOMATIC_LEVEL_MAX}` : `level.${level}`;
-  return `${version}${version.includes('+') ? '.' : '+'}${held}${suffix}`;
+  const keys = keyUse === undefined ? '' : `keys.${keyUse}.`;
+  return `${version}${version.includes('+') ? '.' : '+'}${keys}${held}${suffix}`;
 };
+
+/** Undefined for a node without a key source, and for any node of a release up to 0.3.0. */
+export const keyUseOf = (registered: string): KeyUse | undefined =>
+  /^.keys\.(\w+)/.exec(SUFFIX.exec(registered)?.[0] ?? '')?.[1] as KeyUse | undefined;
 
 /** A registered version without its level. */
 export const plainVersion = (registered: string): string => registered.replace(SUFFIX, '');

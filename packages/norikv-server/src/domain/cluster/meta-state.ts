@@ -73,6 +73,8 @@ export type MetaRefusal =
   | 'NODE_BUSY'
   | 'TOO_FEW_NODES'
   | 'TOO_OLD'
+  /** Only from the leader (plaintext-gate.ts). */
+  | 'NO_KEYS'
   | 'INVALID'
   | UserRefusal['code'];
 

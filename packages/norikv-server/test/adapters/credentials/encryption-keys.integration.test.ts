@@ -83,10 +83,24 @@ test('the printed configuration hides the arguments of a command', async () => {
 
 test('only a variable that was meant to give a key is stray', () => {
   const check = (name) => () => refuseStrayKeyVariable({ [`NORIKV_${name}`]: 'a' }, 'NORIKV_');
-  for (const name of ['ENCRYPTION_KEYS', 'ENCRYPTION_KEYFILE', 'ENCRYPTON_KEY_FILE', 'DATA_ENCRYPTION_KEY_FILE']) {
+  for (const name of [
+    'ENCRYPTION_KEYS',
+    'ENCRYPTION_KEYFILE',
+    'ENCRYPTON_KEY_FILE',
+    'DATA_ENCRYPTION_KEY_FILE',
+    'KEY_FILE',
+    'DATA_KEY_FILE',
+    'DATA_KEY',
+  ]) {
     expect(check(name)).toThrow(name);
   }
-  for (const name of ['ENCRYPTION_KEY_FILE', 'BACKUP_ENCRYPTION_KEY_FILE', 'ENCRYPTION_KEYS_PORT', 'KEY_FILES']) {
+  for (const name of [
+    'ENCRYPTION_KEY_FILE',
+    'BACKUP_ENCRYPTION_KEY_FILE',
+    'ENCRYPTION_KEYS_PORT',
+    'KEY_FILES',
+    'ENCRYPTION_KEY_ONCE',
+  ]) {
     expect(check(name)).not.toThrow();
   }
 });
@@ -205,4 +219,36 @@ test('a new key from a pipe needs encryption-key-once', async () => {
   await expect(start({}, dirThatNeeds())).rejects.toThrow('is a pipe');
   expect(await start({ encryptionKeyOnce: true }, dirThatNeeds())).toBe(idOf(KEY_A));
   expect(await start({}, dirThatNeeds(KEY_A))).toBe(idOf(KEY_A));
+});
+
+test.each([
+  [{}, 'encryption-key-file: ""', ['encryption-key-file (n.yaml:1) is empty']],
+  [{}, 'encryption-key-command: " "', ['encryption-key-command (n.yaml:1) is empty']],
+  [
+    { NORIKV_ENCRYPTION_KEY_FILE: '\r', NORIKV_CERTS_DIR: '' },
+    '',
+    ['NORIKV_ENCRYPTION_KEY_FILE is empty', 'without TLS'],
+  ],
+  [{ norikv_encryption_key_file: 'a', NORIKV_ENCRYPT: '1' }, '', ['"norikv_encryption_key_file"', '"NORIKV_ENCRYPT"']],
+  [{ NORIKV_CERT_DIR: 'a' }, '', ['did you mean NORIKV_CERTS_DIR']],
+  [{ NORIKV_ENCRYPTION_KEY_COMMAND: '' }, 'encryption-key-file: a', []],
+  [{ NORIKV_BACKUP_ENCRYPTION_KEY_FILE: 'a', NORIKV_CERTS_PORT: '1', NORIKV_ZONE: '' }, '', []],
+])('the near miss %j %s warns', async (env, yaml, expected) => {
+  const { warnings } = await loadConfig({ flags: { config: 'n.yaml' }, env, readText: async () => yaml });
+  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)));
+});
+
+test('a node warns about a key of zeros, and about one on the file system of its data', async () => {
+  const warningsOf = async (config) => {
+    const warnings = [];
+    await loadNodeKeys(config, nodeFileSystem, `${directoryWith({})}/new/data`, {
+      warn: (text) => warnings.push(text),
+    });
+    return warnings.filter((text) => !text.includes('core dump'));
+  };
+  expect(await warningsOf({ encryptionKeyFile: fileWith(Buffer.alloc(32).toString('base64')) })).toEqual([
+    expect.stringContaining('32 zero bytes'),
+    expect.stringContaining('on the file system of the data'),
+  ]);
+  expect(await warningsOf(commandWith(`echo ${KEY_A}`, `echo ${KEY_A}`))).toEqual([]);
 });

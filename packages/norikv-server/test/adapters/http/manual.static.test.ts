@@ -1,4 +1,5 @@
 // Generates the tables of docs/rest-api.md from openapi.json, and those of docs/metrics.md from running nodes.
+
 import { generateEncryptionKey, systemClock } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { inlineExecutor } from 'nori-lsm';
@@ -7,10 +8,12 @@ import { onTestFinished, test } from 'vitest';
 import { expectBlocks, table } from '../../../../../test/generated-blocks.js';
 import openapi from '../../../src/adapters/http/openapi.json' with { type: 'json' };
 import { createCa } from '../../../src/adapters/pki/certificates.js';
+import { RestartWatcher } from '../../../src/adapters/restart/restart-watcher.js';
 import { DropReporter } from '../../../src/adapters/telemetry/drop-reporter.js';
 import { loadConfig } from '../../../src/config/load.js';
-import { startNode } from '../../../src/node.js';
+import { startWatchedNode } from '../../../src/node.js';
 import { silentLogger } from '../../../src/ports/logger.js';
+import { NOTHING_FOUND } from '../../../src/ports/restart-check.js';
 import { directoryWith, nodeFiles } from '../support/certs-dir.js';
 
 const code = (text) => `\`${text}\``;
@@ -66,7 +69,8 @@ const metricsOf = async (extraFlags) => {
   const { config } = await loadConfig({ flags, env: {}, readText: async () => '' });
   const [fs, logger] = [new MemoryFileSystem(), silentLogger];
   const telemetry = { logExport: { resource: {}, drops: new DropReporter('logs', systemClock, logger) } };
-  const node = await startNode(config, { logger, fs, executor: inlineExecutor(fs), telemetry });
+  const watcher = new RestartWatcher(systemClock, async () => NOTHING_FOUND, logger);
+  const node = await startWatchedNode(config, { logger, fs, executor: inlineExecutor(fs), telemetry }, watcher);
   onTestFinished(() => node.stop('the test is over'));
   const backup = { method: 'POST', headers: { 'content-type': 'application/json' }, body: `{"timeMs":${Date.now()}}` };
   await fetch(`http://${node.rpcAddress}/norikv.v1.Backup/RecordBackup`, backup);
@@ -94,7 +98,10 @@ test('docs/metrics.md has the metrics of a node', { timeout: 60_000 }, async () 
   const isOfEncryption = ([name]) => name.includes('norikv_encryption_');
   const header = ['Metric', 'Description', 'Labels'];
   await expectBlocks('docs/metrics.md', {
-    metrics: table(header, plain),
+    metrics: table(
+      header,
+      plain.filter((row) => !isOfEncryption(row)),
+    ),
     encryption: table(header, secure.filter(isOfEncryption)),
     security: table(
       header,

@@ -15,7 +15,7 @@ const GUARDS = [
 ] as const;
 
 /** Variables of the other commands, and those that Kubernetes sets for each Service. */
-const FOREIGN = /^NORIKV_(BACKUP_|ENCRYPTION_KEY_ONCE$)|_(PORT|SERVICE_)/;
+const FOREIGN = /^NORIKV_(BACKUP_|LOCK_|ENCRYPTION_KEY_ONCE$)|_(PORT|SERVICE_)/;
 
 /**
  * @param isSet whether a setting has a value

@@ -1,4 +1,5 @@
 // The procedures of docs/operations/encryption.md, on a cluster of the last release without encryption.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
@@ -7,6 +8,7 @@ import { expect } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import { filesWith, idOf, KEY_A, KEY_B } from '../encryption-keys.js';
 import { NodeProcess } from '../node-process.js';
+import { ServerProcess } from './server-process.js';
 import { type ReleasedCluster, startReleased, testWith, untilReady } from './upgrade-under-load.js';
 
 const COMMIT = '5b7106a6';
@@ -46,7 +48,9 @@ const encryptAndRotate = async ({ one, released, binary }: ReleasedCluster): Pro
   try {
     await roll([]);
     await roll([KEY_A]);
-    await expect.poll(status, WAIT).not.toContain('plaintext:');
+    await expect.poll(status, WAIT).toContain('All data of the cluster is encrypted at rest.');
+    const newcomer = await new ServerProcess({ args: one.argumentsOfNew('old'), binary }).exited;
+    expect(newcomer).toMatchObject({ code: 4, log: expect.stringContaining('node old has no encryption key') });
     expect(await filesWith(nodeFileSystem, one.dir, MARKER)).toEqual([]);
 
     await roll([KEY_B, KEY_A], [1, 2]);

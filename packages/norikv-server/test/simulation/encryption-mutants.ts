@@ -16,13 +16,13 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'keyless-node-admitted',
-    nodes('admits the empty n4'),
+    nodes('only with a key source'),
     'A new node without a key joins an encrypted cluster.',
     patch('core/meta/meta-client', "command.type === 'join' || ", ''),
   ),
   directed(
     'keyless-successor-admitted',
-    nodes('admits the empty n3 '),
+    nodes('only with a key source'),
     'An emptied node without a key takes the place of an encrypted member.',
     patch('core/meta/meta-client', " || command.type === 'replace-node') {", ') {'),
   ),

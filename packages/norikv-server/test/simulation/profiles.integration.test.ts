@@ -41,6 +41,8 @@ const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 17) : [];
 /** `workers` has spread leaders, so the other profile with workers takes the default. */
 const seedOf = (name: ProfileName): number =>
   name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
-const seeds = [...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...keyless, ...views, ...more])];
+const seeds = [
+  ...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...keyless, ...views, ...more]),
+];
 
 testSeeds(`${seeds.length} seeds of the other profiles`, seeds, availableParallelism());

@@ -2,12 +2,12 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { encryptedFileSystem, nodeFileSystem, systemClock } from 'nori-io';
+import { nodeFileSystem, systemClock } from 'nori-io';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { listenOn } from '../../../src/adapters/net/listener.js';
 import { createCa } from '../../../src/adapters/pki/certificates.js';
 import { StartDryRun } from '../../../src/adapters/restart/start-dry-run.js';
-import { openDataDir } from '../../../src/adapters/storage/data-dir.js';
+import { encodeIdentity, identityOf } from '../../../src/adapters/storage/data-dir.js';
 import { loadNodeConfig } from '../../../src/cli/node-options.js';
 import { filesBelow, idOf, KEY_A, KEY_B, KEY_C } from '../../encryption-keys.js';
 import { directoryWith, leafFiles, nodeFiles, writeFiles } from '../support/certs-dir.js';
@@ -27,11 +27,8 @@ const nodeWith = async (settings = 'encryption-key-file: DIR/data.key', env = {}
   writeFiles(root, { 'node.yaml': yaml });
   prepare(root);
   const dir = `${root}/data`;
-  for (const keys of [[KEY_A], [KEY_B, KEY_A]]) {
-    const opened = await openDataDir({ fs: encryptedFileSystem(nodeFileSystem, keys), dir, nodeId: 'n1', nowMs: 0 });
-    await opened.saveIdentity({ clusterId: '0'.repeat(32), phase: 'formed' });
-    await opened.lock.release();
-  }
+  const fields = { clusterId: '0'.repeat(32), createdAtMs: 0, encryptionKeyIds: [KEY_A, KEY_B].map(idOf) };
+  writeFiles(dir, { NORIKV: encodeIdentity(identityOf('n1', fields)) });
   const reload = () => loadNodeConfig({ config: `${root}/node.yaml` });
   const time = { aheadMs: 0 };
   const clock = {

@@ -77,7 +77,7 @@ export const zoneLost = async (sim: Simulation, rng: Rng): Promise<void> => {
   await Promise.all(lost.map((node) => sim.restart(node)));
 };
 
-/** Two nodes in different zones stay down until every group with a quorum has replaced them. No other group may move. */
+/** Two nodes in different zones stay down until every group with a quorum has replaced them. The others must stay. */
 export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => {
   const writeTo = (groups: readonly GroupId[]): Promise<unknown> =>
     Promise.all(

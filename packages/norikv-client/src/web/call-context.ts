@@ -2,7 +2,8 @@ import { NoriError } from '../common/errors.js';
 import { WriteIdentity } from '../common/write-identity.js';
 import { ClusterGuard } from './cluster-guard.js';
 import { Endpoints } from './endpoints.js';
-import type { ResolvedOptions } from './options.js';
+import { pageUrl, type ResolvedOptions } from './options.js';
+import { TurnLines } from './turn-lines.js';
 
 /** The part of a call that the client uses. */
 export interface PendingCall {
@@ -24,6 +25,7 @@ export class CallContext {
   readonly cluster: ClusterGuard;
   /** In creation order. */
   readonly pending = new Set<PendingCall>();
+  readonly turns: TurnLines | undefined = pageUrl() === undefined ? undefined : new TurnLines();
   /** Whether these are the calls of locks, which wait for no others. */
   readonly isUrgent: boolean;
   /** Until when these calls let those of locks go first. */

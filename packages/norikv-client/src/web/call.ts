@@ -78,6 +78,7 @@ export class Call<Result> implements PendingCall {
   #clusterId: string | undefined;
   #token: string | undefined;
   #awaitsToken = false;
+  #isInLine = false;
 
   /**
    * @param timeoutMs the caller's timeout for this operation, if any
@@ -131,6 +132,7 @@ export class Call<Result> implements PendingCall {
     this.#isSettled = true;
     this.release();
     this.#limiter.release(this);
+    if (this.#sequence > 0 && this.#rpc.method === 'Txn') this.#context.turns?.onCommit();
     clearTimeout(this.#timer);
     clearTimeout(this.#backoff);
     for (const [exchange, detector] of this.#inFlight) {
@@ -173,6 +175,7 @@ export class Call<Result> implements PendingCall {
     this.#failIfOver();
     for (let attempt = 1, isTokenRenewed = false; !this.#isSettled; attempt++) {
       const endpoint = failover.next();
+      const commits = this.#context.turns?.commits ?? 0;
       const failure = await this.#attempt(endpoint, attempt);
       if (failure === undefined || this.#isSettled) return;
       const delayMs = failover.delayMs(endpoint, failure);
@@ -183,14 +186,28 @@ export class Call<Result> implements PendingCall {
         if (!mayRenew || !(await this.#fetchToken()) || this.#token === refused) this.#giveUp(failure, '');
         continue;
       }
-      if (delayMs > 0) {
+      if (this.#rpc.queuedMs && failure.code === 'RESOURCE_EXHAUSTED') await this.#awaitTurn(delayMs, commits);
+      else if (delayMs > 0) {
         const limitMs = this.#context.endpoints.hasResponded ? this.#timeoutMs : this.#connectRetryMs;
         const isTooLate = this.#elapsedMs() + delayMs >= limitMs && this.#inFlight.size === 0;
         if (isTooLate) return this.#giveUp(failure, ' (no time left to retry)');
-        await new Promise((resolve) => (this.#backoff = setTimeout(resolve, delayMs)));
+        await this.#sleep(delayMs);
       }
       await this.#fetchToken();
     }
+  }
+
+  #sleep(delayMs: number): Promise<unknown> {
+    return new Promise((resolve) => (this.#backoff = setTimeout(resolve, delayMs)));
+  }
+
+  /** The node has not admitted the transaction yet. Only the deadline ends this wait with an error. */
+  async #awaitTurn(delayMs: number, commits: number): Promise<void> {
+    const { turns } = this.#context;
+    const ahead = this.#isInLine ? undefined : turns?.join(this.#rpc.key, this.promise);
+    this.#isInLine = true;
+    await (ahead ?? Promise.race([this.#sleep(delayMs), ...(turns ? [turns.afterCommit(commits)] : [])]));
+    clearTimeout(this.#backoff);
   }
 
   /** Gets the token for the next attempt. Returns false if the call has settled. */

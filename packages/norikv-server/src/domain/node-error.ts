@@ -68,7 +68,7 @@ export const asNodeError = (error: unknown): NodeError =>
 /** Tells a transaction to ask for its turn again. It reports contention, and no overload. */
 export class NotYetAdmitted extends NodeError {
   constructor(retryAfterMs: number) {
-    const message = 'Other transactions that begin with the same key are taking turns. Nothing was done. Retry.';
+    const message = 'Other transactions that begin with the same key are taking turns, so this one must ask again';
     super('RESOURCE_EXHAUSTED', message, { retryAfterMs });
   }
 }

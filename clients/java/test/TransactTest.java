@@ -2,6 +2,7 @@ package io.github.norikv;
 
 import static io.github.norikv.Checks.builder;
 import static io.github.norikv.Checks.check;
+import static io.github.norikv.Checks.eventually;
 import static io.github.norikv.Checks.fails;
 import static io.github.norikv.Checks.inThread;
 import static java.util.concurrent.CompletableFuture.completedFuture;
@@ -228,12 +229,16 @@ final class TransactTest {
   static void aWriteInFlightCountsUnlessItIsRejected(ScriptedNode node) {
     try (NoriClient db = builder(node).connect()) {
       for (boolean isApplied : List.of(true, false)) {
-        var call = db.withMaxAttempts(2).transactAsync(tx -> readAndWrite(tx, () -> db.putAsync("key", "")));
+        var thread = new CompletableFuture<Thread>();
+        var call = db.withMaxAttempts(2).transactAsync(tx -> {
+          thread.complete(Thread.currentThread());
+          return readAndWrite(tx, () -> db.putAsync("key", ""));
+        });
         for (int run = 0; run < 2; run++) {
           serve(node.next());
           Row put = node.next();
           node.next().reject(Reason.REASON_CHECK, 0);
-          later(() -> {}).join();
+          eventually("the call waits for the put", () -> thread.join().getState() == Thread.State.TIMED_WAITING);
           if (isApplied) put.succeed();
           else put.refuse(Code.PERMISSION_DENIED);
         }
@@ -267,9 +272,15 @@ final class TransactTest {
   static void aReadAtTheDeadlineReportsItsCause(ScriptedNode node) {
     try (NoriClient client = builder(node).connect()) {
       NoriClient db = client.withTimeout(Duration.ofMillis(300));
-      // A call that starts too late for its read has nothing to report.
-      Checks.eventually("the error names the silent node", () -> fails(Code.DEADLINE_EXCEEDED,
-          db.transactAsync(tx -> tx.scan().count())).getMessage().contains("no response from " + node.address));
+      for (int reads = 0; reads < 3;) {
+        NoriException error = fails(Code.DEADLINE_EXCEEDED, db.transactAsync(tx -> tx.scan().count()));
+        // On a busy machine, the deadline may pass before the read is sent. This get shows whether it was.
+        client.getAsync("marker");
+        if (node.next().isGet()) continue;
+        check(node.next().isGet(), "the read is sent once");
+        says(error, "did not commit .* no response from " + node.address);
+        reads++;
+      }
     }
   }
 }

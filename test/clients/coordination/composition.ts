@@ -1,4 +1,4 @@
-// Functions of `transact` that build on their own writes, and calls that conflict with themselves. See clients/views.md.
+// Functions of `transact` that build on their own writes, and calls that conflict with themselves.
 import { expect } from 'vitest';
 import { range } from '../scenarios/scenario.js';
 import type { Session } from '../session.js';

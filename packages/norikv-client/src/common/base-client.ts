@@ -274,8 +274,8 @@ export abstract class BaseClient {
    * that it has read changes before the commit, so it should have no other effects. If it throws, nothing is written.
    *
    * @throws NoriError `DEADLINE_EXCEEDED` if it did not commit in time, `VERSION_MISMATCH` or `ALREADY_EXISTS` if a
-   *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write that
-   *   `work` has made through this client, `OUTCOME_UNKNOWN` as for {@link put}
+   *   `tx.check` fails, `CONFLICT` after `maxAttempts` runs, `INVALID_ARGUMENT` at the second conflict with a write
+   *   that `work` has made through this client, `OUTCOME_UNKNOWN` as for {@link put}
    */
   transact<Result>(work: Work<Result>, options?: TransactOptions, extra?: never): Promise<Result>;
   /** With `withVersions: true`, resolves to the result and the versions that the commit wrote. */

@@ -36,7 +36,10 @@ const rangeText = ({ prefix, start, end }: ScanRange): string =>
   (prefix.length > 0 ? `prefix ${keyText(prefix)}` : 'all keys') +
   `${start ? ` from ${keyText(start)}` : ''}${end ? ` to ${keyText(end)}` : ''}`;
 
-/** Notes whether any code awaits or catches it, also at the end of a chain of `then`. `await` calls only a subclass's. */
+/**
+ * Notes whether any code awaits or catches it, also at the end of a chain of `then`. It is a subclass, because `await`
+ * does not call the `then` of a plain promise.
+ */
 class WatchedRead<Result> extends Promise<Result> {
   usage = { isHandled: false };
 

@@ -54,7 +54,8 @@ export const runTransact = async <Result>(
     const causes = [conflict && `${conflict.message} (conflicts: ${reruns.conflicts})`, failure?.message];
     const why = causes.filter(Boolean).join('. ') || state;
     const { caveat } = reruns;
-    const message = `The transaction did not commit within ${timeoutMs} ms${caveat ? '' : ', and wrote nothing'}. ${why}${caveat}`;
+    const effect = caveat ? '' : ', and wrote nothing';
+    const message = `The transaction did not commit within ${timeoutMs} ms${effect}. ${why}${caveat}`;
     const cause = conflict ?? failure;
     timeout = new NoriError('DEADLINE_EXCEEDED', message, failure?.details, cause && { cause });
     return timeout;

@@ -89,8 +89,8 @@ type TxMeta = Pick<GetResult, 'expiresAtMs'> & { readonly version: Version | und
 
 /**
  * The argument of a `transact` function. Writes are buffered until the function returns. A read sees the puts and
- * deletes that were made before it began. Such a put has no version yet: a get returns undefined for it, and a scan 0.0.
- * Parallel branches of one function share these writes, and are not isolated from each other.
+ * deletes that were made before it began. Such a put has no version yet: a get returns undefined for it, and a scan
+ * 0.0. Parallel branches of one function share these writes, and are not isolated from each other.
  */
 export interface Transaction extends Reads<TxMeta, unknown, WithExpiry, WithExpiry> {
   put(key: Bytes, value: Bytes, options?: Expiry): void;

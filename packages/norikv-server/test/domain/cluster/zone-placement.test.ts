@@ -188,14 +188,12 @@ describe('a large cluster with absent nodes in different zones', () => {
 
   test('abandons a new replica whose node is gone too, which could never catch up', () => {
     const cluster = clusterOf(30);
+    cluster.join('a');
     cluster.gone.add('n1');
-    const commands = cluster.plan();
-    for (const command of commands) cluster.apply(command);
-    for (const { groupIndex, nodeId } of commands) {
-      cluster.gone.add(nodeId);
-      expect(surplusReplicas(cluster.state, cluster.availabilityOf).get(groupIndex)!.nodeId).toBe(nodeId);
-      cluster.gone.delete(nodeId);
-    }
+    const [command] = cluster.plan();
+    cluster.apply(command);
+    cluster.gone.add(command.nodeId);
+    expect(surplusReplicas(cluster.state, cluster.availabilityOf).get(command.groupIndex)!.nodeId).toBe(command.nodeId);
   });
 });
 

@@ -24,6 +24,8 @@ const EXPIRED_MAX = 64;
 const WAITERS_MAX = 10_000;
 /** For so long after the last sign that held requests block their own pool, a queue holds almost none. */
 const CONGESTED_MS = 10_000;
+/** The expired slots in a row that are such a sign. A false alarm costs plain callers their turns, so it takes more. */
+const LOST_TURNS = { retrying: 1, plain: 3 } as const;
 /** Callers that are turned away return at this multiple of the rate at which slots become free. */
 const RETURNS_PER_SLOT = 2;
 const RETURN_GAP_MS_MIN = 2;
@@ -35,7 +37,7 @@ const RETURN_LEFT_MS_MIN = 400;
 interface Slot {
   readonly sinceMs: number;
   readonly timer: TimerHandle;
-  readonly isPooled: boolean;
+  readonly pool: PooledCaller | undefined;
 }
 
 interface Caller {
@@ -61,6 +63,8 @@ interface Queue {
   readonly expired: Map<number, Slot>;
   /** Oldest first. */
   readonly waiters: Set<Waiter>;
+  /** The slots of pooled callers that have expired since one reported in time. */
+  lostTurns: number;
   congestedUntilMs: number;
   /** The only pooled waiter of a congested queue. It goes first, because its pool has waited outside. */
   next: Waiter | undefined;
@@ -80,7 +84,7 @@ interface Queue {
  * its slot soon expires, which widens the window. A waiter is admitted regardless before its deadline.
  *
  * A *pooled* caller may have few connections, as a browser has six. If its waiters occupy them all, the commit that
- * they wait for cannot be sent. So when a pooled slot expires beside pooled waiters, the queue becomes *congested* and
+ * they wait for cannot be sent. So when pooled slots expire beside pooled waiters, the queue becomes *congested* and
  * turns them away. It then holds only one of them, and only while none has a slot.
  */
 export class RivalQueues {
@@ -100,7 +104,7 @@ export class RivalQueues {
     if (hasRoom(queue) || this.#waiterCount >= WAITERS_MAX) return this.#occupy(queue, pool);
     const nowMs = this.#clock.monotonic();
     const isCongested = pool !== undefined && nowMs < queue.congestedUntilMs;
-    if (isCongested && (queue.next !== undefined || [...queue.slots.values()].some(({ isPooled }) => isPooled))) {
+    if (isCongested && (queue.next !== undefined || [...queue.slots.values()].some((slot) => slot.pool))) {
       const outcome = this.#turnAway(queue, { deadlineMs, pool });
       return typeof outcome === 'number' ? outcome : Promise.reject(outcome);
     }
@@ -147,6 +151,7 @@ export class RivalQueues {
       slots: new Map(),
       expired: new Map(),
       waiters: new Set(),
+      lostTurns: 0,
       congestedUntilMs: Number.NEGATIVE_INFINITY,
       next: undefined,
       returnMs: Number.NEGATIVE_INFINITY,
@@ -177,7 +182,7 @@ export class RivalQueues {
     const holdMs = Math.max(HOLD_MS_MIN, Math.min(HOLD_MS_MAX, HOLD_FACTOR * queue.durationMs));
     const timer = this.#clock.setTimer(holdMs, () => this.#vacate(queue, ticket, 'silence'), { unref: true });
     queue.usedMs = this.#clock.monotonic();
-    queue.slots.set(ticket, { sinceMs: queue.usedMs, timer, isPooled: pool !== undefined });
+    queue.slots.set(ticket, { sinceMs: queue.usedMs, timer, pool });
     return ticket;
   }
 
@@ -195,7 +200,10 @@ export class RivalQueues {
     // A transaction that was only slow takes back the step of its expiry.
     const step = STEPS[end] - (late ? STEPS.silence : 0);
     queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));
-    if (end === 'silence' && slot!.isPooled) this.#releasePooled(queue);
+    if (slot?.pool !== undefined) {
+      queue.lostTurns = end === 'silence' ? queue.lostTurns + 1 : 0;
+      if (queue.lostTurns >= LOST_TURNS[slot.pool]) this.#releasePooled(queue);
+    }
     while (hasRoom(queue) && queue.waiters.size > 0) {
       const waiter = queue.next ?? queue.waiters.values().next().value!;
       waiter.release(this.#occupy(queue, waiter.pool));

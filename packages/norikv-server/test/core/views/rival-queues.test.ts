@@ -83,7 +83,7 @@ describe('callers with few connections', () => {
     await clock.advanceAsync(249);
     expect(waiters.filter(({ outcome }) => outcome !== 'held')).toEqual([]);
     await clock.advanceAsync(2);
-    return { clock, queues, enter, outcomes: waiters.map(({ outcome }) => outcome) };
+    return { clock, queues, enter, waiters, outcomes: waiters.map(({ outcome }) => outcome) };
   };
 
   test.each([
@@ -109,7 +109,10 @@ describe('callers with few connections', () => {
   });
 
   test('run without a slot if they would not retry, or have no time left', async () => {
-    expect((await congested('plain', 3)).outcomes).toEqual([0, 0, 0]);
+    const plain = await congested('plain', 5);
+    expect(plain.outcomes).toEqual([2, 'held', 'held', 'held', 'held']);
+    await plain.clock.advanceAsync(500);
+    expect(plain.waiters.map(({ outcome }) => outcome)).toEqual([2, 3, 4, 0, 0]);
     const { clock, enter } = await congested('retrying', 1);
     const callers = [enter(), enter('retrying', 300)];
     await clock.advanceAsync(1);

@@ -128,7 +128,7 @@ const showCommand = (): Command =>
       await showCertificates(dir, id === undefined ? undefined : parseNodeId(id), output);
     });
 
-const parseNodeId = (text: string): string => {
+export const parseNodeId = (text: string): string => {
   const { kind } = SETTINGS.find(({ key }) => key === 'node-id')!;
   const { pattern, allowed } = kind as Extract<typeof kind, { readonly pattern: RegExp }>;
   if (pattern.test(trimmed(refuseToken('node-id', text)))) return trimmed(text);

@@ -18,6 +18,7 @@ import { importCommand } from './import.js';
 import { incrementCommand } from './increment.js';
 import { keyCommand } from './key.js';
 import { lockCommand } from './lock.js';
+import { prepareCommand } from './prepare.js';
 import { prepareCopyCommand } from './prepare-copy.js';
 import { putCommand } from './put.js';
 import { recoverCommand } from './recover.js';
@@ -76,6 +77,7 @@ export const buildProgram = (): Command => {
     decommissionCommand(),
     userCommand(),
     benchCommand(),
+    prepareCommand(),
     certCommand(),
     keyCommand(),
     configCommand(),

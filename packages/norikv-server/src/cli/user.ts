@@ -1,15 +1,17 @@
 // norikv user add | list | show | grant | revoke | token | remove
+import { rm } from 'node:fs/promises';
 import { Command } from 'commander';
 import { generateToken } from '../adapters/users/tokens.js';
 import { asWord, trimmed } from '../config/text.js';
-import { hexToBytes } from '../domain/codec/hex.js';
+import { hexToBytes, toHex } from '../domain/codec/hex.js';
 import { nameProblem, tokenIdProblem } from '../domain/users/user-names.js';
-import { refuseToken, takeText } from './arguments.js';
-import { describeFailure, usageFailure } from './failure.js';
-import { writeError, writeJson, writeOut, writeResult } from './output.js';
+import { parsePath, refuseToken, takeText } from './arguments.js';
+import { CommandFailure, describeFailure, usageFailure } from './failure.js';
+import { quoted, writeError, writeJson, writeOut, writeResult } from './output.js';
 import { type SessionOptions, sessionOptions } from './session.js';
 import { type Change, commitChange, findUser, laggingNodes, listUsers } from './user/calls.js';
 import { grantNotes, revokeNotes, userDetails, userJson, usersTable } from './user/display.js';
+import { readSavedToken, tokenFileExists } from './user/token-file.js';
 
 const PREFIX_HELP = `
 A prefix is compared byte by byte, and '' covers every key.
@@ -84,35 +86,90 @@ const finish = async (session: SessionOptions, name: string, revision: number): 
   });
 };
 
-/** Prints the token as soon as it is committed, so that neither a failed nor an interrupted wait loses it. */
+/**
+ * Prints the token as soon as it is committed, so that neither a failed nor an interrupted wait loses it. A file is
+ * written before the commit, for the same reason.
+ */
 const issueToken = async (
   session: SessionOptions,
   name: string,
+  file: string | undefined,
   changeOf: (token: { readonly id: string; readonly sha256: Uint8Array }) => Change,
 ): Promise<void> => {
   const { text, id, hash } = generateToken();
-  const { revision } = await commitChange(session, name, changeOf({ id, sha256: hexToBytes(hash) }));
-  await writeResult(session.output, {
-    json: { name, revision, tokenId: id, token: text },
-    table: { NAME: name, 'TOKEN ID': id, TOKEN: text },
-    plain: text,
-  });
-  note(`Created token ${id} for ${name}. It cannot be shown again.`);
+  if (file !== undefined) {
+    const { createSecretFile, explainWriteError } = await import('../adapters/pki/secret-files.js');
+    const isCreated = await createSecretFile(file, `${text}\n`).catch(explainWriteError(file));
+    if (!isCreated) throw tokenFileExists(file, 'already exists');
+  }
+  const { revision } = await commitChange(session, name, changeOf({ id, sha256: hexToBytes(hash) })).catch(
+    async (error: CommandFailure) => {
+      if (file !== undefined && error.code !== 'OUTCOME_UNKNOWN') await rm(file, { force: true });
+      throw error;
+    },
+  );
+  if (file !== undefined) await writeSaved(session, name, revision, id, file);
+  else {
+    await writeResult(session.output, {
+      json: { name, revision, tokenId: id, token: text },
+      table: { NAME: name, 'TOKEN ID': id, TOKEN: text },
+      plain: text,
+    });
+    note(`Created token ${id} for ${name}. It cannot be shown again.`);
+  }
   await awaitNodes(session, revision);
 };
 
+const writeSaved = (session: SessionOptions, name: string, revision: number, id: string, file: string): Promise<void> =>
+  writeResult(session.output, {
+    json: { name, revision, tokenId: id, file },
+    table: { NAME: name, 'TOKEN ID': id, FILE: file },
+    plain: `OK ${file} has token ${id} of ${name}`,
+  });
+
+/** Reports the result of an earlier run of the same `user add`. Returns false if there is neither a user nor a file. */
+const reportExisting = async (
+  session: SessionOptions,
+  name: string,
+  wanted: ReturnType<typeof permissionsOf>,
+  file: string,
+): Promise<boolean> => {
+  const [id, { revision, users }] = await Promise.all([readSavedToken(file), listUsers(session)]);
+  const user = users.find((each) => each.name === name);
+  const exists = (problem: string): CommandFailure =>
+    new CommandFailure('ALREADY_EXISTS', `The user ${name} already exists, ${problem} Nothing was changed.`);
+  if (id === undefined) {
+    if (user === undefined) return false;
+    throw exists(`but ${file} does not. Use \`norikv user token ${name} --add --save-token ${quoted(file)}\`.`);
+  }
+  if (!user?.tokens.some((token) => token.id === id)) throw tokenFileExists(file, `holds no valid token of ${name}`);
+  const textOf = ({ admin, grants }: typeof wanted | typeof user): string =>
+    [admin, ...new Set(grants.map(({ prefix, write }) => `${write} ${toHex(prefix)}`).sort())].join();
+  if (textOf(user) !== textOf(wanted)) throw exists('with other permissions. Use `norikv user grant` or `revoke`.');
+  await writeSaved(session, name, Number(revision), id, file);
+  return true;
+};
+
+const addSaveOption = (command: Command): Command =>
+  command.option('--save-token <FILE>', 'write the token to this new file instead of printing it', (text: string) =>
+    parsePath('--save-token', text),
+  );
+
 const addCommand = (): Command =>
-  addPermissionOptions(commandOnUser('add', 'Create a user and print its first token')).action(
-    async (name: string, flags: PermissionFlags, command: Command) => {
-      const permissions = permissionsOf(flags);
-      const changeOf = (token: { id: string; sha256: Uint8Array }): Change => ({
-        case: 'add',
-        value: { permissions, tokens: [token] },
-      });
-      await issueToken(sessionOptions(command), name, changeOf);
+  addSaveOption(addPermissionOptions(commandOnUser('add', 'Create a user and print its first token'))).action(
+    async (name: string, flags: PermissionFlags & { readonly saveToken?: string }, command: Command) => {
+      const [session, permissions, file] = [sessionOptions(command), permissionsOf(flags), flags.saveToken];
+      if (file !== undefined && (await reportExisting(session, name, permissions, file))) return;
+      await issueToken(session, name, file, (token) => ({ case: 'add', value: { permissions, tokens: [token] } }));
       if (!permissions.admin) note(...grantNotes(permissions.grants, []));
     },
   );
+
+interface TokenFlags {
+  readonly add?: true;
+  readonly drop?: string;
+  readonly saveToken?: string;
+}
 
 const listCommand = (): Command =>
   new Command('list').description('List the users and their grants').action(async (_: unknown, command: Command) => {
@@ -145,17 +202,18 @@ const permissionCommand = (kind: 'grant' | 'revoke', description: string): Comma
   );
 
 const tokenCommand = (): Command =>
-  commandOnUser('token', 'Add a token to a user, or drop one')
+  addSaveOption(commandOnUser('token', 'Add a token to a user, or drop one'))
     .option('--add', 'create another token and print it')
     .option('--drop <ID>', 'invalidate the token with this ID', (text: string, earlier: string | undefined) => {
       // Commander would keep only the last one, and the other token would stay valid.
       if (earlier !== undefined) throw usageFailure('--drop: give one token at a time');
       return parseTokenId(text);
     })
-    .action(async (name: string, { add, drop }: { readonly add?: true; readonly drop?: string }, command: Command) => {
+    .action(async (name: string, { add, drop, saveToken }: TokenFlags, command: Command) => {
       const session = sessionOptions(command);
       if ((add === undefined) === (drop === undefined)) throw usageFailure('give either --add or --drop');
-      if (drop === undefined) return issueToken(session, name, (value) => ({ case: 'addToken', value }));
+      if (drop === undefined) return issueToken(session, name, saveToken, (value) => ({ case: 'addToken', value }));
+      if (saveToken !== undefined) throw usageFailure('--save-token needs --add');
       const { revision } = await commitChange(session, name, { case: 'dropToken', value: drop });
       await finish(session, name, revision);
     });

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { ENTRY, environment, type Variables } from '../node-process.js';
 
 /** Starts a command. The caller must end it. */
-export const launch = (args: readonly string[], env: Variables = {}): ChildProcessWithoutNullStreams =>
-  spawn(ENTRY, args, { env: environment(env), stdio: 'pipe' });
+export const launch = (args: readonly string[], env: Variables = {}, cwd?: string): ChildProcessWithoutNullStreams =>
+  spawn(ENTRY, args, { env: environment(env), cwd, stdio: 'pipe' });
 
 const launchIntoFile = (path: string, args: readonly string[], env: Variables = {}) =>
   spawn('sh', ['-c', 'ulimit -f 16; exec "$@" > "$0"', path, ENTRY, ...args], { env: environment(env), stdio: 'pipe' });
@@ -22,6 +22,7 @@ export interface Finished {
 
 export interface RunOptions {
   readonly env?: Variables;
+  readonly cwd?: string;
   readonly input?: Uint8Array;
   /** Leaves stdin open after the input. */
   readonly isEndless?: boolean;
@@ -32,7 +33,7 @@ export interface RunOptions {
 /** Runs a command to its end. */
 export const norikv = async (args: readonly string[], options: RunOptions = {}): Promise<Finished> => {
   const { env, smallFile } = options;
-  const child = smallFile === undefined ? launch(args, env) : launchIntoFile(smallFile, args, env);
+  const child = smallFile === undefined ? launch(args, env, options.cwd) : launchIntoFile(smallFile, args, env);
   const stdout: Buffer[] = [];
   let stderr = '';
   child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk));

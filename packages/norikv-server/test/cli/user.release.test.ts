@@ -1,5 +1,6 @@
 // norikv user against a secured cluster of three nodes, which the tests share in order, and a scripted node.
 import { once } from 'node:events';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { connectNodeAdapter } from '@connectrpc/connect-node';
@@ -8,7 +9,7 @@ import { type ChangeUserRequest, Users } from 'norikv-protocol';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hashToken } from '../../src/adapters/users/tokens.js';
 import { startTestCluster, type TestCluster } from '../../src/testing.js';
-import { norikv } from './norikv.js';
+import { norikv, withDirectory } from './norikv.js';
 
 let cluster: TestCluster;
 let token = '';
@@ -152,3 +153,24 @@ test.each([
   expect([code, stderr]).toEqual([2, expect.stringContaining(`${option}: a token is not allowed here`)]);
   expect(stderr).not.toContain(cluster.rootToken);
 });
+
+test('--save-token overwrites no file, and the same add can be repeated', () =>
+  withDirectory(async (dir) => {
+    const [file, other] = [`${dir}/app.token`, `${dir}/other.token`];
+    const add = ['add', 'app', '--write', 'app:', '--save-token'];
+    const first = await user(...add, file);
+    const saved = readFileSync(file, 'utf8');
+    expect([first.code, statSync(file).mode & 0o777, first.text.includes(saved.trim())]).toEqual([0, 0o600, false]);
+    expect(await user(...add, file)).toMatchObject({ code: 0, text: first.text });
+    for (const [problem, ...args] of [
+      ['with other permissions', ...add, file, '--admin'],
+      ['user token app --add', ...add, other],
+      ['holds no valid token of web', 'add', 'web', '--save-token', file],
+      ['already exists', 'token', 'app', '--add', '--save-token', file],
+      ['does not exist', 'token', 'nobody', '--add', '--save-token', other],
+    ]) {
+      expect((await user(...args)).stderr).toContain(problem);
+    }
+    expect([readFileSync(file, 'utf8'), existsSync(other)]).toEqual([saved, false]);
+    expect(await putAs(saved.trim(), 'app:1')).toBe('OK');
+  }));

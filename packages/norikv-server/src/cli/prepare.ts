@@ -1,0 +1,87 @@
+// norikv prepare: creates a cluster's secrets, and a folder to install on each of its machines. It contacts no node.
+import { isIP } from 'node:net';
+import { resolve } from 'node:path';
+import { Command } from 'commander';
+import { shown, trimmed } from '../config/text.js';
+import { parseChoice } from './arguments.js';
+import { parseHosts, parseNodeId } from './cert.js';
+import { usageFailure } from './failure.js';
+import { formatTable, writeJson, writeOut } from './output.js';
+import type { NodeName } from './prepare/node-folders.js';
+import { outputFormatOf } from './session.js';
+
+interface PrepareFlags {
+  readonly bootstrap?: string;
+  readonly backupTo?: string;
+  readonly certsDir?: string;
+}
+
+export const prepareCommand = (): Command =>
+  new Command('prepare')
+    .description("Create a cluster's secrets in this directory, and a folder to install for each node")
+    .argument('[node...]', 'HOST, or ID=HOST; the default ID is the first part of the name (default: the same nodes)')
+    .option('--bootstrap <MODE>', 'set it to allow or never for all nodes; use never once the cluster exists')
+    .option('--backup-to <DEST>', 'add nightly backups to this directory or s3://BUCKET/PREFIX; needs backup.token')
+    .action(async (given: string[], flags: PrepareFlags, command: Command) => {
+      const output = outputFormatOf(command);
+      // The variable is ignored, because it may be left from another cluster.
+      if (flags.certsDir !== undefined && resolve(flags.certsDir) !== resolve('certs')) {
+        throw usageFailure(
+          '--certs-dir: this command uses ./certs; run it in the directory that is to hold the secrets',
+        );
+      }
+      const request = {
+        nodes: parseNodes(given),
+        bootstrap: flags.bootstrap === undefined ? undefined : parseChoice('--bootstrap', flags.bootstrap, MODES),
+        backupTo: flags.backupTo === undefined ? undefined : parseDestination(flags.backupTo),
+      };
+      const { prepareFolders } = await import('./prepare/node-folders.js');
+      const { created, nodes } = await prepareFolders(request);
+      if (output === 'json') return writeJson({ created, nodes });
+      const rows = nodes.map(({ nodeId, dir, endpoint, bootstrap, backups }) => [
+        nodeId,
+        dir,
+        endpoint,
+        bootstrap,
+        backups ?? '-',
+      ]);
+      const table = formatTable([['NODE', 'FOLDER', 'ENDPOINT', 'BOOTSTRAP', 'BACKUPS'], ...rows]);
+      const notes = [
+        created.length === 0
+          ? 'All secrets were kept.'
+          : `Created ${created.join(', ')}. Store copies away from the cluster: a lost key cannot be recovered.`,
+        'Copy each folder to its machine, and run its install.sh as root. To connect from here: . ./client.env',
+      ];
+      await writeOut(output === 'table' ? table : `${table}${notes.join('\n')}\n`);
+    });
+
+const MODES = ['allow', 'never'] as const;
+
+export const parseNodes = (given: readonly string[]): NodeName[] => {
+  const words = given.flatMap((list) => trimmed(list).split(/[\s,]+/)).filter((word) => word !== '');
+  const nodes = words.map((word) => {
+    const at = word.indexOf('=');
+    const address = trimmed(word.slice(at + 1));
+    const [host] = parseHosts([address]) as [string];
+    if (host.startsWith('*') || (isIP(address) === 0 && /:\d+\/?$/.test(address))) {
+      throw usageFailure(`node: ${shown(word)} is not allowed; name one machine, and set any ports in its norikv.yaml`);
+    }
+    if (at < 0 && isIP(host) !== 0) throw usageFailure(`node: ${host} needs a node ID, as in db1=${host}`);
+    return { nodeId: parseNodeId(at < 0 ? host.split('.')[0]! : word.slice(0, at)), host };
+  });
+  // Some file systems ignore the case of a folder's name.
+  for (const names of [nodes.map(({ nodeId }) => nodeId.toLowerCase()), nodes.map(({ host }) => host)]) {
+    const twice = names.find((name, at) => names.indexOf(name) < at);
+    if (twice !== undefined)
+      throw usageFailure(`node: ${twice} is given twice; each ID=HOST needs its own ID and host`);
+  }
+  return nodes;
+};
+
+/** It is written to a file that systemd and a shell script read, so it must need no quoting. */
+const parseDestination = (text: string): string => {
+  if (/^(\/|s3:\/\/)[\w%+=,./-]+$/.test(trimmed(text))) return trimmed(text);
+  throw usageFailure(
+    "--backup-to: give an absolute path on the node's machine, or s3://BUCKET/PREFIX, with only letters, digits and _%+=,./-",
+  );
+};

@@ -1,0 +1,64 @@
+// norikv prepare. test/production-page.release.test.ts installs and runs its folders.
+import { appendFileSync, existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { nodeFileSystem } from 'nori-io';
+import { expect, test } from 'vitest';
+import { generateToken } from '../../src/adapters/users/tokens.js';
+import { parseNodes } from '../../src/cli/prepare.js';
+import { filesBelow, KEY_A } from '../encryption-keys.js';
+import { norikv, withDirectory } from './norikv.js';
+
+test('nodes are named by their hosts, or as ID=HOST', () => {
+  expect(parseNodes(['DB1.internal, b=10.0.0.2\r', 'c=[fd00::3]', 'd=fd00::4'])).toEqual([
+    { nodeId: 'db1', host: 'db1.internal' },
+    { nodeId: 'b', host: '10.0.0.2' },
+    { nodeId: 'c', host: 'fd00::3' },
+    { nodeId: 'd', host: 'fd00::4' },
+  ]);
+  for (const text of ['10.0.0.1', 'a.x a.y', 'a=x b=x', 'a=x A=y', 'x:7000', 'a=*.x', '../a=x', '..=x', 'a=', '=x']) {
+    expect(() => parseNodes([text]), text).toThrow(expect.objectContaining({ code: 'USAGE' }));
+  }
+});
+
+test('a repeated run keeps secrets and edits, and a refusal changes nothing', { timeout: 120_000 }, () =>
+  withDirectory(async (cwd) => {
+    const [path, files] = [(name: string) => join(cwd, name), () => filesBelow(nodeFileSystem, cwd)];
+    const read = (name: string): string => readFileSync(path(name), 'utf8');
+    const run = async (...args: string[]) => expect(await norikv(args, { cwd })).toMatchObject({ code: 0, stderr: '' });
+    const refuses = async (problem: string, ...args: string[]): Promise<void> => {
+      const before = await files();
+      expect((await norikv(['prepare', ...args], { cwd })).stderr).toContain(problem);
+      expect(await files()).toEqual(before);
+    };
+    await refuses('no nodes yet');
+    await refuses('need backup.token', 'a=127.0.0.1', '--backup-to', '/mnt/b');
+    await run('prepare', 'a=127.0.0.1', '2=::1');
+    const first = await files();
+    await run('prepare', 'a=127.0.0.1', '2=::1');
+    expect(await files()).toEqual(first);
+    for (const name of ['data.key', 'nodes/a', 'nodes/a/data.key']) expect(statSync(path(name)).mode & 0o077).toBe(0);
+    expect([...first.keys()].filter((name) => /nodes.*(ca\.key|root\.token|backup\.key)/.test(name))).toEqual([]);
+
+    await refuses('already node a at 127.0.0.1', 'a=127.0.0.9');
+    renameSync(path('data.key'), path('moved'));
+    await refuses('data.key is missing');
+    writeFileSync(path('data.key'), KEY_A);
+    await refuses('key add data.key --from nodes/2/data.key');
+    renameSync(path('moved'), path('data.key'));
+    const yaml = read('nodes/a/norikv.yaml');
+    appendFileSync(path('nodes/a/norikv.yaml'), 'wrkers: 2\n');
+    await refuses('nodes/a/norikv.yaml');
+
+    const edited = `${yaml}# mine\nzone: r1\nmemory-budget: 512GiB\n`;
+    writeFileSync(path('nodes/a/norikv.yaml'), `\uFEFF${edited.replaceAll('\n', '\r\n')}`, 'utf16le');
+    writeFileSync(path('backup.token'), generateToken().text);
+    await run('key', 'add', 'data.key');
+    await run('prepare', 'c=127.0.0.3');
+    expect(read('nodes/c/norikv.yaml')).toContain('bootstrap: never');
+    for (const dest of ['/mnt/b', 's3://b/c']) await run('prepare', '--bootstrap', 'never', '--backup-to', dest);
+    expect(read('nodes/a/norikv.yaml')).toBe(`${edited}bootstrap: never\n`);
+    expect(read('nodes/a/data.key')).toBe(read('data.key'));
+    expect(read('nodes/2/norikv-backup.env').match(/DEST.*/g)).toEqual(['DEST=s3://b/c']);
+    expect(['2', 'a'].map((id) => existsSync(path(`nodes/${id}/backup.key`)))).toEqual([true, false]);
+  }),
+);

@@ -30,6 +30,9 @@ export async function runInShell(commands: string): Promise<string> {
   onTestFinished(() => {
     try {
       process.kill(-shell.pid!, 'SIGKILL');
+    } catch (error) {
+      // The script has left no process.
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
     } finally {
       rmSync(cwd, { recursive: true, force: true, maxRetries: 5 });
     }

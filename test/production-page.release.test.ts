@@ -1,34 +1,112 @@
-// Follows docs/operations/production.md. Each machine is a directory with a loopback address. The commands that need
-// root are left out, and the test runs what the systemd units would.
+// Follows docs/operations/production.md. Each machine is a directory with a loopback address. Small scripts stand in
+// for ssh, and for the programs that need root: they move the system's paths into that directory, and run what the
+// systemd units would.
 import { platform } from 'node:os';
 import { expect, test } from 'vitest';
 import { runInShell, shellBlocks } from './manual-shell.js';
 
-const IDS = ['db1', 'db2', 'db3'];
-const START = 'norikv start --config /etc/norikv.yaml > log 2>&1 &';
-const BACKUP = 'set -a; . /etc/norikv-backup.env; norikv backup "$DEST" --keep-days 14';
+const TYPED_LINES_MAX = 25;
 
-const onMachine = (id, block) => {
-  const commands = block
-    .replace(/^id=.*/, (line) => line.replaceAll('db1', id))
-    .replace(/^sudo systemctl enable .* norikv$/m, START)
-    .replace(/^sudo systemctl start norikv-backup$/m, BACKUP)
-    .replace(/^sudo (npm|useradd|cp|systemctl) .*\n|sudo |-o norikv /gm, '')
-    .replace(/\/(etc|var|mnt)\//g, '$PWD$&');
-  return `(cd ${id}; unset NORIKV_ENDPOINTS NORIKV_CERTS_DIR NORIKV_TOKEN_FILE\n${commands})\n`;
+const PROGRAMS: Readonly<Record<string, string>> = {
+  scp: 'to=$(echo "$2" | tr -d :); mkdir -p "$to"; cp "$1" "$to"',
+  ssh: `[ "$1" != -t ] || shift
+    mkdir -p "$HOME/$1"; cd "$HOME/$1"; shift
+    unset NORIKV_ENDPOINTS NORIKV_CERTS_DIR NORIKV_TOKEN_FILE
+    exec sh -c "$(echo "$*" | relocate)"`,
+  relocate: 'exec sed -E "s#/(etc|var/lib|mnt)/#$PWD&#g" "$@"',
+  sudo: `export MACHINE="$PWD"
+    if [ "$1" = sh ]; then relocate -i "$2" $(ls norikv-node/*.yaml norikv-node/*.env 2> /dev/null); fi
+    exec "$@"`,
+  npm: '[ -e "$3" ]',
+  id: 'if [ "$1" = -u ]; then echo 0; else [ -e "$MACHINE/user" ]; fi',
+  useradd: 'mkdir "$MACHINE/user"',
+  install: `for word; do case $word in "$HOME"/*) ;; /*) exit 1 ;; esac; done
+    command -p install $(echo "$*" | sed -E "s/-o [a-z]+//")`,
+  // A node that fails ends the whole script.
+  systemctl: `cd "$MACHINE"
+    case "$*" in
+      'enable --now --no-block norikv')
+        [ ! -e pid ] || exit 0
+        (norikv start --config etc/norikv.yaml & echo $! > pid; wait $! || kill $SCRIPT; rm pid) < /dev/null >> log 2>&1 &
+        until [ -s pid ]; do sleep 0.1; done ;;
+      'stop norikv') kill "$(cat pid)"; while [ -e pid ]; do sleep 0.1; done ;;
+      'start norikv-backup') set -a; . etc/norikv-backup.env; norikv backup "$DEST" --keep-days 14 ;;
+    esac`,
 };
 
-const onWorkstation = (block) => block.replace(/scp (.*) (\S+)\.internal:/, 'cp $1 $2').replace(/\S+\.tgz /, '');
+const setUp = (programs: Readonly<Record<string, string>>): string =>
+  Object.entries(programs)
+    .map(([name, text]) => `cat > bin/${name} <<'END'\n#!/bin/sh\nset -e\n${text}\nEND\nchmod +x bin/${name}\n`)
+    .join('');
 
-test.skipIf(platform() !== 'linux')('the checklist ends with a restored backup', { timeout: 180_000 }, async () => {
-  const steps = shellBlocks('docs/operations/production.md').map((block) => {
-    if (!block.includes('sudo')) return onWorkstation(block);
-    if (block.includes('DEST=')) return `${onMachine('db1', block)}cp -r db1/mnt/backups/norikv backups\n`;
-    return IDS.map((id) => onMachine(id, block)).join('');
-  });
-  const plaintext = 'grep -rl shop:1 db1/var db2/var db3/var backups copy || echo "no file has the key"';
-  const script = `mkdir ${IDS.join(' ')}\n${steps.join('')}wait\n${plaintext}\n`;
-  const output = await runInShell(script.replace(/db(\d)\.internal/g, '127.0.0.$1'));
-  expect(output).toMatch(/^paid$/m);
-  expect(output).toContain('no file has the key');
+const BLOCKS = shellBlocks('docs/operations/production.md');
+const [PREPARE, START, USERS, BACKUPS, REHEARSAL] = BLOCKS.map((block) =>
+  block.replace(/^norikv prepare db.*/, (line) => line.replace(/db(\d)\.internal/g, 'db$1=127.0.0.$1')),
+) as [string, string, string, string, string];
+const ARCHIVE = /archive=(\S+)/.exec(START)![1];
+const DEPLOY = /^deploy\(\) \{.*?^\}\n/ms.exec(START)![0];
+
+const onEachMachine = (command: string): string => `for id in db1 db2 db3; do ssh $id.internal ${command}; done\n`;
+
+test(`three secured, encrypted and backed-up nodes take at most ${TYPED_LINES_MAX} typed lines`, () => {
+  expect(BLOCKS).toHaveLength(5);
+  const lines = BLOCKS.slice(0, -1).join('').trimEnd().split('\n');
+  expect(lines.length).toBeLessThanOrEqual(TYPED_LINES_MAX);
+  expect(lines.filter((line) => line.length > 120)).toEqual([]);
+});
+
+const isSkipped = platform() !== 'linux';
+
+test.skipIf(isSkipped)(
+  'every step runs twice, and the cluster restarts and restores',
+  { timeout: 600_000 },
+  async () => {
+    const secrets = 'cksum *.key *.token certs/*.* db?.internal/etc/norikv/*.key db?.internal/etc/norikv/certs/*';
+    const output = await runInShell(
+      [
+        `${setUp(PROGRAMS)}export SCRIPT=$$; touch ${ARCHIVE}\n`,
+        `${PREPARE}mkdir stored; cp -r certs *.key stored\n${PREPARE}`,
+        ...[START, START, USERS, USERS, BACKUPS],
+        `${secrets} > before\n`,
+        ...[BACKUPS, REHEARSAL],
+        // An operator who has lost track begins again.
+        ...[PREPARE, START],
+        `${secrets} | cmp - before\n`,
+        'grep -c "^bootstrap: never" db?.internal/etc/norikv.yaml\n',
+        onEachMachine('sudo systemctl stop norikv'),
+        START,
+        'norikv --token-file shop.token get shop:1\n',
+        'norikv put shop:1 shipped; ssh db1.internal sudo systemctl start norikv-backup\n',
+        REHEARSAL.replace('rm -r drill', 'mv drill kept'),
+        'grep -rl shop:1 db?.internal/var db1.internal/mnt kept || echo "no file has the key"\n',
+        '[ -z "$(find . -name norikv-node -o -name backups.tar -o -name drill)" ]\n',
+      ].join(''),
+    );
+    expect(output.match(/^(paid|shipped)$/gm)).toEqual(['paid', 'paid', 'shipped']);
+    expect(output.match(/norikv\.yaml:\d+$/gm)).toEqual(new Array(3).fill('norikv.yaml:1'));
+    expect(output).toContain('no file has the key');
+  },
+);
+
+test.skipIf(isSkipped)('install.sh loses no key or edit, and refuses other folders', { timeout: 180_000 }, async () => {
+  const etc = 'db1.internal/etc';
+  const snapshot = `find ${etc} -type f -exec cksum {} + | sort`;
+  const refused = `${snapshot} > before; if deploy; then exit 1; fi; ${snapshot} | cmp - before\n`;
+  const output = await runInShell(
+    [
+      setUp({ ...PROGRAMS, systemctl: ':' }),
+      `${DEPLOY.replace('db1 db2 db3', 'db1')}${PREPARE}deploy\n`,
+      `norikv key add ${etc}/norikv/data.key; deploy; [ "$(wc -l < ${etc}/norikv/data.key)" = 2 ]\n`,
+      `: > ${etc}/norikv/data.key; : > ${etc}/norikv/certs/gossip.key; deploy; cmp data.key ${etc}/norikv/data.key\n`,
+      `echo x > ${etc}/norikv/data.key\n${refused}rm ${etc}/norikv/data.key\n`,
+      `echo 'zone: a' >> ${etc}/norikv.yaml\n${refused}echo 'zone: a' >> nodes/db1/norikv.yaml; deploy\n`,
+      `mv nodes/db1 own; cp -r nodes/db2 nodes/db1\n${refused}`,
+      `mkdir other; (cd other; ${PREPARE}); rm -r nodes; mv other/nodes .\n${refused}`,
+    ].join(''),
+  );
+  expect(output.match(/^install\.sh: .*/gm)).toEqual(
+    ['data.key is unusable', 'was edited on this machine', 'has node db1', 'of another cluster'].map((text) =>
+      expect.stringContaining(text),
+    ),
+  );
 });

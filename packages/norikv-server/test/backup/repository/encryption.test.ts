@@ -103,6 +103,13 @@ test.each([
   expect((await archive.backUp(await archive.open())).kind).toBe('full');
 });
 
+test('the record of an encrypted source is outside the MAC, which release 0.3.0 computes without it', async () => {
+  const { archive, read, write } = await prepare();
+  await write(2, { ...(await read(2)), sourceEncrypted: true });
+  const { backup } = await (await Repository.open(archive.store)).read('b3', archive.keys);
+  expect(backup.isSourceEncrypted).toBe(true);
+});
+
 test('a changed piece is detected although its CRC holds', async () => {
   const { archive, read } = await prepare();
   const { objects, groups } = await read(2);

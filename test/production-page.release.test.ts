@@ -46,6 +46,8 @@ const [PREPARE, START, USERS, BACKUPS, REHEARSAL] = BLOCKS.map((block) =>
 const ARCHIVE = /archive=(\S+)/.exec(START)![1];
 const DEPLOY = /^deploy\(\) \{.*?^\}\n/ms.exec(START)![0];
 
+const RESTORE = 'norikv restore kept/norikv --encryption-key-file stored/backup.key';
+
 const onEachMachine = (command: string): string => `for id in db1 db2 db3; do ssh $id.internal ${command}; done\n`;
 
 test(`three secured, encrypted and backed-up nodes take at most ${TYPED_LINES_MAX} typed lines`, () => {
@@ -78,11 +80,17 @@ test.skipIf(isSkipped)(
         'norikv --token-file shop.token get shop:1\n',
         'norikv put shop:1 shipped; ssh db1.internal sudo systemctl start norikv-backup\n',
         REHEARSAL.replace('rm -r drill', 'mv drill kept'),
+        // All three machines lose their disks.
+        onEachMachine('sudo systemctl stop norikv'),
+        `rm -r db?.internal/var; ${RESTORE} --members db1,db2,db3 > plan.json\n`,
+        `for id in db1 db2 db3; do ${RESTORE} --plan plan.json --config $id.internal/etc/norikv.yaml; done\n`,
+        START,
+        'norikv --token-file shop.token get shop:1\n',
         'grep -rl shop:1 db?.internal/var db1.internal/mnt kept || echo "no file has the key"\n',
         '[ -z "$(find . -name norikv-node -o -name backups.tar -o -name drill)" ]\n',
       ].join(''),
     );
-    expect(output.match(/^(paid|shipped)$/gm)).toEqual(['paid', 'paid', 'shipped']);
+    expect(output.match(/^(paid|shipped)$/gm)).toEqual(['paid', 'paid', 'shipped', 'shipped']);
     expect(output.match(/norikv\.yaml:\d+$/gm)).toEqual(new Array(3).fill('norikv.yaml:1'));
     expect(output).toContain('no file has the key');
   },

@@ -95,11 +95,11 @@ const describe = ({ restored, ownerNote, isDefaultId }: Outcome): string => {
     `Node ${nodeId} is ${isAlone ? 'the only member' : `one of ${members.length} members`} of the new cluster ${clusterId}.`,
     isDefaultId ? `${nodeId} is the default ID. For a node with another ID, restore again with --node-id.` : undefined,
     replacesClusterId === null
-      ? 'Clients that are still running refuse a new cluster until they are restarted.'
+      ? "It is separate from the backup's cluster, whose running clients refuse it until they are restarted."
       : `It replaces cluster ${replacesClusterId}. Stop all nodes of that cluster first.`,
     users === 0 ? undefined : 'Tokens, grants and users that were removed after the backup are valid again.',
     restored.doubtfulTransactions && describeDoubts(restored.doubtfulTransactions),
-    'Point scheduled backups to a new destination: this one belongs to the former cluster.',
+    "Backups of the new cluster need a new destination: this one stays with the backup's cluster.",
     ownerNote,
     isAlone
       ? 'Start the node, and then any other nodes with empty data directories:'

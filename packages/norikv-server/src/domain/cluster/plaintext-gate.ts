@@ -8,9 +8,12 @@ import { hostOf } from './hosts.js';
 import type { NodeVersion } from './level-gate.js';
 
 /** Why `newcomer` must not become a member. Undefined if it may. */
-export const plaintextRefusal = (newcomer: NodeVersion, members: readonly NodeVersion[]): string | undefined => {
-  // An initial member has no version until it registers.
-  const uses = members.flatMap(({ version }) => (version === '' ? [] : [keyUseOf(version)]));
+export const plaintextRefusal = (
+  newcomer: NodeVersion,
+  members: readonly (NodeVersion & { readonly incarnation?: string })[],
+): string | undefined => {
+  // An initial or restored member says nothing about its keys until it registers its first start.
+  const uses = members.flatMap(({ version, incarnation }) => (incarnation === '' ? [] : [keyUseOf(version)]));
   if (keyUseOf(newcomer.version) !== undefined || uses.length === 0) return undefined;
   if (!uses.every((use) => use === 'encrypted')) return undefined;
   return (

@@ -8,7 +8,7 @@ export interface RestartObstacle {
   readonly cause: RestartCause;
   /** The error with which the start would fail. */
   readonly message: string;
-  /** A key command has failed, but too briefly for a health problem. */
+  /** It may pass by itself, as a brief outage of a KMS does, and is no health problem yet. */
   readonly isTentative?: boolean;
 }
 

@@ -26,6 +26,8 @@ import { KeyCommandProbe } from './key-command-probe.js';
 import type { DryRun } from './restart-watcher.js';
 
 const MESSAGE_CHARS_MAX = 1500;
+/** This process lacks a resource that a new one would have. The messages of a start quote these system codes. */
+const EXHAUSTED = /\b(EMFILE|ENFILE|ENOMEM|EAGAIN)\b/;
 
 export interface StartDryRunOptions {
   /** What the node has started with. */
@@ -110,7 +112,9 @@ export class StartDryRun {
     for (const worker of await storedWorkers(nodeFileSystem, dir)) {
       await readIdentity(nodeFileSystem, workerDir(dir, worker));
     }
-    await access(dir, constants.R_OK | constants.W_OK | constants.X_OK);
+    await access(dir, constants.R_OK | constants.W_OK | constants.X_OK).catch(({ code }: NodeJS.ErrnoException) => {
+      throw new Error(`${dir} cannot be written (${code}); check its owner, its permissions and its mount`);
+    });
   }
 
   async #checkCredentials(hasPeers: boolean): Promise<void> {
@@ -140,7 +144,9 @@ export class StartDryRun {
     };
     if (!command) return run().then(() => undefined);
     const failure = await (await this.#probe).check({ fingerprint: () => fingerprintOf(config), run }, isFresh);
-    return failure && { ...obstacleOf('keys', failure.error), isTentative: failure.isTentative };
+    if (failure === undefined) return undefined;
+    const obstacle = obstacleOf('keys', failure.error);
+    return failure.isTentative ? { ...obstacle, isTentative: true } : obstacle;
   }
 
   /** The node holds its own ports, so only the host of such an address is tried. */
@@ -199,5 +205,5 @@ const fingerprintOf = async ({ encryptionKeyCommand: command = '' }: NodeConfig)
 const obstacleOf = (cause: RestartCause, error: unknown): RestartObstacle => {
   const text = (error instanceof Error ? error.message : String(error)).replace(/ Nothing was (changed|written)\./, '');
   const line = escapeControls(withoutKeys(text).replace(/\s+/g, ' '));
-  return { cause, message: asSentence(line.slice(0, MESSAGE_CHARS_MAX)) };
+  return { cause, message: asSentence(line.slice(0, MESSAGE_CHARS_MAX)), isTentative: EXHAUSTED.test(line) };
 };

@@ -1,4 +1,5 @@
 // Turns the result of the restart check into health conditions and gauges.
+
 import type { Meter } from 'nori-observe';
 import { RESTART_CAUSES, type RestartCause, type RestartReport } from '../../ports/restart-check.js';
 import type { Condition } from './condition.js';
@@ -11,7 +12,7 @@ const ADVICE: Readonly<Record<RestartCause, string>> = {
   keys:
     'Do not restart this node: its memory may hold the only copy of the encryption key. Restore the key source from ' +
     'its stored copy. If the key is lost, take an encrypted backup now. Then replace one node at a time, each after ' +
-    '`norikv status --safe-to-stop NODE --skip-restart-check`.',
+    '`norikv status --safe-to-stop NODE --skip-restart-check`, or restore the backup if that never succeeds.',
   address: 'Correct the address in the configuration, or free its port, before this node stops.',
 };
 

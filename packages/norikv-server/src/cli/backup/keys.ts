@@ -65,8 +65,8 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
 };
 
 /**
- * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. Warns if
- * the previous backup's key is absent. It precedes every write and every prune of the command.
+ * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. Warns
+ * if the previous backup's key is absent. It precedes every write and every prune of the command.
  */
 export const checkKeysToWrite = async (
   given: BackupKeys,

@@ -13,6 +13,10 @@ const folders = new Set(files.flatMap((path) => path.split('/').map((_, at, part
 /** Third-party names, placeholders, and names that a format reserves. */
 const OTHERS: ReadonlySet<string> = new Set([
   ...['example.mjs', 'map.mjs'],
+  // Written by `norikv prepare`.
+  ...['install.sh', 'nodes/ID/install.sh'],
+  // Mistaken names that the commands refuse.
+  ...['NORIKV_DATA_KEY_FILE', 'NORIKV_BACKUP_KEY_FILE'],
   // Bundlers, frameworks and packagers.
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
   ...['CacheModule', 'createCache'],

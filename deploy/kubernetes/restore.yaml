@@ -1,4 +1,4 @@
-# Restores the share of one pod to a new volume. restore.sh applies it for each pod, with that name in place of norikv-0.
+# Restores the share of one pod to a new volume. restore.sh applies it for each pod, in place of norikv-0.
 # Keep the claim like the StatefulSet's template.
 apiVersion: v1
 kind: PersistentVolumeClaim

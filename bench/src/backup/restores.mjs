@@ -33,7 +33,7 @@ const withBackupOf = (records, use) =>
     }
   });
 
-/** @type {(place: Place, nodes: number) => Promise<{ args: string[], dataDir: string }[]>} Writes a plan for several. */
+/** @type {(place: Place, nodes: number) => Promise<{ args: string[], dataDir: string }[]>} */
 const restoresOf = async ({ repository, dir }, nodes) => {
   const ids = nodeIds(nodes);
   const plan = `${dir}.json`;

@@ -356,6 +356,19 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'backups',
     'A restore keeps the terms of the cut, so versions that were issued after the cut can recur.',
     patch('backup/restore/restore', 'machine.term = term;', 'machine.term = Math.max(machine.term, 1);'),
+    patch('backup/restore/restore', 'Math.max(plan.term, Math.floor(clock.now() / 1000))', '1'),
+  ),
+  mutant(
+    'plan-repeats-its-terms',
+    'restored',
+    'Every run of a restore plan starts in the same term, so a second run repeats versions.',
+    patch('backup/restore/restore', 'Math.max(plan.term, Math.floor(clock.now() / 1000))', 'plan.term'),
+  ),
+  mutant(
+    'second-copy-votes',
+    'restored',
+    'A member that was restored twice votes before the peers that know its first log can refuse it.',
+    patch('wiring/cluster', '|| meta.state.awaitsFirstStart(directory.nodeId)', ''),
   ),
   mutant(
     'recovered-without-the-tail',

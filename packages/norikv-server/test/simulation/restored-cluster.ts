@@ -16,6 +16,7 @@ import type { Simulation } from './simulation.js';
 const SETTLING_MS = 120_000;
 /** Longer than the elections of a short run, of which the terms allow one per second. */
 const BETWEEN_RUNS_MS = 10_000;
+const MEETING_MS = 4000;
 
 /** Gives a node a disk with its share. @returns its former disk */
 type Restore = (node: SimulatedNode) => Promise<MemoryFileSystem>;
@@ -68,10 +69,17 @@ const restoreMemberAgain = async (sim: Simulation, rng: Rng, restore: Restore): 
   wiped!.kill(true);
   await sim.pause(rng.range(0, 5000));
   const original = await restore(wiped!);
-  // The refusals of the others may arrive after the late member has connected.
-  for (const { nodeId } of others) sim.wires.hold(nodeId, wiped!.nodeId, rng.range(0, 1500));
+  // No replica votes just after its start. These two meet after that time, and a moment before they meet the others.
+  const othersAfterMs = MEETING_MS + rng.range(0, 500);
+  sim.wires.hold(late!.nodeId, wiped!.nodeId, MEETING_MS);
+  for (const { nodeId } of others) for (const to of [wiped!, late!]) sim.wires.hold(nodeId, to.nodeId, othersAfterMs);
   void startAll([wiped!, late!]);
-  await sim.eventually(SETTLING_MS, () => (wiped!.failure ? undefined : `The second ${wiped!.nodeId} is not refused`));
+  for (let waitedMs = 0; wiped!.failure === undefined; waitedMs += 10) {
+    const led = dataGroups(sim).find((group) => wiped!.parts?.opened.log.leaderOf(group) !== undefined);
+    if (led !== undefined) throw new Error(`The second ${wiped!.nodeId} has joined a quorum of group ${led}`);
+    if (waitedMs > SETTLING_MS) throw new Error(`The second ${wiped!.nodeId} is not refused`);
+    await sim.pause(10);
+  }
   if (wiped!.failure!.code !== 'DATA_OUTDATED') throw wiped!.failure;
   wiped!.swapDisk(original);
   await wiped!.start();

@@ -122,7 +122,7 @@ export class Regrouping {
     router: Router,
     targets: readonly GroupId[],
     dir: string,
-  ): Promise<Map<GroupId, string[]>> {
+  ): Promise<Map<GroupId, readonly string[]>> {
     const writers = new Map(targets.map((target) => [target, new GroupTableWriter(fs, dir, target)]));
     const sources = new Set(targets.flatMap((target) => [...this.#sourcesOf.get(target)!]));
     const inputs = [...sources].map(keysOf);

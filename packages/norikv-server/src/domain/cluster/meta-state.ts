@@ -144,7 +144,7 @@ export class MetaState {
     return countHosts([...this.#nodes.keys()].filter((id) => !this.#leaving.has(id) && !without.includes(id)));
   }
 
-  /** Whether a member was restored, and no start of it is registered yet. Only a restore sets the version before that. */
+  /** Whether a member was restored, and has not registered a start. Only a restore sets the version before that. */
   awaitsFirstStart(nodeId: MemberId): boolean {
     const node = this.#nodes.get(nodeId);
     return node?.incarnation === '' && node.version !== '';

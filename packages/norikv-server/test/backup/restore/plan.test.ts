@@ -11,6 +11,7 @@ import { metaConfigOf, placeReplicas, workersOf, zonesOf } from '../../../src/ba
 import { clusterIdOf, decodePlan, encodePlan } from '../../../src/backup/restore/plan-file.js';
 import { compareSettings, parseMembers } from '../../../src/cli/restore/members.js';
 import { loadConfig } from '../../../src/config/load.js';
+import { IdentityGuard } from '../../../src/core/cluster/identity-guard.js';
 import { mixedRestoreError } from '../../../src/core/cluster/mixed-restore.js';
 import { MetaGroup } from '../../../src/core/meta/meta-group.js';
 import { TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../../src/domain/cluster/features.js';
@@ -283,4 +284,14 @@ test('a restored node gives up only before its first start, and unless most runn
   );
   state.apply({ type: 'register', node: { ...state.nodes.get('n1')!, incarnation: 'log.1.a' } }, 4);
   expect(errorWith([], ['n2', 'n3'])).toBeUndefined();
+});
+
+test('a restored node exits at the first refusal of its log, even if it has found a leader among the others', () => {
+  const state = stateOf(nodesOf('n1,n2,n3'), 3);
+  const codes: string[] = [];
+  const guard = new IdentityGuard({ nodeId: 'n1', clock: systemClock, state: () => state });
+  const peers = { connected: () => ['n2'], metaLeader: () => 'n2', gossipAddressOf: () => 'n3:7449' };
+  guard.attach({ ...peers, fail: ({ code }) => codes.push(code) });
+  guard.onOutdated('n3', 'log.1.a');
+  expect(codes).toEqual(['DATA_OUTDATED']);
 });

@@ -11,16 +11,16 @@ import (
 //
 // An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
 //
-// On the goroutine of the function of a transaction or an update, it first zeroes the target, as [Tx.GetJSON] does.
+// If the entry is from a get of a [Tx] or from [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
 	if e.Key != "" && e.Value == nil && e.Version == (Version{}) {
 		return invalid("The entry of key %q has no value to decode; scan without KeysOnly", e.Key)
 	}
-	if len(e.Value) == 0 || enclosingFunctions() > 0 {
-		resetTarget(target)
-	}
 	if len(e.Value) == 0 {
+		resetTarget(target)
 		e.Value = []byte("null")
+	} else if owner, ok := entryOwners.Load(&e.Value[0]); ok {
+		owner.(*jsonTargets).rewind(target)
 	}
 	return e.decode(target)
 }
@@ -60,7 +60,7 @@ func (tx *Tx) PutJSON(key string, value any, options ...PutOption) error {
 	return tx.write(PutJSON(key, value, options...))
 }
 
-// GetJSON reads a key and decodes it like [Entry.DecodeJSON]. It never zeroes the target, and refuses an empty value.
+// GetJSON reads a key and decodes it like [Entry.DecodeJSON]. It refuses an empty value.
 func (c *Client) GetJSON(ctx context.Context, key string, target any, options ...ReadOption) error {
 	entry, err := c.Get(ctx, key, options...)
 	if err != nil {
@@ -78,12 +78,13 @@ func (s *Snapshot) GetJSON(ctx context.Context, key string, target any) error {
 	return entry.decode(target)
 }
 
-// GetJSON is like [Client.GetJSON], but first zeroes the target, also if the key is absent. A rerun would otherwise
-// keep the map entries and fields of an earlier run. Unexported fields and those tagged "-" stay as they are.
+// GetJSON is like [Client.GetJSON]. If an earlier run had the same target, it first restores what the target held
+// then, also if the key is absent. The map entries and fields of that run would otherwise survive. Unexported fields
+// and those tagged "-" stay as they are.
 //
 // A value that cannot be decoded fails the run. To handle one, use [Tx.Get] and [Entry.DecodeJSON].
 func (tx *Tx) GetJSON(key string, target any) error {
-	resetTarget(target)
+	_ = tx.use(func() error { tx.runs.targets.rewind(target); return nil })
 	entry, err := tx.Get(key)
 	if err != nil {
 		return err

@@ -73,36 +73,84 @@ func TestAValueThatJSONWouldLoseIsRefusedWithItsPath(t *testing.T) {
 	wantCode(t, PutJSON("k", cycle).err, ErrInvalidArgument)
 }
 
-func TestDecodingZeroesItsTargetOnlyInTheFunctionOfATransactionOrUpdate(t *testing.T) {
+func TestARerunDecodesIntoWhatTheFirstRunFound(t *testing.T) {
+	type item struct{ A, B int }
 	type record struct {
 		Roles   map[string]int
-		Note    string
+		Items   []item
+		Limit   int
 		Payload any
-		Key     string `json:"-"`
 		cache   int
 	}
-	const text = `{"Roles": {"ann": 1}}`
-	tx := new(Tx)
-	tx.Put("k", []byte(text))
-	tx.Delete("absent")
-	fresh := map[string]int{"ann": 1}
-	for name, each := range map[string]struct {
-		decode func(target any)
-		want   record
-	}{
-		"GetJSON":       {func(target any) { tx.GetJSON("k", target) }, record{fresh, "", new(0), "k", 1}},
-		"an absent key": {func(target any) { tx.GetJSON("absent", target) }, record{nil, "", new(0), "k", 1}},
-		"in a function": {func(target any) {
-			new(reruns).call(func() { entryOf(text).DecodeJSON(target) })
-		}, record{fresh, "", new(0), "k", 1}},
-		"an empty value": {func(target any) { entryOf("").DecodeJSON(target) }, record{nil, "", new(0), "k", 1}},
-		"outside": {func(target any) { entryOf(text).DecodeJSON(target) },
-			record{map[string]int{"ann": 1, "bob": 1}, "old", new(1), "k", 1}},
+	defaults := func() record { return record{map[string]int{"cy": 1}, make([]item, 0, 1), 100, &item{A: 1}, 1} }
+	const aborted = `{"Roles": {"bob": 1}, "Items": [{"A": 2}], "Limit": 5, "Payload": {"B": 2}}`
+	const final = `{"Roles": {"ann": 1}, "Items": [{"B": 3}]}`
+	want := record{map[string]int{"ann": 1, "cy": 1}, []item{{0, 3}}, 100, &item{A: 1}, 1}
+	for method, decode := range map[string]func(*Tx, any){
+		"GetJSON":    func(tx *Tx, target any) { tx.GetJSON("k", target) },
+		"DecodeJSON": func(tx *Tx, target any) { must(tx.Get("k")).DecodeJSON(target) },
 	} {
-		target := record{map[string]int{"bob": 1}, "old", new(1), "k", 1}
-		if each.decode(&target); !reflect.DeepEqual(target, each.want) {
-			t.Errorf("%s: got %+v", name, target)
+		outer, shared := defaults(), defaults()
+		for place, targetOf := range map[string]func() *record{
+			"inside":           func() *record { return new(defaults()) },
+			"outside":          func() *record { return &outer },
+			"a copy of a base": func() *record { return new(shared) },
+		} {
+			runs := new(reruns)
+			var got *record
+			for _, text := range []string{aborted, aborted, final} {
+				(&Tx{runs: runs}).run(func(tx *Tx) error {
+					tx.Put("k", []byte(text))
+					got = targetOf()
+					decode(tx, got)
+					return nil
+				})
+			}
+			if !reflect.DeepEqual(*got, want) {
+				t.Errorf("%s, %s: got %+v", method, place, *got)
+			}
 		}
+	}
+}
+
+func TestARerunKeepsAFieldThatTheFunctionHasSetAgain(t *testing.T) {
+	var got struct{ ID, Note string }
+	runs := new(reruns)
+	for _, run := range [][2]string{{"first", `{"Note": "old"}`}, {"second", `{}`}} {
+		(&Tx{runs: runs}).run(func(tx *Tx) error {
+			tx.Put("k", []byte(run[1]))
+			got.ID = run[0]
+			return tx.GetJSON("k", &got)
+		})
+	}
+	if got.ID != "second" || got.Note != "" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestOneRunDecodesLikeTheJSONPackage(t *testing.T) {
+	(&Tx{runs: new(reruns)}).run(func(tx *Tx) error {
+		tx.Delete("absent")
+		tx.Put("base", []byte(`{"a": 1}`))
+		tx.Put("override", []byte(`{"b": 2}`))
+		got := map[string]int{"default": 3}
+		for _, key := range []string{"absent", "base", "override"} {
+			tx.GetJSON(key, &got)
+		}
+		if !reflect.DeepEqual(got, map[string]int{"a": 1, "b": 2, "default": 3}) {
+			t.Errorf("got %v", got)
+		}
+		return nil
+	})
+	for address := range entryOwners.Range {
+		t.Errorf("the value at %p outlives its run", address)
+	}
+}
+
+func TestAnEmptyValueZeroesItsTargetAndAMissingOneIsRefused(t *testing.T) {
+	got := struct{ Note, cache string }{"old", "kept"}
+	if must(0, entryOf("").DecodeJSON(&got)); got.Note != "" || got.cache != "kept" {
+		t.Errorf("got %+v", got)
 	}
 	wantCode(t, Entry{Key: "of a scan with KeysOnly"}.DecodeJSON(new(any)), ErrInvalidArgument)
 }

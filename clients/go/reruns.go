@@ -43,6 +43,7 @@ type reruns struct {
 	hasOwnConflict  bool
 	// readFrom is the value of writeClock when the current run began to read.
 	readFrom atomic.Int64
+	targets  jsonTargets
 
 	mu     sync.Mutex
 	writes []*ownWrite
@@ -104,6 +105,7 @@ func (r *reruns) end() {
 func (r *reruns) call(function func()) {
 	startedAt := writeClock.Load()
 	functionCount.Add(1)
+	r.targets.beginRun()
 	defer func() {
 		functionCount.Add(-1)
 		if uncollectedCount.Load() > 0 && writeClock.Load() > startedAt {

@@ -235,6 +235,7 @@ func (tx *Tx) run(work func(*Tx) error) (err error) {
 		tx.mu.Lock()
 		defer tx.mu.Unlock()
 		tx.hasEnded = true
+		tx.runs.targets.endRun()
 		if tx.failure == nil && tx.inFlight > 0 {
 			// A commit would lack the writes that follow those reads.
 			tx.failure = invalid("The function of Transact returned while a goroutine was reading. %s. "+

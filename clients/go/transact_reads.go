@@ -38,6 +38,7 @@ func (tx *Tx) GetWithExpiry(key string) (Entry, error) {
 		results[0] = ReadResult{entry, true}
 		return true
 	}))
+	tx.own(results)
 	return onlyEntry(results, tx.failIfRefused(err))
 }
 
@@ -112,7 +113,18 @@ func (tx *Tx) read(keys []string) ([]ReadResult, error) {
 	for i := range results {
 		results[i].Value = bytes.Clone(results[i].Value)
 	}
+	tx.own(results)
 	return results, tx.failIfRefused(err)
+}
+
+// own does nothing after the end of the run, when nothing would release the values.
+func (tx *Tx) own(results []ReadResult) {
+	_ = tx.use(func() error {
+		for _, result := range results {
+			tx.runs.targets.own(result.Value)
+		}
+		return nil
+	})
 }
 
 // fetch calls request without the lock, and then record with it. An error of request fails the run.

@@ -210,7 +210,7 @@ func TestScansOverBufferedWritesAgreeWithASortedMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	anyKey := func() string { return string(rune('a' + random.IntN(12))) }
 	for round := range 2000 {
-		stored, tx := map[string]string{}, new(Tx)
+		stored, tx := map[string]string{}, &Tx{runs: new(reruns)}
 		for range random.IntN(12) {
 			stored[anyKey()] = "stored"
 		}

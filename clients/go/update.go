@@ -68,7 +68,11 @@ func (c *Client) Update(
 		var stored Entry
 		var value []byte
 		var outcome error
-		runs.call(func() { value, outcome = change(current, found) })
+		runs.call(func() {
+			runs.targets.own(current.Value)
+			defer runs.targets.endRun()
+			value, outcome = change(current, found)
+		})
 		switch {
 		case errors.Is(outcome, KeepKey), errors.Is(outcome, DeleteKey) && !found:
 			return current, nil

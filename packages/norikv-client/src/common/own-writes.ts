@@ -129,6 +129,12 @@ export class Reruns {
     return mayHaveWritten ? '. Any writes that its function made through the client were applied in each run' : '';
   }
 
+  /** What a call that has failed has written, to follow "so". */
+  get outcome(): string {
+    const { caveat } = this;
+    return caveat ? `the call was not applied${caveat}` : 'nothing was written';
+  }
+
   run<Result>(work: () => Result): Result {
     return this.#storage ? this.#storage.run(this, work) : work();
   }

@@ -9,7 +9,7 @@ import {
 } from 'norikv-protocol';
 import { invalidArgument, NoriError } from './errors.js';
 import { binaryText, coverTest, rangeTest } from './key-order.js';
-import type { ReadTest } from './own-writes.js';
+import type { ReadTest, Reruns } from './own-writes.js';
 import type { ScanRange, ScanSource } from './scan-pages.js';
 import { type CoveredPage, overlaidPages } from './transact-overlay.js';
 import { outOfRange } from './transactions.js';
@@ -36,12 +36,24 @@ const rangeText = ({ prefix, start, end }: ScanRange): string =>
   (prefix.length > 0 ? `prefix ${keyText(prefix)}` : 'all keys') +
   `${start ? ` from ${keyText(start)}` : ''}${end ? ` to ${keyText(end)}` : ''}`;
 
+const refuseUnawaited = (): never => {
+  throw invalidArgument('The promise of a read of tx was used as its result. Add await');
+};
+
+/** Spreading an object also reads its symbols, which other enumerations skip. */
+const SPREAD = Symbol('await');
+
 /**
  * Notes whether any code awaits or catches it, also at the end of a chain of `then`. It is a subclass, because `await`
- * does not call the `then` of a plain promise.
+ * does not call the `then` of a plain promise. It throws if it is compared, converted or spread, which would otherwise
+ * commit a wrong value.
  */
 class WatchedRead<Result> extends Promise<Result> {
   usage = { isHandled: false };
+
+  [Symbol.toPrimitive](): never {
+    return refuseUnawaited();
+  }
 
   // biome-ignore lint/suspicious/noThenProperty: it is a promise
   override then<Value = Result, Caught = never>(
@@ -80,7 +92,7 @@ export class TransactRun {
   results: readonly { readonly version: Version }[] = [];
   readonly #host: ViewHost;
   readonly #limits: () => OperationOptions;
-  readonly #onFirstRead: () => void;
+  readonly #reruns: Reruns;
   readonly #refused: { readonly error: NoriError; readonly usage: WatchedRead<unknown>['usage'] }[] = [];
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #readChecks: TxnCheckFields[] = [];
@@ -91,10 +103,10 @@ export class TransactRun {
   #view: Uint8Array | undefined;
 
   /** @param limits returns the time left and the signal for a request */
-  constructor(host: ViewHost, limits: () => OperationOptions, onFirstRead: () => void) {
+  constructor(host: ViewHost, limits: () => OperationOptions, reruns: Reruns) {
     this.#host = host;
     this.#limits = limits;
-    this.#onFirstRead = onFirstRead;
+    this.#reruns = reruns;
   }
 
   /** Use after the end also prevents a commit that has not been sent, which would lack the late writes. */
@@ -113,6 +125,7 @@ export class TransactRun {
   /** A conflict must not become an unhandled rejection while the function awaits another read. */
   track<Result>(read: Promise<Result>): Promise<Result> {
     const watched = new WatchedRead<Result>((resolve, reject) => void read.then(resolve, reject));
+    Object.defineProperty(watched, SPREAD, { enumerable: true, get: refuseUnawaited });
     const remove = (): boolean => this.pending.delete(ended);
     const ended: Promise<unknown> = Promise.prototype.then.call(watched, remove, (error: NoriError) => {
       this.#refused.push({ error, usage: watched.usage });
@@ -178,7 +191,7 @@ export class TransactRun {
     if (checks.length + writes.length + unchanged.length > LIMITS.txnOperationsMax) {
       throw invalidArgument(
         `The transaction has ${checks.length} keys read or checked, ${unchanged.length} pages scanned and ` +
-          `${writes.length} writes; the limit is ${LIMITS.txnOperationsMax} in all. Nothing was written`,
+          `${writes.length} writes; the limit is ${LIMITS.txnOperationsMax} in all, so ${this.#reruns.outcome}`,
       );
     }
     const fields: TxnFields = { checks, reads: [], writes, unchanged, view: this.#view };
@@ -202,12 +215,12 @@ export class TransactRun {
     const isOutdated = reason === 'check' && index < checks.length - this.checks.length;
     if (isOutdated) return new NoriError('CONFLICT', `Conflict on ${subject}`);
     if (reason === 'bounds') {
-      const message = `The increment of ${subject} would leave its bounds, so nothing was written`;
+      const message = `The increment of ${subject} would leave its bounds, so ${this.#reruns.outcome}`;
       return outOfRange(message, current, expiresAtMs, this.#host.scope.clock);
     }
     const what = reason === 'check' ? `The check of ${subject} does not hold` : `The touched ${subject} does not exist`;
     const code = kind === 'absent' ? 'ALREADY_EXISTS' : 'VERSION_MISMATCH';
-    return new NoriError(code, `${what}, so nothing was written`, current && { current });
+    return new NoriError(code, `${what}, so ${this.#reruns.outcome}`, current && { current });
   }
 
   async #enqueue(key: Uint8Array): Promise<Read> {
@@ -238,7 +251,7 @@ export class TransactRun {
   async #send(reads: readonly Uint8Array[], scanPrefix?: Uint8Array): Promise<TxnResultFields> {
     if (this.failure !== undefined) throw this.failure;
     const view = this.#view;
-    if (view === undefined) this.#onFirstRead();
+    if (view === undefined) this.#reruns.onFirstRead();
     const fields: TxnFields = view
       ? { ...EMPTY_TXN, reads, view }
       : { ...EMPTY_TXN, reads, openView: 'transaction', scanPrefix };

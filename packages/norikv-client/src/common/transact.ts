@@ -103,7 +103,7 @@ export const runTransact = async <Result>(
   const limits = (): OperationOptions => ({ timeoutMs: timeLeft(), signal });
   try {
     for (;;) {
-      run = new TransactRun(host, limits, () => reruns.onFirstRead());
+      run = new TransactRun(host, limits, reruns);
       try {
         const result = await attempt();
         let versions: Map<string, Version> | undefined;

@@ -96,7 +96,7 @@ export const runUpdate = async (
     const result = await bounded(reruns.run(() => updater(entry)));
     if (result === undefined) {
       throw invalidArgument(
-        'The update function returned nothing, so nothing was written. Return the new value, KEEP or DELETE',
+        `The update function returned nothing, so ${reruns.outcome}. Return the new value, KEEP or DELETE`,
       );
     }
     if (result === KEEP || (result === DELETE && entry === undefined)) return entry;

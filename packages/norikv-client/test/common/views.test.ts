@@ -277,6 +277,33 @@ describe('transact', () => {
     expect(message).not.toMatch('wrote nothing');
   });
 
+  test.each(['bounds', 'absent'])('nor does the rejection for %s', async (reason) => {
+    const { db, txn } = start();
+    txn.mockImplementation(async (fields) =>
+      fields.writes.length === 2 ? { ok: false, reason, index: 0 } : { ...served(fields), writes: [{ value: 1n }] },
+    );
+    const failure = (before: () => unknown) =>
+      db.transact(async (tx) => {
+        await before();
+        tx.increment('a');
+        tx.increment('b');
+      });
+    await expect(failure(() => {})).rejects.toThrow(/so nothing was written$/);
+    await expect(failure(() => db.increment('n'))).rejects.toThrow(/not applied. Any writes .* were applied/);
+  });
+
+  test('a read that is used without await commits nothing', async () => {
+    const { db, commits } = start();
+    for (const misuse of [
+      (tx: Transaction) => ({ ...tx.getJson('a'), seen: true }),
+      (tx: Transaction) => `${tx.getString('a')}`,
+      (tx: Transaction) => (tx.count() as never) >= 100,
+    ]) {
+      await expect(db.transact((tx) => tx.putJson('a', misuse(tx)))).rejects.toThrow(/Add await/);
+    }
+    expect(commits()).toEqual([]);
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {

@@ -243,24 +243,17 @@ final class ViewTest {
     try (NoriClient db = builder(node).connect()) {
       var timer = new VirtualTimer(db);
       var pages = new SnapshotPages(new ScanSource.Direct(db.session, Checks.PATIENCE.toMillis()), timer, null);
-      var entries = new Scan(() -> pages, null, ScanRequest.getDefaultInstance(), 99).iterator();
+      var entries = new Scan(() -> pages, null, ScanRequest.getDefaultInstance(), 9).iterator();
       entries.next();
       var renewals = new AtomicInteger();
       node.onRow = row -> {
         if (row.key().equals("\0")) renewals.incrementAndGet();
         serve(row);
       };
-      for (int i = 0; i < 6; i++) {
-        timer.advance(RENEWAL.dividedBy(3));
-        entries.next();
-      }
-      eventually("a busy scan renews every 15 s", () -> renewals.get() == 2);
-      timer.advance(RENEWAL.multipliedBy(39));
-      check(!timer.isIdle(), "an idle one goes on for ten minutes");
-      timer.advance(RENEWAL.multipliedBy(2));
-      // The node receives the renewals before this request.
-      db.scan().limit(1).count();
-      check(renewals.get() >= 2 + 13 && renewals.get() <= 2 + 30, "every 20 to 45 s: " + renewals);
+      timer.advance(RENEWAL.multipliedBy(30));
+      entries.next();
+      timer.advance(RENEWAL.multipliedBy(41));
+      eventually("it renews for ten minutes after each entry", () -> renewals.get() == 70);
       check(timer.isIdle() && entries.hasNext(), "and then stops");
     }
   }

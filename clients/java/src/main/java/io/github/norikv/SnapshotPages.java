@@ -2,30 +2,19 @@ package io.github.norikv;
 
 import io.github.norikv.v1.ScanRequest;
 import io.github.norikv.v1.ScanResponse;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The pages of one scan in a snapshot. It renews the snapshot while a slow consumer works through a page.
- *
- * <p>A loop that was left early looks like an idle consumer, and a node does not displace a snapshot for 16 s after a
- * renewal. So idle scans renew their own snapshots at longer, random intervals, and some can always be displaced.
- */
+/** The pages of one scan in a snapshot. It renews the snapshot while a slow consumer works through a page. */
 final class SnapshotPages implements ScanSource {
-  private static final long TICK_MS = 5_000;
-  /** How long a consumer must have taken no entry to count as idle, and as gone. */
-  private static final long IDLE_MS = 10_000;
-  private static final long ABANDONED_MS = 600_000;
-  private static final long IDLE_RENEW_MS_MIN = 20_000;
-  /** A snapshot ends after 60 s, and a renewal may take 15 s. */
-  private static final long IDLE_RENEW_MS_MAX = 45_000;
+  /** A scan whose consumer takes no entry during this many renewals, or ten minutes, counts as abandoned. */
+  private static final int IDLE_RENEWALS_MAX = 40;
 
   private final Direct direct;
   private final Timer timer;
   private final boolean ownsView;
-  private final AtomicInteger idleTicks = new AtomicInteger();
+  private final AtomicInteger idleRenewals = new AtomicInteger();
   private volatile @Nullable SnapshotView view;
   private volatile Timer.Task renewal = Timer.Task.NONE;
   private volatile boolean isClosed;
@@ -46,7 +35,7 @@ final class SnapshotPages implements ScanSource {
       if (ownsView) view = SnapshotView.open(direct.session(), direct.timeoutMs(), true, traceparent);
       // Another thread may have closed the stream meanwhile.
       if (isClosed) close();
-      renewLater(0, idleInterval());
+      renewLater();
       return send(request, traceparent).get();
     });
   }
@@ -75,25 +64,15 @@ final class SnapshotPages implements ScanSource {
     };
   }
 
-  private long idleInterval() {
-    if (!ownsView) return SnapshotView.RENEW_MS;
-    return ThreadLocalRandom.current().nextLong(IDLE_RENEW_MS_MIN, IDLE_RENEW_MS_MAX);
-  }
-
-  private void renewLater(long sinceRenewalMs, long idleIntervalMs) {
+  private void renewLater() {
     renewal = timer.schedule(() -> {
-      long idleMs = idleTicks.incrementAndGet() * TICK_MS;
-      if (isClosed || idleMs > ABANDONED_MS) return;
-      long elapsedMs = sinceRenewalMs + TICK_MS;
-      long intervalMs = idleMs > IDLE_MS ? idleIntervalMs : SnapshotView.RENEW_MS;
-      if (elapsedMs < intervalMs) renewLater(elapsedMs, idleIntervalMs);
-      else if (view.renew()) renewLater(0, idleInterval());
-    }, TICK_MS * Time.MS);
+      if (!isClosed && idleRenewals.incrementAndGet() <= IDLE_RENEWALS_MAX && view.renew()) renewLater();
+    }, SnapshotView.RENEW_MS * Time.MS);
   }
 
   @Override
   public void onEntry() {
-    idleTicks.lazySet(0);
+    idleRenewals.lazySet(0);
   }
 
   @Override

@@ -1,13 +1,14 @@
 // Three nodes grow to nine, lose a zone, get it back and shrink again, under writes. The test prints the longest write
 // gap and the Raft snapshots of each phase. Both depend on the machine, so it asserts neither.
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { sleep } from 'nori-testkit';
-import { NoriClient } from 'norikv-client';
+import { NoriClient, type Version } from 'norikv-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { norikv } from '../cli/norikv.js';
 import type { NodeProcess } from '../node-process.js';
 import { launchNode, temporaryDir } from './launch.js';
-import { clusterArguments, freeGossipAddress, planCluster, waiterFor } from './launch-cluster.js';
+import { clusterArguments, freeGossipAddress, planCluster, waiterFor, withRetries } from './launch-cluster.js';
 
 /** Allows for a slow machine. */
 const TIMEOUT_MS = 150_000;
@@ -17,6 +18,7 @@ const REPLACE_AFTER_S = 15;
 /** Each writes its own key. Together they reach nearly every group. */
 const WRITERS = 48;
 const WRITE_PAUSE_MS = 400;
+const UNAVAILABLE = ['QUORUM_UNAVAILABLE', 'OUTCOME_UNKNOWN'];
 const ZONE_C = [3, 6, 9];
 const NEWEST = [7, 8, 9];
 const ALL = [1, 2, 3, 4, 5, 6, ...NEWEST];
@@ -30,10 +32,25 @@ const metricOf = async ({ http }: NodeProcess, pattern: RegExp): Promise<number>
 const startWriters = (db: NoriClient) => {
   const counts = new Array<number>(WRITERS).fill(0);
   let [isStopped, longestMs] = [false, 0];
+  /** Elections can be slow on a busy machine. A write that has failed then may still be applied. */
+  const advance = async (key: string, count: number, version: Version): Promise<Version> => {
+    for (let isRetry = false; ; isRetry = true) {
+      try {
+        return (await db.put(key, String(count + 1), { ifVersion: version })).version;
+      } catch (error) {
+        if (!UNAVAILABLE.includes(error.code) && !(isRetry && error.code === 'VERSION_MISMATCH')) throw error;
+      }
+      const found = (await withRetries(() => db.get(key)))!;
+      if (isDeepStrictEqual(found.version, version)) continue;
+      expect(new TextDecoder().decode(found.value)).toBe(String(count + 1));
+      return found.version;
+    }
+  };
   const write = async (writer: number): Promise<void> => {
-    for (let version = (await db.put(`writer ${writer}`, '0')).version; !isStopped; await sleep(WRITE_PAUSE_MS)) {
+    const key = `writer ${writer}`;
+    for (let { version } = await withRetries(() => db.put(key, '0')); !isStopped; await sleep(WRITE_PAUSE_MS)) {
       const startMs = performance.now();
-      ({ version } = await db.put(`writer ${writer}`, String(counts[writer]! + 1), { ifVersion: version }));
+      version = await advance(key, counts[writer]!, version);
       counts[writer]!++;
       longestMs = Math.max(longestMs, performance.now() - startMs);
     }

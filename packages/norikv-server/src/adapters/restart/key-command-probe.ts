@@ -25,8 +25,8 @@ export interface KeyCommandFailure {
 /**
  * Decides when a key command runs again, because each run may be a paid and audited call of a KMS.
  *
- * It runs every 15 minutes, after a change of its fingerprint, and on request. Wrong keys, and a failure after a change,
- * count at once. Any other failure is tentative until it has repeated for two minutes.
+ * It runs every 15 minutes, after a change of its fingerprint, and on request. Wrong keys, and a failure after a
+ * change, count at once. Any other failure is tentative until it has repeated for two minutes.
  */
 export class KeyCommandProbe {
   readonly #clock: Clock;

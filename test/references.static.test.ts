@@ -19,6 +19,7 @@ const OTHERS: ReadonlySet<string> = new Set([
   ...['NORIKV_DATA_KEY_FILE', 'NORIKV_BACKUP_KEY_FILE'],
   // Bundlers, frameworks and packagers.
   ...['asarUnpack', 'chunkFormat', 'outputModule', 'serverExternalPackages'],
+  ...['setObjectToNumberStrategy', 'ToNumberPolicy', 'LAZILY_PARSED_NUMBER'],
   ...['CacheModule', 'createCache'],
   // Jackson.
   ...['readValue', 'writeValueAsString'],

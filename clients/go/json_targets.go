@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// jsonTargets keeps an aborted run's data out of the next run. Decoding merges into its target, so a target that outlives
-// a run is first set back to what it held before. One that the function declares is new in each run, and so keeps its
-// defaults. The zero value is ready for use.
+// jsonTargets keeps an aborted run's data out of the next run. Decoding merges into its target, so a target that
+// outlives a run is first set back to what it held before. One that the function declares is new in each run, and so
+// keeps its defaults. The zero value is ready for use.
 type jsonTargets struct {
 	mu  sync.Mutex
 	run int

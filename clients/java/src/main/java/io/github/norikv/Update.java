@@ -58,7 +58,7 @@ public final class Update {
 
   static <T> T required(@Nullable T value) {
     if (value != null) return value;
-    throw NoriException.invalid("The function of the update returned null, so the update was not applied. Return the value");
+    throw NoriException.invalid("The function of the update returned null, so it was not applied. Return the value");
   }
 
   /**

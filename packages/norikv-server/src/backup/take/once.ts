@@ -1,7 +1,7 @@
 // `norikv backup` without --follow.
 import { abortable } from '../../core/time/waiting.js';
 import { BackupError } from '../backup-error.js';
-import type { Backup, PruneReport } from '../repository/backup.js';
+import type { Backup, PruneReport, Retention } from '../repository/backup.js';
 import { freeSpaceAfter, retentionOf } from './pruning.js';
 import { usefulLogBytes } from './snapshot-policy.js';
 import { type BackupProgress, BackupRun, type TakenBackup, type TakeOptions } from './take-backup.js';
@@ -32,7 +32,8 @@ export const backUpOnce = async (options: OnceOptions, keepMs: number | undefine
     });
     if (writer.latest === undefined) continue;
     if (keepMs === undefined) return { ...taken, pruned: undefined };
-    const [pruned] = await Promise.allSettled([abortable(writer.prune(retentionOf(options, keepMs)), signal)]);
+    const retention = sparing(taken.backup, retentionOf(options, keepMs));
+    const [pruned] = await Promise.allSettled([abortable(writer.prune(retention), signal)]);
     if (writer.latest !== undefined) return { ...taken, pruned };
   }
   throw new BackupError(
@@ -40,6 +41,15 @@ export const backUpOnce = async (options: OnceOptions, keepMs: number | undefine
     'A full backup was damaged as soon as it was written. No backup was deleted. Check the destination, or use another.',
   );
 };
+
+/** The command reports that backup, although it is not the latest if others have caught up. */
+const sparing =
+  ({ id }: Backup, retention: Retention): Retention =>
+  (backups) =>
+    Math.min(
+      retention(backups),
+      backups.findIndex((each) => each.id === id),
+    );
 
 const takeAndCatchUp = async (options: OnceOptions): Promise<TakenBackup> => {
   const startedMs = options.clock.monotonic();

@@ -108,7 +108,7 @@ describe('the log that is written during a long copy', () => {
       hooks.beforeCall(method);
     };
     const options = { ...world.options, bytesPerSecond: 100_000, onCatchUp: (result) => catchUps.push(result) };
-    const run = async () => (await world.finish(backUpOnce(options, undefined))).backup;
+    const run = async (keepMs?: number) => (await world.finish(backUpOnce(options, keepMs))).backup;
     return { ...world, run, catchUps, hooks };
   };
 
@@ -118,6 +118,16 @@ describe('the log that is written during a long copy', () => {
     expect([catchUps, sessionCount()]).toMatchObject([[{ value: { kind: 'incremental' } }], 0]);
     await expectWhole(catchUps[0].value.id);
     expect((await run()).kind).toBe('incremental');
+  });
+
+  test('does not make the prune delete the backup that the command reports', async () => {
+    const { run, cluster, list, expectWhole } = await startCopy(2 * MIB);
+    const ids = async () => (await list()).map(({ id }) => id);
+    await expectWhole((await run(0)).id);
+    expect(await ids()).toEqual(['b1', 'b2']);
+    cluster.write();
+    await run(0);
+    expect(await ids()).toEqual(['b3']);
   });
 
   test('is left to the next backup if it is short', async () => {

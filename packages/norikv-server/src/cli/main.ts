@@ -6,7 +6,7 @@ import { buildProgram } from './program.js';
 
 /** By command: what an extra argument was probably meant to be. */
 const EXCESS_ADVICE: Readonly<Record<string, string>> = {
-  restore: 'Give the directory with --data-dir, and put a time with spaces in quotes.',
+  restore: 'List --members without spaces. Give the directory with --data-dir, and put a time with spaces in quotes.',
   export: 'Give a backup with --from, put a time with spaces in quotes, and redirect the output to a file.',
   txn: 'Put the JSON in single quotes, or pass a file.',
   touch: 'Give the time with --ttl.',

@@ -6,6 +6,8 @@ import { expect, test } from 'vitest';
 import { allGroups } from '../../src/backup/restore/archived-groups.js';
 import { DirectoryStore } from '../../src/backup/stores/directory-store.js';
 import { openSystemWriter } from '../../src/cli/backup/writer.js';
+import { loadNodeConfig } from '../../src/cli/node-options.js';
+import { startCommand as startCommandLine } from '../../src/cli/start.js';
 import { SourceGroups } from '../backup/restore/source-groups.js';
 import { KEY_A } from '../encryption-keys.js';
 import { norikv, withDirectory } from './norikv.js';
@@ -74,4 +76,25 @@ test('a plan is restored once for each node, and only with its ID and a data key
     expect(text).toMatch(/one of 3 members.*--node-id n1 --zone a --workers 2 --join GOSSIP_ADDRESSES/s);
     rmSync(data, { recursive: true });
     expect((await restore('--node-id', 'n1', '--data-unencrypted')).stderr).toContain('already been restored');
+  }));
+
+test('a member starts with the printed command, and a lost backup is explained by the plan', () =>
+  withDirectory(async (dir) => {
+    const [backups, data, plan] = ['backups', 'data', 'plan.json'].map((name) => join(dir, name));
+    await writeRepository(backups, 1);
+    await writeRepository(backups, 1);
+    writeFileSync(plan, (await norikv(['restore', backups, '--members', 'n1,n2,n3', '--at', 'b1'])).text);
+    const restore = (id: string) =>
+      norikv(['restore', backups, '--plan', plan, '--data-dir', `${data}-${id}`, '--node-id', id, '-o', 'json']);
+    const { startCommand } = JSON.parse((await restore('n1')).text);
+    const command = startCommand.replace('GOSSIP_ADDRESSES', '127.0.0.1:7449,127.0.0.2:7449,127.0.0.3:7449');
+    const flags = startCommandLine()
+      .action(() => {})
+      .parse(command.split(' ').slice(2), { from: 'user' })
+      .opts();
+    expect((await loadNodeConfig(flags)).config).toMatchObject({ nodeId: 'n1', bootstrap: 'never' });
+
+    await norikv(['backup', 'prune', backups, '--keep-days', '0']);
+    const stderr = expect.stringMatching(/BACKUP_NOT_FOUND: The plan is for backup b1 of cluster .* write a new plan/);
+    expect(await restore('n2')).toMatchObject({ code: 1, stderr });
   }));

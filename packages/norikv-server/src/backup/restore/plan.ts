@@ -1,6 +1,5 @@
 import { version as VERSION } from '../../../package.json';
 import { sha256 } from '../../adapters/process/sha256.js';
-import { nearestName } from '../../config/text.js';
 import { GroupStateMachine } from '../../core/state-machine/group-state-machine.js';
 import { splitSnapshot } from '../../core/store/snapshot-format.js';
 import { EXPIRY_LEVEL, registeredVersion, TRANSACTIONS_LEVEL, WORKERS_LEVEL } from '../../domain/cluster/features.js';
@@ -145,11 +144,10 @@ export const checkPlan = (plan: RestorePlan, nodeId: string, nowMs: number): Pla
   }
   const member = members.find(({ id }) => id === nodeId);
   if (member === undefined) {
-    const ids = members.map(({ id }) => id);
-    const nearest = nearestName(nodeId, ids);
+    // The nearest ID is no suggestion: it is usually that of another node.
     throw planRefusal(
-      `Node ${nodeId} is not in the plan, whose members are ${ids.join(', ')}`,
-      `Set --node-id to the ID of this node${nearest === undefined ? '' : `, such as ${nearest}`}`,
+      `Node ${nodeId} is not in the plan, whose members are ${members.map(({ id }) => id).join(', ')}`,
+      `Set --node-id to the ID of this node. If the mistake is in the plan, ${NEW_PLAN_ADVICE}`,
     );
   }
   const hours = Math.floor(Math.abs(nowMs - createdAtMs) / HOUR_MS);

@@ -4,10 +4,11 @@ import { systemClock as clock, encryptedFileSystem, type Keyring, nodeFileSystem
 import { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
 import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
+import { BackupError } from '../../backup/backup-error.js';
 import type { Backup, BackupReader } from '../../backup/repository/backup.js';
 import { noteRestored, wasRestored } from '../../backup/repository/notes.js';
 import type { PlannedNode } from '../../backup/restore/initial-cluster.js';
-import { checkPlan, makePlan, planRefusal, type RestorePlan } from '../../backup/restore/plan.js';
+import { checkPlan, makePlan, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } from '../../backup/restore/plan.js';
 import { clusterIdOf, decodePlan, encodePlan } from '../../backup/restore/plan-file.js';
 import { type RestoreOptions, restoreBackup } from '../../backup/restore/restore.js';
 import { checkRestoreKeys } from '../../backup/source-encryption.js';
@@ -97,8 +98,18 @@ const restoreShare = async (request: Request, path: string): Promise<Outcome> =>
       );
     }
     return outcome;
+  }).catch((error: unknown) => {
+    throw error instanceof BackupError && error.code === 'BACKUP_NOT_FOUND' ? missingBackup(plan, error) : error;
   });
 };
+
+const missingBackup = ({ backup }: RestorePlan, cause: BackupError): BackupError =>
+  new BackupError(
+    cause.code,
+    `The plan is for backup ${backup.id} of cluster ${backup.clusterId}, which this destination lacks. Nothing was ` +
+      `restored. Give the destination that the plan was written from. If that backup was pruned, ${NEW_PLAN_ADVICE}.`,
+    { cause },
+  );
 
 const readPlan = async (path: string): Promise<RestorePlan> => {
   const advice = 'Set --plan to the file with the output of norikv restore --members';
@@ -207,7 +218,8 @@ const startCommandOf = ({ flags, loaded }: Request, { members }: RestorePlan): s
     ...(['flag', 'env'].includes(kindOf('node-id')) ? ['--node-id', nodeId] : []),
     ...(zone === '' || loaded.config.zone ? [] : ['--zone', zone]),
     ...(workers === 1 || kindOf('workers') !== 'default' ? [] : ['--workers', String(workers)]),
-    ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES']),
+    // A node that may bootstrap refuses a list with its own address, unless --expect counts the list.
+    ...(members.length === 1 || join.length > 0 ? [] : ['--join', 'GOSSIP_ADDRESSES', '--bootstrap', 'never']),
     ...(flags.dataEncryptionKeyFile === undefined ? [] : ['--encryption-key-file', flags.dataEncryptionKeyFile]),
     ...(flags.dataEncryptionKeyCommand === undefined ? [] : ['--encryption-key-command', 'COMMAND']),
   ];

@@ -146,7 +146,7 @@ describe('a node refuses a plan, and leaves nothing', async () => {
   let asked = 0;
 
   test.each([
-    ['for a node that it lacks', { nodeId: 'n7' }, /Node n7 is not in the plan, whose members are n1, n2/],
+    ['for a node that it lacks', { nodeId: 'n7' }, /n7 is not in the plan, whose members are n1, n2.* this node\. If/],
     ['after a day', { clock: clockAt(START_MS + 24 * HOUR_MS + 1) }, /24 hours old/],
     ['from the future', { clock: clockAt(START_MS - 25 * HOUR_MS) }, /25 hours ahead/],
     ['of another release', { plan: { ...plan, release: '0.0.1+level.3' } }, /written by norikv 0.0.1/],

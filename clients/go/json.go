@@ -11,7 +11,7 @@ import (
 //
 // An any gets an [encoding/json.Number] for an integer whose digits a float64 would change, and otherwise a float64.
 //
-// For the entry of a get of a [Tx] or of [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
+// For an entry of a [Tx] or of [Client.Update], a rerun first restores the target, as [Tx.GetJSON] does.
 func (e Entry) DecodeJSON(target any) error {
 	if e.Key != "" && e.Value == nil && e.Version == (Version{}) {
 		return invalid("The entry of key %q has no value to decode; scan without KeysOnly", e.Key)

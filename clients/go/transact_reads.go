@@ -51,6 +51,7 @@ func (tx *Tx) GetMany(keys []string) (map[string]Entry, error) { return foundEnt
 func (tx *Tx) Scan(keys Range, options ...ReadOption) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		scanIn(tx.ctx, tx, keys, options)(func(entry Entry, err error) bool {
+			tx.own([]ReadResult{{Entry: entry}})
 			return yield(entry, tx.failIfRefused(err))
 		})
 	}
@@ -65,6 +66,9 @@ func (tx *Tx) Count(keys Range) (int64, error) {
 // Page is like [Client.Page], with the rules of [Tx.Scan].
 func (tx *Tx) Page(keys Range, cursor string, options ...ReadOption) (Page, error) {
 	page, err := pageIn(tx.ctx, tx, keys, cursor, options)
+	for _, entry := range page.Entries {
+		tx.own([]ReadResult{{Entry: entry}})
+	}
 	return page, tx.failIfRefused(err)
 }
 

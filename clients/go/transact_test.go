@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/norikv/norikv/clients/go/norikvpb"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -41,6 +42,36 @@ func (w *network) transact(work func(*Tx) error) <-chan error {
 func (w *network) failNext(code norikvpb.ErrorCode) {
 	n, frame := w.arrival()
 	n.fail(frame, &norikvpb.ErrorDetail{Code: code})
+}
+
+func TestARerunDecodesAScannedEntryWithoutTheAbortedRunsData(t *testing.T) {
+	for _, first := range []func(*Tx) Entry{
+		func(tx *Tx) Entry { return must(tx.Page(Range{}, "")).Entries[0] },
+		func(tx *Tx) (entry Entry) {
+			for entry = range tx.Scan(Range{}) {
+			}
+			return entry
+		},
+	} {
+		simulate(t, oneNode, func(w *network) {
+			var roles map[string]int
+			result := w.transact(func(tx *Tx) error { tx.Delete("z"); return first(tx).DecodeJSON(&roles) })
+			serveRun := func(value string) {
+				w.serveTxn(`open_view: VIEW_KIND_TRANSACTION`, `view: "v"`)
+				n, frame := w.arrival()
+				entries := []*norikvpb.ScanEntry{{Key: []byte("a"), Value: []byte(value)}}
+				n.value(frame, must(proto.Marshal(&norikvpb.ScanResponse{Entries: entries, Covered: &norikvpb.KeyRange{}})))
+			}
+			serveRun(`{"bob": 1}`)
+			w.failNext(conflict)
+			serveRun(`{"ann": 1}`)
+			n, frame := w.arrival()
+			n.answer(frame, &norikvpb.TxnResponse{Writes: []*norikvpb.TxnWriteResult{{}}})
+			if w.wantSuccess(<-result); !maps.Equal(roles, map[string]int{"ann": 1}) {
+				w.Errorf("got %v", roles)
+			}
+		})
+	}
 }
 
 func TestTransactRerunsAPanicOnlyAfterAConflict(t *testing.T) {

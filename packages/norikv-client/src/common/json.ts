@@ -17,6 +17,10 @@ const isObject = (value: unknown): value is Container => typeof value === 'objec
 
 const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
+/** Whether this is an instance of a class that keeps all its content in `#private` fields. */
+const isPrivate = (value: Container): boolean =>
+  Object.keys(value).length === 0 && /this\.#/.test(`${value.constructor}`);
+
 /** Like `JSON.parse`, but an integer is a bigint if a number would be written back with other digits. */
 export const parseJson = (text: string): unknown => {
   const value: unknown = JSON.parse(text);
@@ -50,7 +54,8 @@ const isPlain = (value: unknown, depth: number): boolean => {
     for (const each of value) if (!isPlain(each, depth + 1)) return false;
     return true;
   }
-  if (prototype !== Object.prototype && (kindOf(value) !== 'Object' || 'then' in value)) return false;
+  if (prototype !== Object.prototype && ('then' in value || kindOf(value) !== 'Object' || isPrivate(value)))
+    return false;
   for (const name in value) if (!isPlain(value[name], depth + 1)) return false;
   return true;
 };
@@ -91,6 +96,7 @@ const serialize = (given: unknown, name: string, path: string, ancestors: Set<un
     // A class with a tag of its own is an ordinary record if it has fields. Built-in ones keep their content elsewhere.
     const isOpaque = /^(Map|Set|Error)$/.test(kind) || ArrayBuffer.isView(value);
     if (isOpaque || (kind !== 'Object' && Object.keys(value).length === 0)) refuse(path, `of type ${kind}; convert it`);
+    if (isPrivate(value)) refuse(path, 'an object with only private fields; give it a toJSON');
     for (const field of Object.keys(value)) {
       const quoted = JSON.stringify(field);
       const step = /^[a-z_$][\w$]*$/i.test(field) ? `.${field}` : `[${quoted}]`;

@@ -201,7 +201,11 @@ export class TransactRun {
       this.results = response.writes;
       return undefined;
     } catch (error) {
-      return error as NoriError;
+      const { code, message, details } = error as NoriError;
+      const { caveat } = this.#reruns;
+      // A node's "Nothing was written" is only about the commit.
+      if (caveat === '' || code === 'CONFLICT') return error as NoriError;
+      return new NoriError(code, message.replace(/\.$/, '') + caveat, details, { cause: error });
     }
   }
 

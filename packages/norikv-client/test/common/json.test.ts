@@ -93,6 +93,10 @@ describe('writing', () => {
     ['of type Map', Object.assign(new (class extends Map {})(), { max: 1 })],
     ['of type Set', runInNewContext('new Set([1])')],
     ['of type WeakMap', new WeakMap()],
+    [
+      'an object with only private fields',
+      new (new Function('return class { #n = 1; get n() { return this.#n; } }')())(),
+    ],
     ['of type Error', Object.assign(new Error('lost'), { code: 1 })],
     ['of type RegExp', /a/],
     ['of type Uint8Array', Uint8Array.of(1)],

@@ -304,6 +304,16 @@ describe('transact', () => {
     expect(commits()).toEqual([]);
   });
 
+  test("a node's refusal of the commit does not deny them either", async () => {
+    const { db, txn } = start();
+    txn.mockResolvedValueOnce({ ok: true, reads: [], writes: [{ value: 1n }] });
+    txn.mockRejectedValueOnce(new NoriError('NOT_A_NUMBER', 'Nothing was written.'));
+    await expect(db.transact((tx) => db.increment('a').then(() => tx.increment('b')))).rejects.toMatchObject({
+      code: 'NOT_A_NUMBER',
+      message: expect.stringMatching(/through the client were applied/),
+    });
+  });
+
   test('a bound or a condition is never dropped silently', async () => {
     const { db } = start();
     await db.transact((tx) => {

@@ -91,7 +91,7 @@ const backUp = (source = cluster.nodes.n1!.backup!): Promise<string[]> =>
   });
 
 const overriding = <T extends object>(target: T, methods: Partial<T>): T =>
-  new Proxy(target, { get: (_, name) => Reflect.get(methods, name) ?? Reflect.get(target, name).bind(target) });
+  new Proxy(target, { get: (_, name) => Reflect.get(methods, name) ?? Reflect.get(target, name)?.bind(target) });
 
 /** As an older release responds. */
 const withoutTimes = (source: BackupSource): BackupSource =>

@@ -130,8 +130,8 @@ export class TcpTransport implements PeerTransport {
   }
 
   /**
-   * Replaces the certificates for new connections. If `ca` has changed, open connections are replaced one at a time,
-   * so a peer whose CA was removed loses them.
+   * Replaces the certificates for new connections. If `ca` or the CA that signed `cert` has changed, open connections
+   * are replaced one at a time, so a peer whose CA was removed, or that does not trust `cert`, loses them.
    * @throws RaftError RAFT_INVALID_OPTION, in which case nothing changes; RAFT_MISUSE if the transport has no TLS
    */
   setCertificates({ ca, cert, key }: PeerCertificates): void {

@@ -7,7 +7,7 @@ export interface Renewable {
   readonly peer: NodeId;
   readonly lane: Lane;
   readonly direction: ConnectionDirection;
-  /** The CAs that verified the peer. Undefined unless the connection is open and uses TLS. */
+  /** The `PeerTls.trust` of its handshake. Undefined unless the connection is open and uses TLS. */
   readonly verifiedBy: string | undefined;
   /** Closes the connection. Its dialler opens another. */
   renew(): void;
@@ -15,7 +15,7 @@ export interface Renewable {
 
 /**
  * Replaces the connections that were verified with other CAs than the current ones, so that a peer whose CA was removed
- * loses them.
+ * loses them, and a certificate of this node that its peers reject shows before its next start.
  *
  * It closes one connection, and the next when that one is back or `retryDelayMaxMs` has passed. The others keep
  * carrying heartbeats, so no group loses its leader. A peer that fails the new check loses all of them at once.
@@ -57,7 +57,7 @@ export class ConnectionRenewer {
   #outdated(): Renewable[] {
     const { tls, closing } = this.#context;
     if (tls === undefined || closing) return [];
-    return [...this.#connections()].filter(({ verifiedBy }) => verifiedBy !== undefined && verifiedBy !== tls.ca);
+    return [...this.#connections()].filter(({ verifiedBy }) => verifiedBy !== undefined && verifiedBy !== tls.trust);
   }
 
   #schedule(delayMs: number): void {

@@ -79,7 +79,7 @@ export class IncomingConnection implements Renewable {
   }
 
   get verifiedBy(): string | undefined {
-    return this.#state === 'open' ? this.#tls?.ca : undefined;
+    return this.#state === 'open' ? this.#tls?.trust : undefined;
   }
 
   renew(): void {

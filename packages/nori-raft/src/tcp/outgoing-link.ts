@@ -73,7 +73,7 @@ export class OutgoingLink implements Renewable {
   }
 
   get verifiedBy(): string | undefined {
-    return this.#state === 'open' ? this.#tls?.ca : undefined;
+    return this.#state === 'open' ? this.#tls?.trust : undefined;
   }
 
   send(frame: Uint8Array): boolean {

@@ -14,7 +14,7 @@ import type { PeerCertificates, ResolvedTlsOptions } from './options.js';
 import type { PeerAddress } from './peer-address.js';
 import { describeError, type Socket } from './sockets.js';
 import { type TlsFailure, verificationProblem } from './tls-problem.js';
-import { withTrustAnchors } from './trust-anchors.js';
+import { issuerOf, withTrustAnchors } from './trust-anchors.js';
 
 /** Limits text from a certificate, so that a description fits in a refusal. */
 const SHOWN_CHARACTERS_MAX = 80;
@@ -34,8 +34,8 @@ export interface TlsAcceptor {
  * anything except a refusal.
  */
 export class PeerTls {
-  /** The trusted CAs, as PEM. */
-  readonly ca: string;
+  /** The trusted CAs, and the CA of this node's certificate. A handshake under others says nothing about these. */
+  readonly trust: string;
   readonly options: ResolvedTlsOptions;
   readonly #secureContext: SecureContext;
   /** Never listens: it gets its connections from {@link PeerTls.accept}. */
@@ -44,11 +44,12 @@ export class PeerTls {
   /** @throws RaftError RAFT_INVALID_OPTION */
   constructor(options: ResolvedTlsOptions, handshakeTimeout: number, acceptor: TlsAcceptor) {
     this.options = options;
-    this.ca = pem(options.ca);
+    const ca = pem(options.ca);
     // Node.js would trust the public CAs instead.
-    if (this.ca === '') throw new RaftError('RAFT_INVALID_OPTION', 'tls.ca must not be empty.');
+    if (ca === '') throw new RaftError('RAFT_INVALID_OPTION', 'tls.ca must not be empty.');
+    this.trust = ca + issuerOf(pem(options.cert), ca);
     const common = {
-      ca: withTrustAnchors(this.ca),
+      ca: withTrustAnchors(ca),
       cert: pem(options.cert),
       key: pem(options.key),
       minVersion: 'TLSv1.3',

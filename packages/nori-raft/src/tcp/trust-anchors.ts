@@ -13,15 +13,23 @@ const TRUST_SETTINGS = Buffer.from('3016301406082b0601050507030106082b0601050507
 export function withTrustAnchors(bundle: string): string {
   const certificates = new Map((bundle.match(CERTIFICATE) ?? []).map((block) => [block, parse(block)]));
   const hasIssuer = (certificate: X509Certificate): boolean =>
-    [...certificates.values()].some(
-      (issuer) => issuer !== undefined && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey),
-    );
+    [...certificates.values()].some((issuer) => isIssuedBy(certificate, issuer));
   return bundle.replace(CERTIFICATE, (block) => {
     const certificate = certificates.get(block);
     if (!certificate?.ca || hasIssuer(certificate)) return block;
     const base64 = Buffer.concat([certificate.raw, TRUST_SETTINGS]).toString('base64');
     return `-----BEGIN TRUSTED CERTIFICATE-----\n${base64.replace(/.{1,64}/g, '$&\n')}-----END TRUSTED CERTIFICATE-----`;
   });
+}
+
+/** The fingerprint of the CA, in `chain` or `bundle`, that signed the first certificate of `chain`. Empty: none did. */
+export function issuerOf(chain: string, bundle: string): string {
+  const [leaf, ...issuers] = ((chain + bundle).match(CERTIFICATE) ?? []).map(parse);
+  return (leaf && issuers.find((issuer) => isIssuedBy(leaf, issuer))?.fingerprint256) ?? '';
+}
+
+function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate | undefined): boolean {
+  return issuer !== undefined && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
 /** A damaged block is left to `node:tls`. */

@@ -378,6 +378,18 @@ describe.skipIf(lacking(hasOpenssl(), 'install openssl'))('with TLS (needs opens
       expect(a.events.items.slice(from).filter(({ type, peer }) => type === 'connected' && peer === 'b')).toEqual([]);
     });
 
+    test('shows at once that a peer does not trust the CA of a new certificate', async () => {
+      const ca = certificates.a.ca + others.a.ca;
+      const a = new TestNode('a', { tls: { ...certificates.a, ca } });
+      const b = new TestNode('b', { tls: certificates.b });
+      await connect(a, b);
+      a.transport.setCertificates({ ...others.a, ca });
+      expect(await b.event('refused', { by: 'us' })).toMatchObject({ tlsProblem: 'untrusted' });
+      for (const lane of ['control', 'bulk'] as const) {
+        for (const direction of ['in', 'out'] as const) await a.event('disconnected', { peer: 'b', lane, direction });
+      }
+    });
+
     test('disconnects a peer whose handshake began before its CA was removed', async () => {
       const b = await new TestNode('b', { tls: { ...certificates.b, ca: certificates.b.ca + others.a.ca } }).start();
       b.transport.setPeers(new Map([['a', (await BareServer.listen()).address]]));

@@ -108,6 +108,21 @@ test.each([
   expect(await found()).toMatch(expected);
 });
 
+test('a member that requires TLS must not return to plaintext in one step', async () => {
+  const { root, yaml, found } = await nodeWith('encryption-key-file: DIR/data.key\njoin: 127.0.0.1:7449');
+  for (const [edited, expected] of [
+    [yaml.replace(/certs-dir.*/, ''), /^config: .*from require to off/],
+    [`${yaml}tls: allow`, /^config: .*from require to allow/],
+    [`${yaml}tls: prefer`, /^$/],
+  ] as const) {
+    writeFiles(root, { 'node.yaml': edited });
+    expect(await found()).toMatch(expected);
+  }
+  const alone = await nodeWith();
+  writeFiles(alone.root, { 'node.yaml': alone.yaml.replace(/certs-dir.*/, '') });
+  expect(await alone.found()).toBe('');
+});
+
 test('a new listen address must be free', async () => {
   const { root, yaml, found } = await nodeWith();
   const server = createServer();

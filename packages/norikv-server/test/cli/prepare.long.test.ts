@@ -44,6 +44,8 @@ test('a repeated run keeps secrets and edits, and a refusal changes nothing', { 
     await refuses('data.key is missing');
     writeFileSync(path('data.key'), KEY_A);
     await refuses('key add data.key --from nodes/2/data.key');
+    for (const id of ['2', 'a']) writeFileSync(path(`nodes/${id}/data.key`), `plaintext\n${read('moved')}`);
+    await refuses('key add data.key --from nodes/2/data.key');
     renameSync(path('moved'), path('data.key'));
     const yaml = read('nodes/a/norikv.yaml');
     appendFileSync(path('nodes/a/norikv.yaml'), 'wrkers: 2\n');

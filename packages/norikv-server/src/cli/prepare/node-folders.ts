@@ -211,10 +211,11 @@ const checkSecrets = async (folders: readonly Folder[]): Promise<void> => {
   for (const name of KEY_FILES.filter(existsSync)) {
     const keys = (await loadEncryptionKeys({ file: name }))!;
     for (const copy of folders.map(({ dir }) => join(dir, name)).filter(existsSync)) {
-      const id = (await loadEncryptionKeys({ file: copy }))!.current?.id;
+      // While encryption is being turned off, the newest key follows the word plaintext.
+      const id = (await loadEncryptionKeys({ file: copy }))!.keys[0]?.id;
       if (id === undefined || keys.find(id) !== undefined) continue;
       throw refusal(
-        `${name} lacks key ${id}, which is the current key of ${copy}`,
+        `${name} lacks key ${id}, which is the newest key of ${copy}`,
         `If ${name} was overwritten, run \`norikv key add ${name} --from ${copy}\`. If you dropped that key, delete ${copy}.`,
       );
     }

@@ -150,7 +150,7 @@ const restore = async (
   const { backup } = reader;
   const { dataDir, nodeId } = loaded.config;
   const dataKeys = await loadDataKeys(flags, loaded);
-  if (dataKeys === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_');
+  if (dataKeys === undefined && !flags.dataUnencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_');
   checkRestoreKeys(backup, dataKeys, flags.dataUnencrypted === true);
   const fs = encryptedFileSystem(nodeFileSystem, dataKeys);
   const owner = await planOwnerChange(dataDir);

@@ -103,6 +103,9 @@ test('only a variable that was meant to give a key is stray', () => {
   ]) {
     expect(check(name)).not.toThrow();
   }
+  const naming = (text: string) => () => refuseStrayKeyVariable({ NORIKV_KEY_FILE: fileWith(text) }, 'NORIKV_');
+  expect(naming(KEY_A)).toThrow('NORIKV_KEY_FILE');
+  expect(naming('-----BEGIN PRIVATE KEY-----\n')).not.toThrow();
 });
 
 test('commands refuse a key in an unknown variable, unless a key command may read it', async () => {

@@ -1,6 +1,6 @@
 // The backup commands with encryption keys, against an encrypted node.
 import { once } from 'node:events';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeFileSystem } from 'nori-io';
 import { eventually } from 'nori-testkit';
@@ -49,6 +49,19 @@ test('encrypted backups are followed, verified, pruned, exported and restored', 
       await once(follower, 'close');
       expect(String(line)).toMatch(new RegExp(`b3 .* incremental.* ${idOf(KEY_B)}`));
       await fails(idOf(KEY_B), ...backup);
+      await fails('take one backup with --full', ...backup, ...wrongKey, '--keep-days', '0');
+      const other = ['backup', join(dir, 'other'), '--endpoints', node.rpc];
+      await succeeds(...other, ...key);
+      expect(await succeeds(...other, ...wrongKey, '--full')).toContain('WARNING: The latest backup needs key');
+      await succeeds(...other, ...wrongKey);
+      const stray = { NORIKV_BACKUP_KEY_FILE: key[1] };
+      expect(await norikv(other, { env: stray })).toMatchObject({
+        stderr: expect.stringContaining('unknown variable'),
+      });
+      expect(await norikv([...other, '--unencrypted'], { env: stray })).toMatchObject({ code: 0 });
+      const plain = ['restore', other[1], '--data-dir', join(dir, 'plain'), '--data-unencrypted'];
+      expect(await norikv(plain, { env: { NORIKV_KEY_FILE: key[1] } })).toMatchObject({ code: 0 });
+      for (const name of ['other', 'plain']) rmSync(join(dir, name), { recursive: true });
       const generating = ['--encryption-key-command', 'sh -c "head -c 32 /dev/urandom | base64"'];
       for (const command of [
         [...backup, '--keep-days', '0'],

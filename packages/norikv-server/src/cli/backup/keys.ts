@@ -55,7 +55,7 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
   const { loadEncryptionKeys } = await import('../../adapters/credentials/encryption-keys.js');
   const warn = (message: string): void => writeError(`WARNING: ${message}`);
   const ring = await loadEncryptionKeys(source, { outside: store.location, warn });
-  if (ring === undefined) refuseStrayKeyVariable(process.env, 'NORIKV_BACKUP_');
+  if (ring === undefined && !flags.unencrypted) refuseStrayKeyVariable(process.env, 'NORIKV_BACKUP_');
   return {
     current: ring?.current,
     keys: ring?.keys ?? [],
@@ -65,14 +65,17 @@ export const loadBackupKeys = async (flags: BackupKeyFlags, store: ObjectStore):
 };
 
 /**
- * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. Warns
- * if the previous backup's key is absent. It precedes every write and every prune of the command.
+ * Keeps a forgotten option from ending the encryption, and a key that nobody could fetch again from being used. It
+ * precedes every write and every prune of the command.
+ * @param mayReplaceKey only warn if the previous backup's key is absent. Otherwise an overwritten key file would go
+ *   unnoticed until the backups that its stored copy can read have been pruned.
  */
 export const checkKeysToWrite = async (
   given: BackupKeys,
   store: ObjectStore,
   source: BackupSource,
   layout: ClusterLayout,
+  mayReplaceKey = false,
 ): Promise<void> => {
   const { current, keys, allowsPlaintext } = given;
   if (allowsPlaintext && current !== undefined) {
@@ -99,10 +102,15 @@ export const checkKeysToWrite = async (
     await assertKeyRetrievable(given.source, given);
   }
   if (previousId === undefined || keys.some(({ id }) => id === previousId)) return;
-  writeError(
-    `WARNING: The latest backup needs key ${previousId}, which is not among the given keys. ` +
-      `Unless ${current!.id} is meant to replace it, check the encryption key file.`,
-  );
+  const problem = `The latest backup needs key ${previousId}, which is not among the given keys.`;
+  if (!mayReplaceKey) {
+    throw new BackupError(
+      'KEY_MISSING',
+      `${problem} Nothing was written. Restore the encryption key file from its stored copy. If key ${current!.id} ` +
+        'is meant to replace that one, store a copy of it, and take one backup with --full.',
+    );
+  }
+  writeError(`WARNING: ${problem} Unless ${current!.id} is meant to replace it, check the encryption key file.`);
 };
 
 /** Anyone with write access to the destination can put a plaintext backup in place of an authenticated one. */

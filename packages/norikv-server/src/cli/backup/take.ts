@@ -60,7 +60,7 @@ export const runBackup = async (session: SessionOptions, dest: string, request: 
     // Nothing is created at the destination before the cluster has responded.
     const layout = await abortable(source.layout(), signal);
     const { clusterId, lastBackupMs } = layout;
-    await abortable(checkKeysToWrite(keys, store, source, layout), signal);
+    await abortable(checkKeysToWrite(keys, store, source, layout, isFull), signal);
     const writer = await openSystemWriter(store, clusterId, signal, {
       key: keys.current,
       keys: keys.keys,

@@ -53,7 +53,8 @@ export const runRecover = async (session: SessionOptions, request: RecoverReques
   await withBackupSource(session, async (source) => {
     const layout = await source.layout();
     const { clusterId } = layout;
-    await checkKeysToWrite(keys, store, source, layout);
+    // Any other key than the latest backup's is refused below.
+    await checkKeysToWrite(keys, store, source, layout, true);
     const latest = await readLatest(store, clusterId, keys);
     if (latest !== undefined && latest.keyId !== keys.current?.id) throw otherKey(latest);
     // Opening a writer creates the repository, so every refusal comes first. A plan shows missing groups instead.

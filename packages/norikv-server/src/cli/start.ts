@@ -10,6 +10,7 @@
 
 import { Command, Option } from 'commander';
 import { version } from '../../package.json';
+import { refuseStrayKeyVariable } from '../adapters/credentials/stray-key-variable.js';
 import { prepareHeap } from '../adapters/process/heap-settings.js';
 import { notifyReady } from '../adapters/process/notify-ready.js';
 import { threadPoolProblem } from '../adapters/process/thread-pool.js';
@@ -17,7 +18,6 @@ import type { RestartWatcher } from '../adapters/restart/restart-watcher.js';
 import { storedWorkers } from '../adapters/storage/worker-dirs.js';
 import { WORKER_OPTION } from '../adapters/workers/messages.js';
 import { formatAddress } from '../config/address.js';
-import { refuseStrayKeyVariable } from '../config/key-source.js';
 import type { LoadedConfig } from '../config/load.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { isMainWorker, workerNumberOf } from '../domain/cluster/hosts.js';

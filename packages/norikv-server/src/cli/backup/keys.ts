@@ -2,11 +2,11 @@
 import type { Command } from 'commander';
 import type { Keyring } from 'nori-io';
 import type { KeySource } from '../../adapters/credentials/encryption-keys.js';
+import { refuseStrayKeyVariable } from '../../adapters/credentials/stray-key-variable.js';
 import { BackupError } from '../../backup/backup-error.js';
 import type { BackupSummary } from '../../backup/repository/backup.js';
 import { plaintextBackupRefused, sourceEncryptionOf } from '../../backup/source-encryption.js';
 import type { ObjectStore } from '../../backup/stores/object-store.js';
-import { refuseStrayKeyVariable } from '../../config/key-source.js';
 import type { BackupSource, ClusterLayout } from '../../ports/backup.js';
 import { usageFailure } from '../failure.js';
 import { quoted, writeError } from '../output.js';

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock as clock, encryptedFileSystem, type Keyring, nodeFileSystem } from 'nori-io';
 import { assertKeyRetrievable, keySourceOf, loadEncryptionKeys } from '../../adapters/credentials/encryption-keys.js';
+import { refuseStrayKeyVariable } from '../../adapters/credentials/stray-key-variable.js';
 import { readBoundedFile } from '../../adapters/process/bounded-input.js';
 import { limitGarbage } from '../../adapters/process/garbage-limit.js';
 import { BackupError } from '../../backup/backup-error.js';
@@ -12,7 +13,6 @@ import { checkPlan, makePlan, NEW_PLAN_ADVICE, planRefusal, type RestorePlan } f
 import { clusterIdOf, decodePlan, encodePlan } from '../../backup/restore/plan-file.js';
 import { type RestoreOptions, restoreBackup } from '../../backup/restore/restore.js';
 import { checkRestoreKeys } from '../../backup/source-encryption.js';
-import { refuseStrayKeyVariable } from '../../config/key-source.js';
 import type { LoadedConfig } from '../../config/load.js';
 import { shown } from '../../config/text.js';
 import { SHARD_COUNT } from '../../domain/cluster/groups.js';

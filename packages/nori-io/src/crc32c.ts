@@ -84,7 +84,7 @@ function buildTable(): Int32Array {
  * whether the checksum then matches. Wider damage is mistaken for one byte with a probability of `length / 2^24`, so
  * use it only for short records that something else confirms.
  */
-export function mendByte(bytes: Uint8Array, length: number): boolean {
+export function correctByte(bytes: Uint8Array, length: number): boolean {
   const computed = crc32c(bytes, 0, length);
   let syndrome = (computed ^ readU32LE(bytes, length)) >>> 0;
   if ([0, 8, 16, 24].some((shift) => (syndrome & ~(0xff << shift)) === 0)) {

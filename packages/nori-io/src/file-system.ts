@@ -21,8 +21,8 @@ export interface FileStat {
 export interface FileEncryption {
   /** The ID of the file's key, or `'plaintext'`. */
   readonly keyId: string;
-  /** True if the file's header is damaged, and `withMendedHeaders` has reconstructed it. */
-  readonly isMended?: boolean;
+  /** True if the file's header is damaged, and `withCorrectedHeaders` has reconstructed it. */
+  readonly isCorrected?: boolean;
   /** Like {@link File.read}, but does not decrypt. */
   readStored(buffer: Uint8Array, position: number): Promise<number>;
   /** Allocates a range by storing unencrypted zeros. It reads as noise, and can still be written. */

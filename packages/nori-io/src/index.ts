@@ -9,8 +9,8 @@ export {
   compressWithSize,
   decompressWithSize,
 } from './compression.js';
-export { crc32c, mendByte } from './crc32c.js';
-export { baseFileSystem, encryptedFileSystem, withMendedHeaders } from './encryption/encrypted-file-system.js';
+export { correctByte, crc32c } from './crc32c.js';
+export { baseFileSystem, encryptedFileSystem, withCorrectedHeaders } from './encryption/encrypted-file-system.js';
 export { keyIdInHeader } from './encryption/header.js';
 export {
   type BytesByKeyOptions,

@@ -15,7 +15,7 @@ import {
   readU64LE,
   readVarint,
   VarintCursor,
-  withMendedHeaders,
+  withCorrectedHeaders,
 } from 'nori-io';
 import { fileSystemOf } from './encryption.js';
 import type { WalRecord } from './log-reader.js';
@@ -69,7 +69,7 @@ export interface LogSalvage {
  */
 export async function salvageLog(options: LogSalvageOptions): Promise<LogSalvage> {
   const { dir, recordBytesMax = RECORD_BYTES_MAX, onRecords } = options;
-  const fs = withMendedHeaders(fileSystemOf(options));
+  const fs = withCorrectedHeaders(fileSystemOf(options));
   checkSink(onRecords);
   try {
     const salvage = new Salvage(recordBytesMax, onRecords);
@@ -95,7 +95,7 @@ interface FoundSegment {
   readonly verdict: ReadableHeader['verdict'] | 'undecryptable';
   readonly sizeBytes: number;
   /** Its encryption header is damaged, and was reconstructed. */
-  readonly isMended: boolean;
+  readonly isCorrected: boolean;
 }
 
 /** A segment whose encryption header is unreadable or damaged beyond repair. None of its bytes can be read. */
@@ -114,7 +114,7 @@ async function readSegments(fs: FileSystem, dir: string): Promise<FoundSegment[]
     const { verdict, sizeBytes } = file ? await readHeader(new BadPageTolerantFile(file)) : UNDECRYPTABLE;
     const header = typeof verdict === 'object' && verdict.id === id ? verdict : undefined;
     while (header !== undefined && found.length > 0 && found.at(-1)!.id > header.previousId) found.pop();
-    found.push({ id, path, header, verdict, sizeBytes, isMended: file?.encryption?.isMended === true });
+    found.push({ id, path, header, verdict, sizeBytes, isCorrected: file?.encryption?.isCorrected === true });
   }
   return found;
 }
@@ -132,7 +132,7 @@ class Salvage {
 
   async segment(fs: FileSystem, segment: FoundSegment, next: FoundSegment | undefined): Promise<void> {
     const { id, path, header, verdict, sizeBytes } = segment;
-    if (segment.isMended) {
+    if (segment.isCorrected) {
       const message = `The log file ${path} is damaged at offset 0: its encryption header is invalid`;
       this.problems.push(new WalError('WAL_CORRUPT_HEADER', message, { file: path, offset: 0 }));
     } else if (verdict === 'foreign') {

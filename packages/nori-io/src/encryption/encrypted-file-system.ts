@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, FileEncryption, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { IoError } from '../io-error.js';
-import { decodeHeader, encodeHeader, HEADER_BYTES, hexOf, mendHeader, SALT_BYTES } from './header.js';
+import { correctHeader, decodeHeader, encodeHeader, HEADER_BYTES, hexOf, SALT_BYTES } from './header.js';
 import { KeyStream } from './key-stream.js';
 import { readStart } from './key-usage.js';
 import { type EncryptionKeys, Keyring, PLAINTEXT } from './keyring.js';
@@ -27,21 +27,22 @@ export function encryptedFileSystem(fs: FileSystem, keys: EncryptionKeys | undef
 
 /**
  * For repair tools: like `fs`, but it also reads a file whose encryption header is damaged, if the header can be
- * reconstructed. Such a file has `encryption.isMended`, and stays damaged on disk. Without keys, the result is `fs`.
+ * reconstructed. Such a file has `encryption.isCorrected`, and stays damaged on disk. Without keys, the result is `fs`.
  */
-export function withMendedHeaders(fs: FileSystem): FileSystem {
+export function withCorrectedHeaders(fs: FileSystem): FileSystem {
   return fs.encryption === undefined ? fs : layerOver(fs.encryption.base, fs.encryption.keys, true);
 }
 
-function layerOver(base: FileSystem, keys: Keyring, mends: boolean): FileSystem {
+function layerOver(base: FileSystem, keys: Keyring, corrects: boolean): FileSystem {
   const layer: Layer = { keys, writable: new Map() };
   const encrypts = layer.keys.current !== undefined;
 
   const existing = (file: File, start: Uint8Array, mode: OpenMode): File => {
     const { path } = file;
     const stored = decodeHeader(start, path, keys);
-    const mended = mends && mode === 'read' && typeof stored === 'string' ? mendHeader(start, path, keys) : undefined;
-    const header = mended ?? stored;
+    const corrected =
+      corrects && mode === 'read' && typeof stored === 'string' ? correctHeader(start, path, keys) : undefined;
+    const header = corrected ?? stored;
     if (header === 'damaged') {
       throw new IoError('IO_CORRUPT', `The encryption header of ${path} is damaged at offset 0`, { path });
     }
@@ -50,7 +51,7 @@ function layerOver(base: FileSystem, keys: Keyring, mends: boolean): FileSystem 
     const salt = hexOf(header.salt);
     const key = layer.keys.require(header.keyId, path);
     const stream = layer.writable.get(salt) ?? new KeyStream(key, header.salt);
-    return new LayerFile(layer, file, HEADER_BYTES, salt, stream, mended !== undefined);
+    return new LayerFile(layer, file, HEADER_BYTES, salt, stream, corrected !== undefined);
   };
 
   return {
@@ -122,7 +123,7 @@ interface Layer {
 /** An encrypted file. Without a key stream, it is a torn or plaintext file, which takes no new data. */
 class LayerFile implements File, FileEncryption {
   readonly path: string;
-  readonly isMended: boolean;
+  readonly isCorrected: boolean;
   readonly modifiedMsSync?: () => number;
   readonly #layer: Layer;
   readonly #file: File;
@@ -133,9 +134,9 @@ class LayerFile implements File, FileEncryption {
   #isOwner = false;
   #isHeaderDeferred = false;
 
-  constructor(layer: Layer, file: File, headerBytes: number, salt = '', stream?: KeyStream, isMended = false) {
+  constructor(layer: Layer, file: File, headerBytes: number, salt = '', stream?: KeyStream, isCorrected = false) {
     this.path = file.path;
-    this.isMended = isMended;
+    this.isCorrected = isCorrected;
     this.#layer = layer;
     this.#file = file;
     this.#headerBytes = headerBytes;

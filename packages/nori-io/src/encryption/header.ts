@@ -2,7 +2,7 @@
 //
 //   0   8  magic           12  16  key ID         60  4  CRC32C of bytes 0 to 59
 //   8   4  format (1)      28  32  salt
-import { crc32c, mendByte } from '../crc32c.js';
+import { correctByte, crc32c } from '../crc32c.js';
 import { readU32LE, writeU32LE } from '../fixed.js';
 import { IoError } from '../io-error.js';
 import { KEY_ID_BYTES, type Keyring } from './keyring.js';
@@ -66,7 +66,7 @@ export function decodeHeader(
  * one damaged byte, and wider damage that spares the salt and either the key ID or the CRC. A wrong result decrypts to
  * noise, which the checksums of the file's content reject.
  */
-export function mendHeader(stored: Uint8Array, path: string, keys: Keyring): Header | undefined {
+export function correctHeader(stored: Uint8Array, path: string, keys: Keyring): Header | undefined {
   if (stored.length < HEADER_BYTES) return undefined;
   const salt = Uint8Array.from(stored.subarray(SALT_OFFSET, CRC_OFFSET));
   const crc = readU32LE(stored, CRC_OFFSET);
@@ -76,8 +76,8 @@ export function mendHeader(stored: Uint8Array, path: string, keys: Keyring): Hea
   const key = keys.keys.find(({ id }) => readU32LE(encodeHeader({ keyId: id, salt }), CRC_OFFSET) === crc);
   if (key !== undefined) return { keyId: key.id, salt };
   if (!isDamaged) return undefined;
-  const mended = Uint8Array.from(stored);
-  const header = mendByte(mended, CRC_OFFSET) ? decodeHeader(mended, path) : undefined;
+  const corrected = Uint8Array.from(stored);
+  const header = correctByte(corrected, CRC_OFFSET) ? decodeHeader(corrected, path) : undefined;
   if (typeof header === 'object') return header;
   const keyId = hexOf(stored.subarray(KEY_ID_OFFSET, SALT_OFFSET));
   return keys.find(keyId) && { keyId, salt };

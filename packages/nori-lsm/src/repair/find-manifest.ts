@@ -1,5 +1,5 @@
 // Finds the manifest that CURRENT names, or the newest readable one if CURRENT is corrupt. Changes nothing.
-import { type FileSystem, withMendedHeaders } from 'nori-io';
+import { type FileSystem, withCorrectedHeaders } from 'nori-io';
 import { codeOf, LsmError, toLsmError } from '../base/errors.js';
 import { inspectDirectory, LOST_DIR, manifestName, manifestNumber } from '../manifest/directory.js';
 import { Manifest } from '../manifest/manifest.js';
@@ -10,8 +10,8 @@ const CURRENT = 'CURRENT';
 interface FoundManifest {
   readonly number: number;
   readonly state: ManifestState;
-  /** Its encryption header is damaged, so it can be read only through `withMendedHeaders`. */
-  readonly isMended: boolean;
+  /** Its encryption header is damaged, so it can be read only through `withCorrectedHeaders`. */
+  readonly isCorrected: boolean;
 }
 
 /** The condition of the manifest. */
@@ -45,9 +45,9 @@ const examineManifest = async (
   number: number,
 ): Promise<Pick<ManifestFinding, 'found' | 'problems'>> => {
   const state = await readState(fs, dir, number);
-  if (!(state instanceof LsmError)) return { found: { number, state, isMended: false }, problems: [] };
-  const mended = fs.encryption === undefined ? state : await readState(withMendedHeaders(fs), dir, number);
-  const found = mended instanceof LsmError ? undefined : { number, state: mended, isMended: true };
+  if (!(state instanceof LsmError)) return { found: { number, state, isCorrected: false }, problems: [] };
+  const corrected = fs.encryption === undefined ? state : await readState(withCorrectedHeaders(fs), dir, number);
+  const found = corrected instanceof LsmError ? undefined : { number, state: corrected, isCorrected: true };
   return { found, problems: [state] };
 };
 

@@ -3,7 +3,7 @@
 //
 // Steps: settle the manifest; move unlisted tables to the lost folder; link the corrupt ones there; write the
 // replacements; append one edit; unlink the corrupt tables.
-import { type FileSystem, withMendedHeaders } from 'nori-io';
+import { type FileSystem, withCorrectedHeaders } from 'nori-io';
 import { LsmError } from '../base/errors.js';
 import { tableNumber } from '../base/table-meta.js';
 import { manifestName, manifestNumber, prepareCurrent, switchCurrent } from '../manifest/directory.js';
@@ -86,7 +86,7 @@ const openManifest = async (
   { names, manifest: { found, isCurrentDamaged } }: Examination,
   lost: LostFolder,
 ): Promise<Manifest> => {
-  const { number, isMended } = found!;
+  const { number, isCorrected } = found!;
   // Make CURRENT durable before moving the manifests that it makes obsolete.
   await fs.syncDir(dir);
   await lost.keepCurrent();
@@ -101,7 +101,7 @@ const openManifest = async (
     await switchCurrent(fs, dir);
   }
   // With encryption, opening replaces the file, and with it a damaged header.
-  const manifest = await Manifest.open(isMended ? withMendedHeaders(fs) : fs, dir, number);
+  const manifest = await Manifest.open(isCorrected ? withCorrectedHeaders(fs) : fs, dir, number);
   if (manifest.isSettled) return manifest;
   // With an unsettled manifest, a crash could restore an older state whose tables are in the lost folder.
   throw new LsmError(

@@ -1,5 +1,5 @@
 // The footer is the last 96 bytes of a table and locates its other parts. See docs/formats/sstable.md.
-import { crc32c, mendByte, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
+import { correctByte, crc32c, readU32LE, readU64LE, writeU32LE, writeU64LE } from 'nori-io';
 import { damagedPart, SSTableError } from '../errors.js';
 import { BLOCK_TRAILER_BYTES, FEATURE_TWO_LEVEL_INDEX, FOOTER_BYTES, FORMAT_VERSION } from './constants.js';
 
@@ -84,9 +84,9 @@ export function decodeSuspectFooter(bytes: Uint8Array, file: string, fileBytes: 
 }
 
 /** Decodes a footer whose magic or one other byte is damaged. Undefined if the damage is wider. */
-export function mendFooter(stored: Uint8Array, file: string, fileBytes: number): Footer | undefined {
+export function correctFooter(stored: Uint8Array, file: string, fileBytes: number): Footer | undefined {
   const bytes = Uint8Array.from(stored);
-  if (bytes.length !== FOOTER_BYTES || !mendByte(bytes, CRC_OFFSET)) return undefined;
+  if (bytes.length !== FOOTER_BYTES || !correctByte(bytes, CRC_OFFSET)) return undefined;
   bytes.set(MAGIC, MAGIC_OFFSET);
   try {
     return decodeFooter(bytes, file, fileBytes);

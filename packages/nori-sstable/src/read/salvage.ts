@@ -1,4 +1,4 @@
-import { type File, type FileSystem, IoError, withMendedHeaders } from 'nori-io';
+import { type File, type FileSystem, IoError, withCorrectedHeaders } from 'nori-io';
 import { compareKeys } from '../compare.js';
 import { checkLocation, SSTableError, type SSTableErrorCode } from '../errors.js';
 import { checkBlock, decompressBlock, unsupportedCompression } from '../format/block-contents.js';
@@ -13,7 +13,7 @@ import {
   STORED_BLOCK_BYTES_MIN,
 } from '../format/constants.js';
 import { DataBlock, EntryView, parseEntry } from '../format/data-block.js';
-import { type BlockHandle, decodeSuspectFooter, type Footer, mendFooter, notATable } from '../format/footer.js';
+import { type BlockHandle, correctFooter, decodeSuspectFooter, type Footer, notATable } from '../format/footer.js';
 import { IndexBlock } from '../format/index-block.js';
 import { decodeProperties } from '../format/properties-block.js';
 import type { TableEntry, TableProperties } from '../types.js';
@@ -51,7 +51,7 @@ export type TableSalvageItem =
  */
 export async function* salvageTable(fs: FileSystem, path: string): AsyncGenerator<TableSalvageItem, void, undefined> {
   checkLocation({ fs, path });
-  const file = await openTableFile(withMendedHeaders(fs), path);
+  const file = await openTableFile(withCorrectedHeaders(fs), path);
   try {
     const salvage = new Salvage(file, path);
     yield* salvage.items();
@@ -78,7 +78,7 @@ class Salvage {
     const properties = await this.#properties(footer);
     const first = properties instanceof Error ? undefined : properties.smallestKey.slice();
     yield properties instanceof Error ? { type: 'damage', problem: properties } : { type: 'properties', properties };
-    if (this.#file.encryption?.isMended) {
+    if (this.#file.encryption?.isCorrected) {
       const problem = this.#corrupt('SSTABLE_NOT_A_TABLE', 'encryption header', 'its checksum does not match', 0);
       yield { type: 'damage', problem };
     }
@@ -126,7 +126,7 @@ class Salvage {
     try {
       return { footer: decodeSuspectFooter(bytes, this.#path, fileBytes) };
     } catch (error) {
-      const footer = mendFooter(bytes, this.#path, fileBytes);
+      const footer = correctFooter(bytes, this.#path, fileBytes);
       if (footer === undefined) throw error;
       return { footer, problem: this.#corrupt('SSTABLE_CORRUPT_FOOTER', 'footer', 'it had to be corrected', offset) };
     }

@@ -1,4 +1,4 @@
-import { crc32c, encryptedFileSystem, mendByte, withMendedHeaders, writeU32LE } from 'nori-io';
+import { correctByte, crc32c, encryptedFileSystem, withCorrectedHeaders, writeU32LE } from 'nori-io';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
@@ -7,11 +7,11 @@ import { A, B, flipAt, idOf, readFile, writeAt } from './helpers.js';
 const stored = async (keys: string[] | undefined, content = 'content'.repeat(20)) => {
   const base = new MemoryFileSystem();
   await writeAt(encryptedFileSystem(base, keys), '/file', Buffer.from(content));
-  const read = (given = [B, A]) => readFile(withMendedHeaders(encryptedFileSystem(base, given)), '/file').toString();
+  const read = (given = [B, A]) => readFile(withCorrectedHeaders(encryptedFileSystem(base, given)), '/file').toString();
   return { base, content, read };
 };
 
-test('mendByte corrects every error within one byte', () => {
+test('correctByte corrects every error within one byte', () => {
   const rng = new Rng(seedFromEnv());
   const record = Uint8Array.from({ length: 88 }, () => rng.int(256));
   writeU32LE(record, 84, crc32c(record, 0, 84));
@@ -20,11 +20,11 @@ test('mendByte corrects every error within one byte', () => {
     for (let bits = 0; bits < 256; bits++) {
       const copy = record.slice();
       copy[at]! ^= bits;
-      if (!mendByte(copy, 84) || Buffer.compare(copy, record) !== 0) missed.push(`${at}:${bits}`);
+      if (!correctByte(copy, 84) || Buffer.compare(copy, record) !== 0) missed.push(`${at}:${bits}`);
     }
   }
   expect(missed).toEqual([]);
-  expect(mendByte(record.fill(1, 10, 20), 84)).toBe(false);
+  expect(correctByte(record.fill(1, 10, 20), 84)).toBe(false);
 });
 
 test.each([[[B, A]], [['plaintext', A]]])('a file is read after any flipped bit in its header (%#)', async (keys) => {
@@ -53,9 +53,9 @@ test('a damaged header still names its missing key', async () => {
   expect(() => read([B])).toThrow(expect.objectContaining({ code: 'IO_KEY_MISSING', keyId: idOf(A) }));
 });
 
-test.each([[[A]], [undefined]])('an intact file is not reported as mended (%#)', async (keys) => {
+test.each([[[A]], [undefined]])('an intact file is not reported as corrected (%#)', async (keys) => {
   const { base, content, read } = await stored(keys);
-  const file = await withMendedHeaders(encryptedFileSystem(base, [A])).open('/file', 'read');
-  expect([read(), file.encryption?.isMended ?? false]).toEqual([content, false]);
+  const file = await withCorrectedHeaders(encryptedFileSystem(base, [A])).open('/file', 'read');
+  expect([read(), file.encryption?.isCorrected ?? false]).toEqual([content, false]);
   await file.close();
 });

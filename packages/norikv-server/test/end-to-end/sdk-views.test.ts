@@ -102,7 +102,7 @@ describe.each([
       () => db.page(json),
       () => all(db.scan(json)),
       () => all(db.watch({ ...json, initial: true })),
-      ...[undefined, { n: 1n }, Number.NaN, new Map(), Promise.resolve()].map(
+      ...[undefined, { n: [Number.NaN] }, Number.NaN, new Map(), Promise.resolve()].map(
         (value) => () => db.putJson('json:b', value),
       ),
     ]) {

@@ -50,7 +50,7 @@ const start = async (id, workers, { binary, dataDir = inDir(id), seeds = FOUNDER
 };
 
 const restart = async (id, workers) => {
-  await expect.poll(async () => (await run(['status', '--safe-to-stop', id])).stderr, WAIT).toBe('');
+  await expect.poll(async () => (await run(['status', '--safe-to-stop', id])).code, WAIT).toBe(0);
   expect(await nodes[id].stop()).toBe(0);
   await start(id, workers);
 };

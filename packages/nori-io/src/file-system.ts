@@ -42,7 +42,10 @@ export interface File {
   read(buffer: Uint8Array, position: number): Promise<number>;
   /** Like {@link File.read}, but blocks the calling thread. */
   readSync(buffer: Uint8Array, position: number): number;
-  /** Writes all of `buffers` consecutively at `position`. After an error, an unknown part has been written. */
+  /**
+   * Writes all of `buffers` consecutively at `position`. After an error, an unknown part has been written. Once it has
+   * ended, the caller may reuse or free the buffers.
+   */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>;
   /** Like {@link File.write} for one buffer, but blocks the calling thread. */
   writeSync(buffer: Uint8Array, position: number): void;

@@ -10,6 +10,7 @@ export {
   decompressWithSize,
 } from './compression.js';
 export { correctByte, crc32c } from './crc32c.js';
+export { cipherInPlace, type StreamCipher } from './encryption/cipher-output.js';
 export { baseFileSystem, encryptedFileSystem, withCorrectedHeaders } from './encryption/encrypted-file-system.js';
 export { keyIdInHeader } from './encryption/header.js';
 export {

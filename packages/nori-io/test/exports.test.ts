@@ -12,6 +12,7 @@ test('the package exports exactly this', () => {
     'VarintCursor',
     'baseFileSystem',
     'bytesByKey',
+    'cipherInPlace',
     'closeZlibGate',
     'codecFor',
     'compressWithSize',

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { checkBuffer, checkBuffers, checkOffset } from '../file-arguments.js';
 import type { File, FileEncryption, FileStat, FileSystem, OpenMode } from '../file-system.js';
 import { IoError } from '../io-error.js';
+import { freeOutput } from './cipher-output.js';
 import { correctHeader, decodeHeader, encodeHeader, HEADER_BYTES, hexOf, SALT_BYTES } from './header.js';
 import { KeyStream } from './key-stream.js';
 import { readStart } from './key-usage.js';
@@ -174,7 +175,9 @@ class LayerFile implements File, FileEncryption {
   async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     checkBuffers(buffers, 'write', this.path);
     const at = this.#stored(position, 'write');
-    await this.#file.write(this.#encrypt(buffers, position), at);
+    const slices = this.#encrypt(buffers, position);
+    await this.#file.write(slices, at);
+    for (const slice of slices) freeOutput(slice);
   }
 
   writeSync(buffer: Uint8Array, position: number): void {
@@ -183,6 +186,7 @@ class LayerFile implements File, FileEncryption {
     for (const slice of this.#encrypt([buffer], position)) {
       this.#file.writeSync(slice, at);
       at += slice.length;
+      freeOutput(slice);
     }
   }
 

@@ -1,14 +1,11 @@
 import { createCipheriv, createSecretKey, type KeyObject } from 'node:crypto';
+import { cipherInPlace, type StreamCipher } from './cipher-output.js';
 import type { EncryptionKey } from './keyring.js';
 
 const BLOCK_BYTES = 16;
 const FILE_KEY_INFO = 'nori file 1';
 /** OpenSSL takes less than 2 GiB in one call. */
 const SLICE_BYTES = 64 * 1024 * 1024;
-
-interface Cipher {
-  update(bytes: Uint8Array): Uint8Array;
-}
 
 /** Not a DataView, which `createCipheriv` of Node.js 24 rejects after many calls. */
 const counter = Buffer.alloc(BLOCK_BYTES);
@@ -18,7 +15,7 @@ const skipped = new Uint8Array(BLOCK_BYTES);
 export class KeyStream {
   readonly keyId: string;
   readonly #key: KeyObject;
-  #encryptor: Cipher | undefined;
+  #encryptor: StreamCipher | undefined;
   #usedEnd = 0;
 
   constructor(key: EncryptionKey, salt: Uint8Array) {
@@ -47,13 +44,10 @@ export class KeyStream {
 
   /** Decrypts the first `count` bytes of `buffer` in place. */
   decrypt(buffer: Uint8Array, count: number, position: number): void {
-    const cipher = this.#cipherAt(position);
-    for (let at = 0; at < count; at += SLICE_BYTES) {
-      buffer.set(cipher.update(buffer.subarray(at, Math.min(count, at + SLICE_BYTES))), at);
-    }
+    cipherInPlace(this.#cipherAt(position), count < buffer.length ? buffer.subarray(0, count) : buffer);
   }
 
-  #cipherAt(position: number): Cipher {
+  #cipherAt(position: number): StreamCipher {
     const block = Math.floor(position / BLOCK_BYTES);
     counter.writeUInt32BE(Math.floor(block / 2 ** 32), 8);
     counter.writeUInt32BE(block >>> 0, 12);

@@ -1,6 +1,6 @@
 // AES-256-GCM for a backup's data, and HMAC-SHA-256 for its state (docs/formats/backup-repository.md#encryption).
 import { createCipheriv, createDecipheriv, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { EncryptionKey } from 'nori-io';
+import { cipherInPlace, type EncryptionKey } from 'nori-io';
 
 const SALT_BYTES = 32;
 const TAG_BYTES = 16;
@@ -15,24 +15,26 @@ const MAC_LABEL = 'norikv backup state';
 export const encrypt = (key: EncryptionKey, bytes: Uint8Array): string => {
   const salt = randomBytes(SALT_BYTES);
   const cipher = createCipheriv('aes-256-gcm', key.derive(salt, KEY_LABEL), NONCE);
-  bytes.set(cipher.update(bytes));
+  cipherInPlace(cipher, bytes);
   cipher.final();
   return Buffer.concat([salt, cipher.getAuthTag()]).toString('base64');
 };
 
-/** Returns undefined unless {@link encrypt} has produced these bytes and this seal with this key. */
+/**
+ * Decrypts in place, and returns `bytes`. Returns undefined, and leaves noise in `bytes`, unless {@link encrypt} has
+ * produced them and this seal with this key.
+ */
 export const decrypt = (key: EncryptionKey, bytes: Uint8Array, seal = ''): Uint8Array | undefined => {
   const saltAndTag = Buffer.from(seal, 'base64');
   if (saltAndTag.length !== SALT_BYTES + TAG_BYTES) return undefined;
   const decipher = createDecipheriv('aes-256-gcm', key.derive(saltAndTag.subarray(0, SALT_BYTES), KEY_LABEL), NONCE);
-  const plaintext = decipher.setAuthTag(saltAndTag.subarray(SALT_BYTES)).update(bytes);
+  cipherInPlace(decipher.setAuthTag(saltAndTag.subarray(SALT_BYTES)), bytes);
   try {
     decipher.final();
   } catch {
     return undefined;
   }
-  // `Buffer.slice` would not copy, as the readers of a plaintext backup's bytes expect.
-  return new Uint8Array(plaintext.buffer, plaintext.byteOffset, plaintext.length);
+  return bytes;
 };
 
 /** The seal, followed by the ciphertext as base64. */
@@ -42,7 +44,7 @@ export const encryptField = (key: EncryptionKey, plaintext: Uint8Array): string 
 };
 
 export const decryptField = (key: EncryptionKey, text: string): Uint8Array | undefined =>
-  decrypt(key, Buffer.from(text.slice(SEAL_LENGTH), 'base64'), text.slice(0, SEAL_LENGTH));
+  decrypt(key, new Uint8Array(Buffer.from(text.slice(SEAL_LENGTH), 'base64')), text.slice(0, SEAL_LENGTH));
 
 /** As hex. */
 export const sign = (key: EncryptionKey, text: string): string =>

@@ -92,7 +92,7 @@ const canJoin = (span: Span, { object, offset, bytes }: Piece): boolean =>
   offset + bytes - span.offset <= SPAN_BYTES_MAX;
 
 /**
- * Checks a piece, and decrypts it if `key` is given.
+ * Checks a piece, and decrypts it in place if `key` is given.
  * @param found undefined if the object does not exist
  */
 export const openPiece = (

@@ -260,7 +260,7 @@ class NodeLifecycle {
     this.#service = new KvService({
       clock: this.#clock,
       status: () => this.#health.status(),
-      cluster: () => this.#health.view(),
+      cluster: () => this.#health.clusterMap(),
     });
     this.#forwarder = new RequestForwarder(this.#service, this.#clock, this.#meter);
     this.#users = new UserService(this.#clock, () => this.#nowMs());
@@ -374,7 +374,7 @@ class NodeLifecycle {
       meter: this.#meter,
       currentKeyId,
       usage: () => survey.usage(),
-      members: () => this.#health.view().nodes,
+      members: () => this.#health.clusterMap().nodes,
       calls: () => this.#parts.cluster?.calls,
     });
   }

@@ -82,7 +82,7 @@ export interface ClusterSnapshot {
   readonly clusterId: Uint8Array;
   /** The version of the meta state. An epoch means the same on all nodes. */
   readonly epoch: number;
-  /** A local counter that grows with every change of the view. */
+  /** A local counter that grows with every change of the map. */
   readonly revision: number;
   readonly shardCount: number;
   readonly replicationFactor: number;
@@ -177,7 +177,7 @@ export interface KvNode extends KvOperations {
   watch(query: WatchQuery): ChangeFeed;
   status(): NodeStatus;
   cluster(): ClusterSnapshot;
-  /** Calls `listener` after each change of the cluster view. Returns the function that unsubscribes. */
+  /** Calls `listener` after each change of the cluster map. Returns the function that unsubscribes. */
   onClusterChange(listener: () => void): () => void;
   /** Writes all memtables to tables. */
   flush(): Promise<void>;

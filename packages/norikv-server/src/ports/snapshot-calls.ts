@@ -2,7 +2,7 @@
 import type { GroupId } from '../domain/cluster/groups.js';
 import type { StoredValue } from './stored-value.js';
 
-export interface Ticket {
+export interface Handle {
   readonly id: string;
   readonly user: string;
   readonly implicit?: boolean;
@@ -11,12 +11,12 @@ export interface Ticket {
 /** One caller's snapshot. */
 export interface Claim {
   readonly cut: string;
-  readonly ticket: Ticket;
+  readonly handle: Handle;
 }
 
 export interface SnapshotView extends Claim {
-  readonly holders: readonly string[];
-  readonly holderOfGroup: readonly number[];
+  readonly pinners: readonly string[];
+  readonly pinnerOfGroup: readonly number[];
 }
 
 export interface CutPosition {
@@ -29,7 +29,7 @@ export interface PinnedPosition extends CutPosition {
   readonly timeMs: number;
 }
 
-export interface HoldReport {
+export interface FreezeReport {
   readonly positions: readonly CutPosition[];
   readonly prepared: readonly string[];
   readonly committed: readonly string[];
@@ -40,14 +40,14 @@ export interface ReleaseRequest {
   readonly cut: string;
   readonly positions: readonly CutPosition[];
   readonly committed: readonly string[];
-  readonly tickets: readonly Ticket[];
+  readonly handles: readonly Handle[];
 }
 
 /** What a member does for snapshots. Every method rejects with a `NodeError`. */
 export interface SnapshotMember {
-  open(request: { readonly ticket: Ticket; readonly timeoutMs: number }): Promise<SnapshotView>;
+  open(request: { readonly handle: Handle; readonly timeoutMs: number }): Promise<SnapshotView>;
   prepare(request: { readonly cut: string }): Promise<object>;
-  hold(request: { readonly cut: string }): Promise<HoldReport>;
+  freeze(request: { readonly cut: string }): Promise<FreezeReport>;
   release(request: ReleaseRequest): Promise<{ readonly unconfirmed: readonly GroupId[] }>;
   get(request: Claim & { readonly keys: readonly Uint8Array[] }): Promise<{ readonly values: readonly StoredValue[] }>;
   scan(

@@ -46,5 +46,5 @@ export interface ViewCalls {
   baseline(): Promise<{ readonly baseline: Baseline; readonly led: readonly GroupId[] }>;
   /** Fails unless the callee leads all the groups. */
   validate(request: ValidateRequest): Promise<Validation>;
-  finish(queue: number, ticket: number, hasConflict: boolean): Promise<void>;
+  finish(queue: number, permit: number, hasConflict: boolean): Promise<void>;
 }

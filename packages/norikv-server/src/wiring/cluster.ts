@@ -9,7 +9,7 @@ import type { DataDir } from '../adapters/storage/data-dir.js';
 import { WriteFence } from '../core/backup/write-fence.js';
 import { type BootstrapResult, ClusterBootstrap } from '../core/cluster/cluster-bootstrap.js';
 import { ClusterDirectory } from '../core/cluster/cluster-directory.js';
-import { ClusterViewBuilder } from '../core/cluster/cluster-view.js';
+import { ClusterMapBuilder } from '../core/cluster/cluster-map.js';
 import { decommission } from '../core/cluster/decommission.js';
 import { GossipRejoin } from '../core/cluster/gossip-rejoin.js';
 import { ClusterGroupPeers } from '../core/cluster/group-peers.js';
@@ -80,7 +80,7 @@ export class ClusterRuntime {
   readonly #quarantine: StartQuarantine | undefined;
   readonly #placement: MetaPlacement;
   readonly #client: MetaClient;
-  readonly #view: ClusterViewBuilder;
+  readonly #map: ClusterMapBuilder;
   readonly #refusals: PeerRefusals;
   readonly #handlers = new PeerCallHandlers();
   #onViewChange: () => void = () => {};
@@ -165,7 +165,7 @@ export class ClusterRuntime {
     this.serve(PEER_METHOD.fetchMeta, () => this.#client.handleFetch());
     this.serve(PEER_METHOD.proposeMeta, (body) => this.#client.handleProposal(body));
     this.features = new LevelRaiser({ clock, meta, client: this.#client, self });
-    this.#view = new ClusterViewBuilder({
+    this.#map = new ClusterMapBuilder({
       clock,
       clusterId: result.clusterId,
       state,
@@ -365,8 +365,8 @@ export class ClusterRuntime {
     return this.#meta.state.groupOfShard;
   }
 
-  view(): ClusterSnapshot {
-    return this.#view.get();
+  clusterMap(): ClusterSnapshot {
+    return this.#map.get();
   }
 
   /** The cluster's side of `openStore`. */
@@ -395,7 +395,7 @@ export class ClusterRuntime {
       // After this time a node's groups are re-replicated, so it no longer needs the log.
       keepLogMs: this.#options.config.replaceAfterMs,
       onLeadersChanged: () => {
-        this.#view.changed();
+        this.#map.changed();
         this.#metaReconciler?.wake();
         this.#placementReconciler?.wake();
       },
@@ -433,7 +433,7 @@ export class ClusterRuntime {
       for (const { id, incarnation } of this.#meta.state.nodes.values()) {
         this.#transport?.setSuccessor(id, successorNumber(incarnation));
       }
-      this.#view.changed();
+      this.#map.changed();
       this.#metaReconciler?.wake();
       this.#placementReconciler?.wake();
       this.#workerReconciler?.wake();
@@ -593,7 +593,7 @@ export class ClusterRuntime {
     this.#gossip?.close();
     this.#quarantine?.close();
     this.#contact?.close();
-    this.#view.close();
+    this.#map.close();
     this.#directory.close();
     await this.#whenIgnoredSaved?.();
     await this.#membership?.close();

@@ -126,7 +126,7 @@ export class NodeHealth {
       clock: { now: nowMs, monotonic: () => clock.monotonic() },
       nodeId: config.nodeId,
       report: (sinceMs) => this.report(sinceMs),
-      view: () => this.view(),
+      clusterMap: () => this.clusterMap(),
       groupOfShard: () => parts.cluster?.groupOfShard ?? NO_GROUPS,
       calls: () => parts.cluster?.calls,
       contact: () => parts.cluster?.contact?.groups,
@@ -156,14 +156,14 @@ export class NodeHealth {
       this.#exportCache(cache);
       this.#checkBudget?.(cache.pinnedBytes);
     }
-    const view = this.view();
+    const clusterMap = this.clusterMap();
     const isDiskFull = opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull);
     const input = {
       atMs,
       monotonicMs: clock.monotonic(),
-      nodes: view.nodes,
+      nodes: clusterMap.nodes,
       replaceAfterMs: config.replaceAfterMs,
-      replication: replicationHealth(view, this.watcher.groupsOf(view)),
+      replication: replicationHealth(clusterMap, this.watcher.groupsOf(clusterMap)),
       lags: opened?.log.peerLag() ?? [],
       troubledCopies: opened?.log.troubledCopies(),
       clock: time.status,
@@ -176,7 +176,7 @@ export class NodeHealth {
       udpBlocked: cluster?.udpBlocked ?? [],
       isFenced: cluster?.fence.isActive ?? false,
       measures,
-      security: security?.sample(view, cluster?.calls),
+      security: security?.sample(clusterMap, cluster?.calls),
       encryption:
         this.#deps.parts.encryption?.sample() ??
         keylessConditions(config.nodeId, cluster?.meta.state.nodes.values() ?? []),
@@ -211,7 +211,7 @@ export class NodeHealth {
     const { monitor, nowMs, parts, readiness, registry } = this.#deps;
     const certificate = parts.security?.credentials.certificate;
     const status = this.status();
-    const report = monitor.report(status, this.view(), nowMs(), sinceMs);
+    const report = monitor.report(status, this.clusterMap(), nowMs(), sinceMs);
     return {
       ...report,
       votingShards: status.votingShards,
@@ -235,7 +235,7 @@ export class NodeHealth {
       group !== META_GROUP && opened!.log.leaderOf(group)?.nodeId === config.nodeId;
     return {
       status: { ...status, ...readiness() },
-      rpcAddress: this.view().stores.find(({ nodeId }) => nodeId === config.nodeId)?.address ?? '',
+      rpcAddress: this.clusterMap().stores.find(({ nodeId }) => nodeId === config.nodeId)?.address ?? '',
       gossipAddress: cluster?.gossipAddress ?? '',
       leads: [...(opened?.log.localReplicas() ?? [])].filter(isLed).length,
       admission: cluster?.workerAdmission,
@@ -283,8 +283,8 @@ export class NodeHealth {
     return cluster?.groupOfShard.filter((group) => opened?.store.isActive(asGroupId(group))).length ?? 0;
   }
 
-  view(): ClusterSnapshot {
-    return this.#deps.parts.cluster?.view() ?? NO_CLUSTER;
+  clusterMap(): ClusterSnapshot {
+    return this.#deps.parts.cluster?.clusterMap() ?? NO_CLUSTER;
   }
 
   #refusal(): string | undefined {

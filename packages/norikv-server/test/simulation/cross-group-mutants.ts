@@ -79,7 +79,7 @@ export const CROSS_GROUP_MUTANTS: readonly WorldMutant[] = [
   mutant(
     'shared-lock-ignores-the-expiry',
     'crossWaits',
-    'A key expires under shared locks, although their holders may still commit.',
+    'A key expires under shared locks, although their lockers may still commit.',
     patch('core/state-machine/group-state-machine', 'if (hasLocks) this.txns.advanceTo(timeMs);', ''),
   ),
   mutant(

@@ -2,36 +2,36 @@
 // of the leaders finds it.
 import { mutant, patch, type WorldMutant } from './mutant.js';
 
-const holds = (find: string, replace: string) => patch('core/snapshots/commit-holds', find, replace);
+const freezes = (find: string, replace: string) => patch('core/snapshots/commit-freezes', find, replace);
 const cutMutant = (id: string, what: string, ...patches) => mutant(id, 'viewSchedules', what, ...patches);
 
-const HOLD = 'history.holdCommits(groups)';
+const FREEZE = 'history.holdCommits(groups)';
 const CONFIRMATION = 'history.commitIndex(group) === index';
 const IS_COMMITTED = 'committed.has(partName(part.attempt, group, part.index))';
 
 export const CUT_MUTANTS: readonly WorldMutant[] = [
   cutMutant(
-    'no-hold',
-    'Leaders pin at different moments, and neither hold nor confirm their commit indexes.',
-    holds(HOLD, '() => {}'),
-    holds(CONFIRMATION, 'true'),
+    'no-freeze',
+    'Leaders pin at different moments, and neither freeze nor confirm their commit indexes.',
+    freezes(FREEZE, '() => {}'),
+    freezes(CONFIRMATION, 'true'),
   ),
   cutMutant(
     'no-confirm',
-    'A leader confirms a cut although it has committed after its hold ended.',
-    holds(CONFIRMATION, 'true'),
+    'A leader confirms a cut although it has committed after its freeze ended.',
+    freezes(CONFIRMATION, 'true'),
   ),
   cutMutant(
     'log-end',
     "A snapshot uses a backup's cut: leaders pause their proposals, and later pin the ends of their logs.",
-    holds(HOLD, 'this.#deps.store.writes.pause()'),
-    holds(
+    freezes(FREEZE, 'this.#deps.store.writes.pause()'),
+    freezes(
       'const prepared = parts.flatMap(',
       `attempt.pin.state.ends = new Map(groups.map((group) => [group, this.#deps.history.lastPosition(group).index]));
       const prepared = parts.flatMap(`,
     ),
-    holds(CONFIRMATION, 'history.lastPosition(group).index === state.ends.get(group)'),
-    holds(
+    freezes(CONFIRMATION, 'history.lastPosition(group).index === state.ends.get(group)'),
+    freezes(
       'const confirmed = new Set(await leading);',
       `const confirmed = new Set(await leading);
       const { store, clock } = this.#deps;
@@ -45,10 +45,10 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
     ),
   ),
   cutMutant(
-    'hold-apply',
-    'A leader holds its applies instead of its commits, so its followers show what the snapshot lacks.',
-    holds(
-      `const release = ${HOLD};`,
+    'freeze-apply',
+    'A leader freezes its applies instead of its commits, so its followers show what the snapshot lacks.',
+    freezes(
+      `const release = ${FREEZE};`,
       `const { applier } = this.#deps.store;
       const applyAll = applier.applyAll.bind(applier);
       let resume;
@@ -57,30 +57,34 @@ export const CUT_MUTANTS: readonly WorldMutant[] = [
         groups.includes(group) ? held.then(() => applyAll(group, entries)) : applyAll(group, entries);
       const release = () => { delete applier.applyAll; resume(); };`,
     ),
-    holds(CONFIRMATION, 'store.position(group).index === index'),
+    freezes(CONFIRMATION, 'store.position(group).index === index'),
   ),
   cutMutant(
     'pin-early',
     'A leader pins before it has applied what it has committed.',
-    holds('store.position(group)?.index === history.commitIndex(group)', 'true'),
-    holds(
+    freezes('store.position(group)?.index === history.commitIndex(group)', 'true'),
+    freezes(
       'const prepared = parts.flatMap(',
       `attempt.pin.state.commits = new Map(groups.map((group) => [group, this.#deps.history.commitIndex(group)]));
       const prepared = parts.flatMap(`,
     ),
-    holds(CONFIRMATION, 'history.commitIndex(group) === state.commits.get(group)'),
+    freezes(CONFIRMATION, 'history.commitIndex(group) === state.commits.get(group)'),
   ),
   cutMutant(
     'cut-no-lease',
     'A deposed leader confirms the cut of a snapshot.',
-    holds('participant.withoutNewerLeader(unchanged)', 'unchanged'),
+    freezes('participant.withoutNewerLeader(unchanged)', 'unchanged'),
   ),
   cutMutant(
     'no-overlay',
     'A snapshot lacks the prepared parts whose home has committed.',
-    holds(IS_COMMITTED, 'false'),
+    freezes(IS_COMMITTED, 'false'),
   ),
-  cutMutant('overlay-all', 'A snapshot has the prepared parts of undecided transactions.', holds(IS_COMMITTED, 'true')),
+  cutMutant(
+    'overlay-all',
+    'A snapshot has the prepared parts of undecided transactions.',
+    freezes(IS_COMMITTED, 'true'),
+  ),
   cutMutant(
     'lock-expires',
     'A key has expired in a snapshot, although an undecided transaction has locked it before.',

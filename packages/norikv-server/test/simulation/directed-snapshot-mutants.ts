@@ -5,46 +5,46 @@ const snapshots = testsOf('wiring/snapshots.integration');
 
 export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
   directed(
-    'snapshot-holds-nothing',
-    snapshots('holds commits until'),
-    'A leader commits during a hold.',
-    patch('core/snapshots/commit-holds', 'history.holdCommits(groups)', 'history.holdCommits([])'),
+    'snapshot-freezes-nothing',
+    snapshots('freezes commits until'),
+    'A leader commits during a freeze.',
+    patch('core/snapshots/commit-freezes', 'history.holdCommits(groups)', 'history.holdCommits([])'),
   ),
   directed(
     'snapshot-ignores-commits',
-    snapshots('holds commits until'),
+    snapshots('freezes commits until'),
     'A cut is confirmed after a commit.',
-    patch('core/snapshots/commit-holds', 'history.commitIndex(group) === index && ', ''),
+    patch('core/snapshots/commit-freezes', 'history.commitIndex(group) === index && ', ''),
   ),
   directed(
     'snapshot-never-rests',
-    snapshots('holds commits until'),
-    'A hold follows another at once.',
-    patch('core/snapshots/commit-holds', ' || startMs < this.#restUntilMs', ''),
+    snapshots('freezes commits until'),
+    'A freeze follows another at once.',
+    patch('core/snapshots/commit-freezes', ' || startMs < this.#restUntilMs', ''),
   ),
   directed(
     'snapshot-of-a-deposed-leader',
     snapshots('may have been replaced'),
     'A leader confirms a cut without a lease or barrier.',
-    patch('core/snapshots/commit-holds', 'participant.withoutNewerLeader(unchanged)', 'unchanged'),
+    patch('core/snapshots/commit-freezes', 'participant.withoutNewerLeader(unchanged)', 'unchanged'),
   ),
   directed(
     'snapshot-before-apply',
     snapshots('only the followers have applied'),
     'A pin lacks a committed entry.',
-    patch('core/snapshots/commit-holds', '?.index === history.commitIndex(group)', ' !== undefined'),
+    patch('core/snapshots/commit-freezes', '?.index === history.commitIndex(group)', ' !== undefined'),
   ),
   directed(
     'snapshot-ignores-validations',
     snapshots('between a range validation'),
     'A cut is confirmed after a range validation.',
-    patch('core/snapshots/commit-holds', ' && store.validations.entries === validations', ''),
+    patch('core/snapshots/commit-freezes', ' && store.validations.entries === validations', ''),
   ),
   directed(
     'snapshot-without-overlay',
     snapshots('a prepared part is visible'),
     'Committed parts are left out.',
-    patch('core/snapshots/commit-holds', 'state.overlay = overlay;', ''),
+    patch('core/snapshots/commit-freezes', 'state.overlay = overlay;', ''),
   ),
   directed(
     'snapshot-with-undecided-parts',
@@ -62,7 +62,7 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     'snapshot-at-an-old-time',
     snapshots('expired in an idle group'),
     'A key that expired before the call is shown.',
-    patch('core/snapshots/commit-holds', 'store.storage.mayExpire(group, appliedMs, nowMs)', 'false'),
+    patch('core/snapshots/commit-freezes', 'store.storage.mayExpire(group, appliedMs, nowMs)', 'false'),
   ),
   directed(
     'snapshot-loses-expired-keys',
@@ -82,8 +82,8 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     "A user closes another's snapshot.",
     patch(
       'core/snapshots/held-cuts',
-      'held.tickets.get(ticket.id)?.user !== ticket.user',
-      '!held.tickets.has(ticket.id)',
+      'held.handles.get(handle.id)?.user !== handle.user',
+      '!held.handles.has(handle.id)',
     ),
   ),
 ];

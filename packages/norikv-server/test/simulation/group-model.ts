@@ -75,13 +75,13 @@ export class GroupModel {
     const last = staged.filter(({ key }, at) => staged.findLastIndex((later) => later.key === key) === at);
     const locked = new Set([...this.parts.values()].flatMap(({ keys }) => [...keys]));
     const committed = this.#resolve(resolves);
-    // A lock postpones the expiry until the last holder's resolve, and a committed write replaces the value in time.
-    const isFreed = (key: string): boolean => !committed.has(key) && this.holdersOf(key) === 0;
+    // A lock postpones the expiry until the last locker's resolve, and a committed write replaces the value in time.
+    const isFreed = (key: string): boolean => !committed.has(key) && this.lockersOf(key) === 0;
     const unlocked = [...this.resolved.keys()].flatMap(({ keys }) => [...keys].filter(isFreed));
     const examined = [...[...named, ...swept].filter((key) => !locked.has(key)), ...unlocked];
     for (const part of prepared) {
       const prolonged = [...part.keys].find((key) => locked.has(key) && this.#isPending(key));
-      if (prolonged !== undefined) throw new Error(`Entry ${index} adds a holder to ${prolonged}, which has expired`);
+      if (prolonged !== undefined) throw new Error(`Entry ${index} adds a locker to ${prolonged}, which has expired`);
       const writes = [...part.writes].filter(([key, kind]) => kind !== 'delete' || this.isLive(this.state.get(key)));
       this.parts.set(part.attempt, { ...part, writes: new Map(writes) });
     }
@@ -98,7 +98,7 @@ export class GroupModel {
     });
     const early = writes.find(({ kind, key }) => kind === 'delete' && !deleted.has(key) && !committed.has(key));
     if (early !== undefined) throw new Error(`Entry ${index} removes ${early.key}, which has not expired`);
-    const intruder = writes.find(({ key }) => this.holdersOf(key) > 0);
+    const intruder = writes.find(({ key }) => this.lockersOf(key) > 0);
     if (intruder !== undefined) throw new Error(`Entry ${index} writes ${intruder.key}, which is locked`);
     const changes = [...expiries.sort(byKey), ...writes];
     for (const change of changes) fold(this.state, change);
@@ -120,7 +120,7 @@ export class GroupModel {
   }
 
   /** The number of prepared parts that name the key. */
-  holdersOf(key: string): number {
+  lockersOf(key: string): number {
     return [...this.parts.values()].filter(({ keys }) => keys.has(key)).length;
   }
 

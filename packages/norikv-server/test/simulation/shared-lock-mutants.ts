@@ -8,7 +8,7 @@ const formats = testsOf('domain/txn/formats');
 export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'shared-key-written',
-    oneStore('later holders until that write'),
+    oneStore('later lockers until that write'),
     'A request writes a key that has shared locks.',
     patch('core/state-machine/group-state-machine', 'if (table.isShared(key)) return true;', '{}'),
   ),
@@ -19,8 +19,8 @@ export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
     patch('domain/kv/txn', 'keys.delete(keyText(key));', '{}'),
   ),
   directed(
-    'first-holder-unlocks',
-    oneStore('later holders until that write'),
+    'first-locker-unlocks',
+    oneStore('later lockers until that write'),
     'The first resolve ends all shared locks of a key.',
     patch('domain/txn/txn-table', 'if (sharers.size === 0) this', 'if (true) this'),
   ),
@@ -57,19 +57,19 @@ export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
   directed(
     'shared-key-expires',
     oneStore('first to notice the expiry'),
-    'A key expires although its holders may still commit.',
+    'A key expires although its lockers may still commit.',
     patch('core/state-machine/group-state-machine', 'if (hasLocks) this.txns.advanceTo(timeMs);', ''),
   ),
   directed(
     'expired-key-shared-again',
     oneStore('postpones the expiry'),
-    'An expired key is readable after the first of its holders has ended.',
+    'An expired key is readable after the first of its lockers has ended.',
     patch('domain/txn/txn-table', 'else if (wasExclusive)', 'else if (false)'),
   ),
   directed(
     'event-at-the-first-resolve',
     oneStore('postpones the expiry'),
-    'An expired key gets its event while it still has holders.',
+    'An expired key gets its event while it still has lockers.',
     patch('core/state-machine/entry-steps', '.every((part) => this.#resolved.has(part))', '.every(() => true)'),
   ),
   directed(
@@ -85,15 +85,15 @@ export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
     patch('core/store/read-path', ' && !this.#tableOf(group)?.sharesExpiringKey', ''),
   ),
   directed(
-    'holders-starve-a-write',
+    'lockers-starve-a-write',
     queue('follow the write'),
-    'New holders pass a write that waits for the key.',
+    'New lockers pass a write that waits for the key.',
     patch('core/contention/group-waiters', 'if (canShare && shares(waiter, key)) continue;', 'if (canShare) continue;'),
   ),
   directed(
-    'holders-starve-a-prepare',
+    'lockers-starve-a-prepare',
     queue('in turn with writers'),
-    'New holders pass a prepare that waits to write the key.',
+    'New lockers pass a prepare that waits to write the key.',
     patch('core/contention/group-waiters', 'this.#queues.get(key)?.exclusive.size', 'false'),
   ),
   directed(

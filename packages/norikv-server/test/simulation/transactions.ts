@@ -157,7 +157,7 @@ export class Transactions implements AppliedLogObserver {
     const stepLevel = format >= SHARED_LOCKS_FORMAT ? VIEWS_LEVEL : CROSS_SHARD_LEVEL;
     const level = format >= STEP_FORMAT ? stepLevel : olderLevel;
     for (const { keys } of entry.prepared) {
-      if ([...keys].some((key) => model.holdersOf(key) > 1)) this.#sim.count('lock shared');
+      if ([...keys].some((key) => model.lockersOf(key) > 1)) this.#sim.count('lock shared');
     }
     for (const [{ keys }, commits] of resolved) {
       this.#sim.count(commits ? 'part committed' : 'part aborted');

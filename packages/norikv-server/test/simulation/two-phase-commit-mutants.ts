@@ -126,7 +126,7 @@ export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
   ),
   directed(
     'only-writes-locked',
-    oneStore('later holders until that write'),
+    oneStore('later lockers until that write'),
     'A part does not lock the keys that it checks or reads.',
     patch('core/state-machine/entry-steps', 'keys: keysOf(txn)', 'keys: keysOf({ ...txn, checks: [], reads: [] })'),
   ),

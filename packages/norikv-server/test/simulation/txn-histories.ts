@@ -306,7 +306,7 @@ export class TxnHistories {
   }
 
   /** The transactions that may have locked a key by then. A lock postpones its expiry. */
-  #holdersOf(key: string, untilAt: number): Operation<Input, Output>[] {
+  #lockersOf(key: string, untilAt: number): Operation<Input, Output>[] {
     if (!this.#sim.profile.spansGroups) return [];
     return this.#operations.filter(({ input, callAt }) => {
       if (!('txn' in input) || callAt > untilAt) return false;
@@ -342,14 +342,14 @@ export class TxnHistories {
       const expiring = input.txn.writes?.filter(({ ttlMs }) => ttlMs) ?? [];
       return expiring.map(({ key, ttlMs }) => {
         const dueAt = returnAt! + ttlMs! + toleranceMs;
-        const holders = this.#holdersOf(key, dueAt + toleranceMs);
-        const isOpen = output === UNKNOWN || holders.some((holder) => typeof holder.output === 'symbol');
+        const lockers = this.#lockersOf(key, dueAt + toleranceMs);
+        const isOpen = output === UNKNOWN || lockers.some((locker) => typeof locker.output === 'symbol');
         return {
           process: 0,
           input: { tag: input.tag, id: input.id, expires: key },
           output: isOpen ? UNKNOWN : undefined,
           callAt: Math.max(callAt, callAt + ttlMs! - toleranceMs),
-          returnAt: Math.max(this.#postponed(key, dueAt, toleranceMs), ...holders.map((holder) => holder.returnAt!)),
+          returnAt: Math.max(this.#postponed(key, dueAt, toleranceMs), ...lockers.map((locker) => locker.returnAt!)),
         };
       });
     });

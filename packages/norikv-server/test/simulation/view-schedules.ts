@@ -12,9 +12,9 @@ import type { TextTxn } from './txn-requests.js';
 import { ViewReader } from './view-reader.js';
 import type { Run } from './views.js';
 
-/** Longer than a few round trips, and shorter than a hold. */
+/** Longer than a few round trips, and shorter than a freeze. */
 const DELAY_MS = 120;
-const BEYOND_HOLD_MS = 350;
+const BEYOND_FREEZE_MS = 350;
 const MIRROR_SCANS = 16;
 
 /** A history of three keys in ascending groups. With spread leaders, each has another leader. */
@@ -149,8 +149,8 @@ class Stage {
     delete applier.applyAll;
   }
 
-  /** The key's leader holds its proposals, from the moment at which a group has applied such a step. */
-  async holdAfter(step: 'prepare' | 'decide', key: string, ms: number, meanwhile: () => Promise<unknown>) {
+  /** The key's leader pauses its proposals, from the moment at which a group has applied such a step. */
+  async pauseAfter(step: 'prepare' | 'decide', key: string, ms: number, meanwhile: () => Promise<unknown>) {
     await Promise.race([this.sim.transactions!.nextStep(step), this.sim.pause(1000)]);
     await Promise.all([this.after(ms, this.leaderOf(key).parts!.opened.store.writes.pause()), meanwhile()]);
   }
@@ -187,7 +187,7 @@ const betweenReads =
 
 const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[]) => Promise<unknown>>> = {
   'a leader pins late': latePin(DELAY_MS),
-  'a leader pins after the other holds have ended': latePin(BEYOND_HOLD_MS),
+  'a leader pins after the other freezes have ended': latePin(BEYOND_FREEZE_MS),
   'a write is in the log during a cut, and commits after a later one': (stage, [a, b]) =>
     Promise.all([
       stage.loseAppends(a, DELAY_MS),
@@ -202,19 +202,19 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
     ]),
   'a cut meets an undecided part': (stage, [a, , c]) =>
     Promise.all([
-      stage.holdAfter('prepare', c, DELAY_MS, () => stage.snapshot()),
+      stage.pauseAfter('prepare', c, DELAY_MS, () => stage.snapshot()),
       stage.txn({ writes: [stage.value(a), stage.value(c)] }),
     ]),
   'a cut meets a decided delete': async (stage, [a, , c]) => {
     await stage.put(a);
     await Promise.all([
-      stage.holdAfter('decide', a, DELAY_MS, () => stage.snapshot()),
+      stage.pauseAfter('decide', a, DELAY_MS, () => stage.snapshot()),
       stage.txn({ writes: [{ kind: 'delete', key: a }, stage.value(c)] }),
     ]);
   },
   'a mirror is built before a decided put is resolved': (stage, keys) =>
     Promise.all([
-      stage.holdAfter('decide', keys[0], 3 * DELAY_MS, () =>
+      stage.pauseAfter('decide', keys[0], 3 * DELAY_MS, () =>
         stage.snapshot((reader) => reader.scanOften(MIRROR_SCANS)),
       ),
       stage.txn({ writes: keys.map((key) => stage.value(key)) }),
@@ -233,7 +233,7 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
   },
   'a range changes between its validation and the decision': (stage, [a, , c]) =>
     Promise.all([
-      stage.holdAfter('prepare', c, DELAY_MS, () => stage.after(20, () => stage.put(a)).then(() => stage.snapshot())),
+      stage.pauseAfter('prepare', c, DELAY_MS, () => stage.after(20, () => stage.put(a)).then(() => stage.snapshot())),
       stage.transact(async ({ reader, write }) => {
         await reader.count({ prefix: a });
         write(stage.value(c));
@@ -292,7 +292,7 @@ const SCHEDULES: Readonly<Record<string, (stage: Stage, keys: readonly string[])
   'views are opened on a leader that has not heard of its successor': async (stage, [a]) => {
     const node = stage.leaderOf(a);
     await stage.sim.pause(20);
-    for (const { nodeId } of stage.sim.nodes) stage.sim.wires.hold(nodeId, node.nodeId, BEYOND_HOLD_MS);
+    for (const { nodeId } of stage.sim.nodes) stage.sim.wires.hold(nodeId, node.nodeId, BEYOND_FREEZE_MS);
     await stage.sendTo(await stage.transferLeader(a), stage.value(a));
     await Promise.all([stage.readOn(node, 'snapshot', a), stage.readOn(node, 'transaction', a)]);
   },
@@ -318,7 +318,7 @@ const viewsScheduled = async (sim: Simulation, rng: Rng): Promise<void> => {
 
 /** Calls between nodes arrive late and out of order, while Raft's messages are on time. */
 const callsDelayed = async (sim: Simulation, rng: Rng): Promise<void> => {
-  const delayMsMax = rng.pick([20, DELAY_MS, BEYOND_HOLD_MS]);
+  const delayMsMax = rng.pick([20, DELAY_MS, BEYOND_FREEZE_MS]);
   sim.log(`some calls between nodes take up to ${delayMsMax} ms`);
   for (const node of sim.nodes) node.callDelayMs = () => (rng.chance(0.2) ? rng.int(delayMsMax) : 0);
   await sim.pause(rng.range(500, 2000));

@@ -14,7 +14,7 @@ import { ViewReader } from './view-reader.js';
 
 /** A snapshot ends this long after its last read. */
 const IDLE_MS = 60_000;
-/** Holders learn of reads on other nodes this late. */
+/** Pinners learn of reads on other nodes this late. */
 const RENEWAL_MS = 15_000;
 /** The share of runs in which one snapshot is abandoned, and another is read for longer than {@link IDLE_MS}. */
 const LIFETIME_SHARE = 0.15;
@@ -101,7 +101,7 @@ export class Views {
     const callAt = this.#histories.now();
     const snapshot = await caller.client!.snapshot().catch((error) => void this.#codeOf(error));
     if (snapshot === undefined) return false;
-    const holders = this.#sim.nodes.filter((node) => pinProblem(node) !== undefined || node.harmedAtMs >= callAt);
+    const pinners = this.#sim.nodes.filter((node) => pinProblem(node) !== undefined || node.harmedAtMs >= callAt);
     const reader = new ViewReader(snapshot, history, this.#histories.now);
     this.addSnapshot(caller, history, reader, callAt);
     try {
@@ -109,21 +109,21 @@ export class Views {
       this.#sim.count('snapshot read');
       return true;
     } catch (error) {
-      this.#checkFailure(error, holders, callAt, reader);
+      this.#checkFailure(error, pinners, callAt, reader);
       return false;
     } finally {
       await snapshot.close();
     }
   }
 
-  /** @throws Error if a snapshot is lost although it was in use, and all its holders are intact */
-  #checkFailure(error: Error, holders: readonly SimulatedNode[], callAt: number, { readAt }: ViewReader): void {
+  /** @throws Error if a snapshot is lost although it was in use, and all its pinners are intact */
+  #checkFailure(error: Error, pinners: readonly SimulatedNode[], callAt: number, { readAt }: ViewReader): void {
     const sim = this.#sim;
     if (this.#codeOf(error, 'COMPACTED') !== 'COMPACTED') return;
     sim.count('snapshot lost');
     const wasIdle = sim.clock.monotonic() - readAt > IDLE_MS - RENEWAL_MS;
-    if (wasIdle || holders.some((node) => node.harmedAtMs >= callAt)) return;
-    throw new Error(`The snapshot of ${callAt} ms is lost, but none of its holders is: ${error.message}`);
+    if (wasIdle || pinners.some((node) => node.harmedAtMs >= callAt)) return;
+    throw new Error(`The snapshot of ${callAt} ms is lost, but none of its pinners is: ${error.message}`);
   }
 
   /** A scan or count that opens its own snapshot. */
@@ -281,7 +281,7 @@ export class Views {
     await caller.client!.snapshot().catch((error) => this.#codeOf(error));
     await sim.pause(1000);
     const history = this.#histories.current;
-    // The reads of one key must also keep the other holders.
+    // The reads of one key must also keep the other pinners.
     await this.snapshot(caller, history, async (reader) => {
       for (let left = 3; left > 0; left--) await sim.pause(0.45 * IDLE_MS).then(() => reader.get(history.keys[0]!));
       await reader.scan();

@@ -121,16 +121,16 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     const lock = keyIn(2, 'lock:');
     const version = await cluster.settle(put(cluster.nodes.n2.forwarder, lock, ''));
     const checks = [check(lock, version)];
-    let [committed, mostHolders] = [0, 0];
+    let [committed, mostLockers] = [0, 0];
     const callers = Array.from({ length: 12 }, async (_, at) => {
       await sleep(cluster.clock, 7 * at);
       while ((await run({ checks, writes: [putOf(keyIn(Math.min(3, 1 + at), 'row:'), '')] })).ok) {
         committed++;
-        mostHolders = Math.max(mostHolders, leaderOf(2).parts.opened.store.tableOf(2).parts.size);
+        mostLockers = Math.max(mostLockers, leaderOf(2).parts.opened.store.tableOf(2).parts.size);
       }
     });
     await pass(300);
-    expect(mostHolders).toBeGreaterThanOrEqual(6);
+    expect(mostLockers).toBeGreaterThanOrEqual(6);
     expect((await cluster.settle(run({ checks, writes: [touchOf(lock, 400)] }))).ok).toBe(true);
     const before = committed;
     await cluster.settle(Promise.all(callers));
@@ -161,7 +161,7 @@ describe.each(['spread', 'auto'])('with leader-placement %s', (placement) => {
     await load.stop();
   });
 
-  test('the holder of one busy key passes the queue of another', async () => {
+  test('the locker of one busy key passes the queue of another', async () => {
     const [lock, sold] = [keyIn(1, 'lock:'), keyIn(2, 'sold:')];
     const writes = () => [incrementOf(sold), putOf(keyIn(3, 'row:'), '')];
     const load = saturate(() => ({ writes: writes() }));

@@ -4,7 +4,7 @@ import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { snapshotConditions } from '../../src/core/monitoring/snapshot-checks.js';
 import { decodeView, encodeView } from '../../src/core/requests/view-envelope.js';
-import { CommitHolds } from '../../src/core/snapshots/commit-holds.js';
+import { CommitFreezes } from '../../src/core/snapshots/commit-freezes.js';
 import { SnapshotScans } from '../../src/core/snapshots/snapshot-scans.js';
 import { text, utf8, write } from '../core/fixture.js';
 import { deleteOf, putOf, touchOf } from '../core/txns.js';
@@ -13,7 +13,7 @@ import { isReady } from './virtual-cluster.js';
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `a${10 + i}`);
 const OLD = KEYS.map((key) => `${key}=old`);
-const TICKET = { id: 't', user: '' };
+const HANDLE = { id: 't', user: '' };
 const ROOMY = { diskBytes: 1e12, diskFreeBytes: 1e12 };
 
 let c: SnapshotCluster;
@@ -79,26 +79,26 @@ test.each([
 });
 
 describe('the cut', () => {
-  const hold = async (id, cut = 'c') => {
-    const { positions } = await c.settle(c.memberOf(id).hold({ cut }));
-    const request = { cut, positions, committed: [], tickets: [TICKET] };
+  const freeze = async (id, cut = 'c') => {
+    const { positions } = await c.settle(c.memberOf(id).freeze({ cut }));
+    const request = { cut, positions, committed: [], handles: [HANDLE] };
     return async () => (await c.settle(c.memberOf(id).release(request))).unconfirmed;
   };
 
-  test('holds commits until its release, and is not confirmed after a commit', async () => {
+  test('freezes commits until its release, and is not confirmed after a commit', async () => {
     await launch('spread');
     const [id, key, done] = [c.leaderOf(2), c.keyIn(2), vi.fn()];
-    const release = await hold(id);
+    const release = await freeze(id);
     void c.writing([putOf(key, '1')]).then(done);
     await c.pass(100);
     expect(done).not.toHaveBeenCalled();
     expect(await release()).toEqual([]);
     await c.pass(20);
     expect(done).toHaveBeenCalled();
-    await expect(hold(id, 'early')).rejects.toThrow('has just held');
-    await expect(hold(id)).rejects.toThrow('has ended');
+    await expect(freeze(id, 'early')).rejects.toThrow('has just frozen');
+    await expect(freeze(id)).rejects.toThrow('has ended');
     await c.pass(1500);
-    const late = await hold(id, 'late');
+    const late = await freeze(id, 'late');
     await c.set([key], '2');
     expect(await late()).toEqual([2]);
   });
@@ -106,7 +106,7 @@ describe('the cut', () => {
   test('is not confirmed by a leader that may have been replaced', async () => {
     await launch('spread');
     const id = c.leaderOf(2);
-    const release = await hold(id);
+    const release = await freeze(id);
     c.partition(id, c.othersOf(id));
     await c.pass(950);
     expect(await release()).toEqual([2]);
@@ -118,7 +118,7 @@ describe('the cut', () => {
     c.nodes[id].syncMs = 100;
     void c.writing([putOf(key, '1')]);
     await c.until(() => c.nodes[id].parts.opened.history.commitIndex(2) > c.storeOf(id).position(2).index, 1);
-    const { positions } = await c.settle(c.memberOf(id).hold({ cut: 'c' }));
+    const { positions } = await c.settle(c.memberOf(id).freeze({ cut: 'c' }));
     expect(positions.find(({ group }) => group === 2).index).toBe(c.nodes[id].parts.opened.history.commitIndex(2));
   });
 
@@ -137,7 +137,7 @@ describe('the cut', () => {
     await c.settle(opening);
     expect(entered).toHaveBeenCalled();
     await c.pass(500);
-    const release = await hold(id);
+    const release = await freeze(id);
     (await c.settle(validations.enter()))();
     expect(await release()).toEqual([2]);
   });
@@ -145,10 +145,10 @@ describe('the cut', () => {
   test.each([
     ['spread', 0.1],
     ['gather', 0],
-  ])('with %s leaders holds commits for at most %f of the time', async (placement, share) => {
+  ])('with %s leaders freezes commits for at most %f of the time', async (placement, share) => {
     await launch(placement);
-    const heldSeconds = () => c.running.map((id) => c.gauge(id, 'snapshot_hold_seconds_total'));
-    const before = heldSeconds();
+    const frozenSeconds = () => c.running.map((id) => c.gauge(id, 'snapshot_hold_seconds_total'));
+    const before = frozenSeconds();
     const untilMs = c.clock.monotonic() + 300;
     let opened = 0;
     const loop = async (via) => {
@@ -157,7 +157,8 @@ describe('the cut', () => {
     };
     await c.settle(Promise.all(c.othersOf(c.leaderOf(1)).map(loop)));
     expect(opened).toBeGreaterThan(4);
-    for (const [at, seconds] of heldSeconds().entries()) expect(seconds - before[at]).toBeLessThanOrEqual(0.3 * share);
+    for (const [at, seconds] of frozenSeconds().entries())
+      expect(seconds - before[at]).toBeLessThanOrEqual(0.3 * share);
   });
 
   test('paces a crowd of callers only while there are writes', async () => {
@@ -230,25 +231,25 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
     await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('COMPACTED', 'it was closed'));
   });
 
-  test('a snapshot survives leader changes and a missing link, and fails clearly without its holder', async () => {
+  test('a snapshot survives leader changes and a missing link, and fails clearly without its pinner', async () => {
     await launch(placement);
-    const holder = c.leaderOf(2);
-    const [via, third] = c.othersOf(holder);
+    const pinner = c.leaderOf(2);
+    const [via, third] = c.othersOf(pinner);
     const view = await c.open();
     for (const group of GROUPS) await c.moveLeader(group, third);
     await c.set(KEYS, 'new');
-    c.partition(holder, [via]);
+    c.partition(pinner, [via]);
     expect(await c.scan(view, {}, via)).toEqual(OLD);
     await c.pass(8000);
     expect(await c.scan(view, {}, via)).toEqual(OLD);
     for (const id of c.running) await c.end(await c.open(id), third);
     c.wires.release();
-    const disk = c.nodes[holder].kill();
-    await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('UNAVAILABLE', `Node ${holder} holds a part`));
-    const restarted = c.start(holder, { disk });
+    const disk = c.nodes[pinner].kill();
+    await expect(c.scan(view, {}, via)).rejects.toMatchObject(failure('UNAVAILABLE', `Node ${pinner} holds a part`));
+    const restarted = c.start(pinner, { disk });
     await c.until(() => isReady(restarted));
     await expect(c.scan(view, {}, via)).rejects.toMatchObject(
-      failure('COMPACTED', `${holder}: the node has restarted`),
+      failure('COMPACTED', `${pinner}: the node has restarted`),
     );
     await c.pass(50);
     expect(c.openCounts()).toEqual([0, 0, 0]);
@@ -270,7 +271,7 @@ test('a long scan keeps the keys that an upgraded group removes before its first
   for (const via of c.running) expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
 });
 
-test("a snapshot survives the replacement and the removal of its holder's replica", async () => {
+test("a snapshot survives the replacement and the removal of its pinner's replica", async () => {
   await launch('spread');
   const id = c.leaderOf(2);
   const view = await c.open();
@@ -334,7 +335,7 @@ describe('limits', () => {
     expect(c.openCounts()).toEqual([3, 3, 3]);
   });
 
-  test('abandoned scans make room on all holders, before running scans and never at the cost of others', async () => {
+  test('abandoned scans make room on all pinners, before running scans and never at the cost of others', async () => {
     await launch('spread', 3, { maxSnapshotsPerUser: 4 });
     const [via] = c.othersOf(c.leaderOf(1));
     const [ofBob, explicit, running] = [await c.list(via, 'bob'), await c.open(via, 'ann'), await c.list(via, 'ann')];
@@ -375,7 +376,7 @@ describe('limits', () => {
     expect(c.openCounts()).toEqual([0, 0, 0]);
   });
 
-  test('reads of one holder keep a snapshot on all, and an abandoned one ends', async () => {
+  test('reads of one pinner keep a snapshot on all, and an abandoned one ends', async () => {
     await launch('spread');
     const [used, abandoned] = [await c.open(), await c.open()];
     await c.pass(32_000);
@@ -446,16 +447,16 @@ describe('limits', () => {
 
 test('leaders whose rests are out of step do not take turns at refusing a cut', async () => {
   c = await SnapshotCluster.launch('spread');
-  const { release } = CommitHolds.prototype;
+  const { release } = CommitFreezes.prototype;
   // A busy member receives the end of an attempt late.
-  vi.spyOn(CommitHolds.prototype, 'release').mockImplementation(async function (request) {
+  vi.spyOn(CommitFreezes.prototype, 'release').mockImplementation(async function (request) {
     await new Promise((resolve) => c.clock.setTimer(100, resolve));
     return release.call(this, request);
   });
   const member = c.memberOf(c.leaderOf(2));
-  await c.settle(member.hold({ cut: 'earlier' }));
-  await c.settle(member.release({ cut: 'earlier', positions: [], committed: [], tickets: [] }));
-  const { mock } = vi.spyOn(CommitHolds.prototype, 'hold');
+  await c.settle(member.freeze({ cut: 'earlier' }));
+  await c.settle(member.release({ cut: 'earlier', positions: [], committed: [], handles: [] }));
+  const { mock } = vi.spyOn(CommitFreezes.prototype, 'freeze');
   await c.open();
   const refusers = mock.contexts.filter((_, at) => mock.settledResults[at].type === 'rejected');
   expect(new Set(refusers).size).toBe(1);

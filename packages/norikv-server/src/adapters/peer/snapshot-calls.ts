@@ -1,36 +1,45 @@
 // Both sides of the `Snapshots` service (docs/formats/peer-call.md). Its messages have the shapes of the port's types,
-// except that their lists are mutable, their tickets optional and their group IDs plain numbers.
+// except that their lists are mutable, their group IDs plain numbers, and some names differ: `Hold` is the freeze, a
+// ticket is a handle, and a holder is a pinner.
 
-import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
+import { create, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
 import { PEER_CALLS } from '../../domain/peer-calls/call-table.js';
 import { decodeLogEnds, encodeLogEnds } from '../../domain/peer-calls/cut-step.js';
 import type { CallHandler, PeerCalls } from '../../ports/peer-calls.js';
 import type {
   CutPosition,
-  HoldReport,
+  FreezeReport,
+  Handle,
   ReleaseRequest,
   SnapshotMember,
   SnapshotMembers,
+  SnapshotView,
   SnapshotViewCodec,
 } from '../../ports/snapshot-calls.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 const VIEW = PEER_CALLS.snapshots.service.method.open.output;
 
+type ViewMessage = MessageShape<typeof VIEW>;
+
+const messageOf = ({ cut, handle, pinners, pinnerOfGroup }: SnapshotView): ViewMessage =>
+  create(VIEW, { cut, ticket: handle, holders: [...pinners], holderOfGroup: [...pinnerOfGroup] });
+
+const viewOf = ({ cut, ticket, holders, holderOfGroup }: ViewMessage): SnapshotView | undefined =>
+  ticket && { cut, handle: ticket, pinners: holders, pinnerOfGroup: holderOfGroup };
+
 export const snapshotViewCodec: SnapshotViewCodec = {
-  encode: ({ cut, ticket, holders, holderOfGroup }) =>
-    toBinary(VIEW, create(VIEW, { cut, ticket, holders: [...holders], holderOfGroup: [...holderOfGroup] })),
+  encode: (view) => toBinary(VIEW, messageOf(view)),
   decode: (bytes) => {
     try {
-      const { cut, ticket, holders, holderOfGroup } = fromBinary(VIEW, bytes);
-      return ticket && { cut, ticket, holders, holderOfGroup };
+      return viewOf(fromBinary(VIEW, bytes));
     } catch {
       return undefined;
     }
   },
 };
 
-/** The messages of a hold have their positions as bytes, which are much faster to encode than a message for each. */
+/** The messages of a freeze have their positions as bytes, which are much faster to encode than a message for each. */
 type Packed<T> = Omit<T, 'positions'> & { readonly positions: Uint8Array };
 
 const pack = <T extends { readonly positions: readonly CutPosition[] }>(message: T): Packed<T> => ({
@@ -44,13 +53,18 @@ export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
   const call = protobufCaller(PEER_CALLS.snapshots, calls);
   return (memberId, timeoutMs) => {
     const rpc =
-      (name: keyof SnapshotMember) =>
-      (request: object): Promise<never> =>
-        call(memberId, name, request, Math.max(1, Math.ceil(timeoutMs))) as Promise<never>;
+      (name: keyof typeof PEER_CALLS.snapshots.service.method) =>
+      ({ handle, handles, ...rest }: { handle?: Handle; handles?: readonly Handle[]; cut?: string }): Promise<never> =>
+        call(
+          memberId,
+          name,
+          { ...rest, ticket: handle, tickets: handles } as object,
+          Math.max(1, Math.ceil(timeoutMs)),
+        ) as Promise<never>;
     return {
-      open: rpc('open'),
+      open: async (request) => viewOf(await rpc('open')(request))!,
       prepare: rpc('prepare'),
-      hold: (request) => rpc('hold')(request).then(unpack<HoldReport>),
+      freeze: (request) => rpc('hold')(request).then(unpack<FreezeReport>),
       release: (request) => rpc('release')(pack(request)),
       get: rpc('get'),
       scan: rpc('scan'),
@@ -61,10 +75,19 @@ export const snapshotCaller = (calls: PeerCalls): SnapshotMembers => {
 };
 
 export const snapshotHandler = (member: SnapshotMember): CallHandler => {
+  const served =
+    <Request>(serve: (request: Request) => Promise<object>) =>
+    ({ ticket, tickets, ...rest }: { ticket?: Handle; tickets?: Handle[] }) =>
+      serve({ ...rest, handle: ticket, handles: tickets } as Request);
   const calls = {
-    ...member,
-    hold: (request: { readonly cut: string }) => member.hold(request).then(pack),
-    release: (request: Packed<ReleaseRequest>) => member.release(unpack(request)),
+    open: served((request: Parameters<SnapshotMember['open']>[0]) => member.open(request).then(messageOf)),
+    prepare: member.prepare,
+    hold: (request: { readonly cut: string }) => member.freeze(request).then(pack),
+    release: served((request: Packed<ReleaseRequest>) => member.release(unpack(request))),
+    get: served(member.get),
+    scan: served(member.scan),
+    describe: served(member.describe),
+    close: served(member.close),
   };
   return protobufHandler(PEER_CALLS.snapshots, calls as never, 'This node does not know that snapshot call.');
 };

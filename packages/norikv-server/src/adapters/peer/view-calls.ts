@@ -12,13 +12,16 @@ import { attemptOf, messageOf, RESPONSE_SLACK_MS } from './txn-calls.js';
 const TIMEOUT_MS = 2_000;
 
 export const txnViewCodec: TxnViewCodec = {
-  encode: ({ baselines, queue, ticket }) =>
-    toBinary(TransactionViewSchema, create(TransactionViewSchema, { baselines: [...baselines], queue, ticket })),
+  encode: ({ baselines, queue, permit }) =>
+    toBinary(
+      TransactionViewSchema,
+      create(TransactionViewSchema, { baselines: [...baselines], queue, ticket: permit }),
+    ),
   decode(state) {
     try {
       const view = fromBinary(TransactionViewSchema, state);
       if (view.baselines.length === 0) throw new RangeError('the view has no baseline');
-      return view;
+      return { baselines: view.baselines, queue: view.queue, permit: view.ticket };
     } catch (cause) {
       throw malformedView(cause);
     }
@@ -44,8 +47,8 @@ export const viewCaller = (peers: PeerCalls): ((member: string) => ViewCalls) =>
       const { isUnchanged, index, cause, keyCount } = response;
       return { conflict: isUnchanged ? undefined : { index, cause: CONFLICT_CAUSES[cause] ?? 'unknown' }, keyCount };
     },
-    async finish(queue, ticket, hasConflict) {
-      await call(member, 'finish', { queue, ticket, hasConflict }, TIMEOUT_MS);
+    async finish(queue, permit, hasConflict) {
+      await call(member, 'finish', { queue, ticket: permit, hasConflict }, TIMEOUT_MS);
     },
   });
 };
@@ -68,8 +71,8 @@ export const viewHandler = (calls: ViewCalls): CallHandler =>
         if (conflict === undefined) return { isUnchanged: true, keyCount };
         return { index: conflict.index, cause: CONFLICT_CAUSES.indexOf(conflict.cause), keyCount };
       },
-      async finish({ queue, ticket, hasConflict }) {
-        await calls.finish(queue, ticket, hasConflict);
+      async finish({ queue, ticket: permit, hasConflict }) {
+        await calls.finish(queue, permit, hasConflict);
         return {};
       },
     },

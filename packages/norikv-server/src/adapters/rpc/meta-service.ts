@@ -1,4 +1,4 @@
-// The `Meta` service: streams the cluster view that clients route by.
+// The `Meta` service: streams the cluster map that clients route by.
 import { create, toBinary } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { ServiceImpl } from '@connectrpc/connect';
@@ -43,8 +43,8 @@ const clusterView = (cluster: ClusterSnapshot): ClusterView =>
 const encodedResponses = new WeakMap<ClusterSnapshot, WatchClusterResponse>();
 
 /**
- * A response for the binary format, whose view is encoded once for all watchers. Encoding takes milliseconds, so doing
- * it for each of a thousand clients would delay heartbeats, and the resulting elections would change the view again.
+ * A response for the binary format, whose map is encoded once for all watchers. Encoding takes milliseconds, so doing
+ * it for each of a thousand clients would delay heartbeats, and the resulting elections would change the map again.
  * Connect accepts only messages, so the bytes are attached as an unknown field, which protobuf copies unchanged.
  */
 const encodedResponse = (cluster: ClusterSnapshot): WatchClusterResponse => {

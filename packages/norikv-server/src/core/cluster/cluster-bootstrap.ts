@@ -1,7 +1,7 @@
 import type { Clock } from 'nori-io';
 import {
   type BootstrapState,
-  type BootstrapView,
+  type BootstrapSurvey,
   type ClusterSighting,
   membersKey,
   nextStep,
@@ -223,7 +223,7 @@ export class ClusterBootstrap {
       isFormed: false,
     };
     const settings = { expect, initialMembers, mayBootstrap, isNamed };
-    const step = nextStep(directory.nodeId, state, this.#view(resolved, named), settings, newClusterId);
+    const step = nextStep(directory.nodeId, state, this.#survey(resolved, named), settings, newClusterId);
     switch (step.type) {
       case 'wait':
         this.#logWait(step.why + this.#addressHints(addresses, named.length));
@@ -245,7 +245,7 @@ export class ClusterBootstrap {
   }
 
   /** @param named the live nodes at the seeds' addresses */
-  #view(resolved: readonly ResolvedSeed[], named: readonly SeenNode[]): BootstrapView {
+  #survey(resolved: readonly ResolvedSeed[], named: readonly SeenNode[]): BootstrapSurvey {
     const { directory } = this.#deps;
     const proposals: ClusterSighting[] = [];
     for (const { nodeId, address, presence, descriptor } of directory.seen.values()) {

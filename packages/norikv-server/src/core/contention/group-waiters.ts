@@ -14,7 +14,7 @@ export interface KeyWaiter {
   readonly keys: readonly string[];
   /** For a write or a prepare: those of the keys that it can use beside shared locks. A read can use all. */
   readonly shared?: ReadonlySet<string> | undefined;
-  /** For a read: it waits for the resolve of this holder of its key, even if the lock is shared. */
+  /** For a read: it waits for the resolve of this locker of its key, even if the lock is shared. */
   readonly part?: PreparedPart;
   /** In place of `keys`, for the read of a range. */
   readonly covers?: (key: string) => boolean;
@@ -78,13 +78,13 @@ const frontOf = (prepares: ReadonlySet<KeyWaiter>, key: string): KeyWaiter[] => 
  *  - Prepares that hold no lock elsewhere enter that order one at a time per key. One that does hold locks therefore
  *    passes their backlog, and does not pass the wait on to the users of its other keys.
  *  - Requests that only check or read a key *share* it: they ignore each other's locks and places in its queue. A
- *    prepare still queues behind a waiting writer, so the holders drain. All that share the key then run together.
+ *    prepare still queues behind a waiting writer, so the lockers drain. All that share the key then run together.
  *
- * A write or a prepare follows the holder's resolve into the log without waiting for its commit.
+ * A write or a prepare follows the locker's resolve into the log without waiting for its commit.
  *
  * Invariants:
  *
- *  - For each of its keys, a read or write waits for the holders, and for the prepares whose turn has already begun.
+ *  - For each of its keys, a read or write waits for the lockers, and for the prepares whose turn has already begun.
  *  - No waiter starves. A prepare joins the queues of all its keys at once, so they have no cycle.
  */
 export class GroupWaiters {
@@ -94,8 +94,8 @@ export class GroupWaiters {
   /** The keys of the prepares that are on their way through the log. */
   readonly #reserved = new Map<string, Set<KeyWaiter>>();
   /** Orders the arrivals of reads and writes, and the turns of prepares. */
-  readonly #tickets = new Map<KeyWaiter, number>();
-  #lastTicket = 0;
+  readonly #turnNumbers = new Map<KeyWaiter, number>();
+  #lastTurnNumber = 0;
   /** The keys whose waiters must be looked at. */
   readonly #changed = new Set<string>();
   #isWaking = false;
@@ -141,15 +141,15 @@ export class GroupWaiters {
   }
 
   /** A prepared part whose lock is in the waiter's way. */
-  holderFor(waiter: KeyWaiter): PreparedPart | undefined {
+  lockerFor(waiter: KeyWaiter): PreparedPart | undefined {
     const { keys, covers, part } = waiter;
     const table = this.#deps.table();
     if (table === undefined) return undefined;
     if (part !== undefined) return table.parts.get(nameOf(part.attempt));
-    if (covers !== undefined) for (const [key, holder] of table.locks) if (covers(key)) return holder;
+    if (covers !== undefined) for (const [key, locker] of table.locks) if (covers(key)) return locker;
     for (const key of keys) {
-      const holder = shares(waiter, key) ? table.locks.get(key) : table.holderOf(key);
-      if (holder !== undefined) return holder;
+      const locker = shares(waiter, key) ? table.locks.get(key) : table.lockerOf(key);
+      if (locker !== undefined) return locker;
     }
     return undefined;
   }
@@ -174,12 +174,12 @@ export class GroupWaiters {
       (mode !== 'prepare' ? plain : holdsLocks ? prepares : backlog).add(waiter);
     }
     if (mode === 'prepare') this.wake(keys);
-    else this.#tickets.set(waiter, ++this.#lastTicket);
+    else this.#turnNumbers.set(waiter, ++this.#lastTurnNumber);
   }
 
   /** Takes a waiter out of its queues. Call {@link GroupWaiters.wake} afterwards. */
   remove(waiter: KeyWaiter): void {
-    this.#tickets.delete(waiter);
+    this.#turnNumbers.delete(waiter);
     if (this.#ranges.delete(waiter)) for (const key of this.#queues.keys()) this.#changed.add(key);
     for (const key of waiter.keys) {
       const { plain, prepares, backlog, exclusive } = this.#queues.get(key)!;
@@ -232,7 +232,7 @@ export class GroupWaiters {
     for (const waiter of plain) if (this.#isReady(waiter)) this.#run(waiter);
     for (const next of frontOf(prepares, key)) {
       if (!prepares.has(next) || this.#areTaken(next) || !this.#isFirst(next, 'prepares')) continue;
-      if (!this.#tickets.has(next)) this.#tickets.set(next, ++this.#lastTicket);
+      if (!this.#turnNumbers.has(next)) this.#turnNumbers.set(next, ++this.#lastTurnNumber);
       if (this.#mustYield(next)) continue;
       this.#reserve(next);
       this.#run(next);
@@ -250,7 +250,7 @@ export class GroupWaiters {
 
   /** Whether a read or write from before the prepare's turn still waits, for shared locks or for another key. */
   #mustYield(prepare: KeyWaiter): boolean {
-    const isEarlier = (waiter: KeyWaiter): boolean => this.#tickets.get(waiter)! < this.#tickets.get(prepare)!;
+    const isEarlier = (waiter: KeyWaiter): boolean => this.#turnNumbers.get(waiter)! < this.#turnNumbers.get(prepare)!;
     for (const key of prepare.keys) {
       const canShare = shares(prepare, key);
       if (!canShare) for (const range of this.#ranges) if (isEarlier(range) && range.covers!(key)) return true;
@@ -265,16 +265,16 @@ export class GroupWaiters {
 
   /** For a read or a write. */
   #isReady(waiter: KeyWaiter): boolean {
-    return waiter.mode === 'read' ? this.holderFor(waiter) === undefined : !this.#areTaken(waiter);
+    return waiter.mode === 'read' ? this.lockerFor(waiter) === undefined : !this.#areTaken(waiter);
   }
 
   /** Whether the key has a conflicting lock whose resolve is not on its way yet. */
   #isHeld(key: string, canShare: boolean): boolean {
     const { releasing } = this.#deps;
     const table = this.#deps.table();
-    const holder = canShare ? table?.locks.get(key) : table?.holderOf(key);
-    if (holder === undefined) return false;
-    for (const part of table!.sharers.get(key) ?? [holder]) if (!releasing.has(part)) return true;
+    const locker = canShare ? table?.locks.get(key) : table?.lockerOf(key);
+    if (locker === undefined) return false;
+    for (const part of table!.sharers.get(key) ?? [locker]) if (!releasing.has(part)) return true;
     return false;
   }
 

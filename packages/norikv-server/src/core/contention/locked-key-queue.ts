@@ -6,7 +6,7 @@ import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { ContendedKey } from '../../ports/contention.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { GroupWaiters, type KeyWaiter } from './group-waiters.js';
-import { LockHolders } from './lock-holders.js';
+import { Lockers } from './lockers.js';
 
 /** A waiter fails at most this long after its time is up, its cancellation or the end of the leadership. */
 const CHECK_MS = 50;
@@ -28,7 +28,7 @@ interface Place {
   /** Whether the deadline sets `untilMs`. */
   readonly isDeadline: boolean;
   /** The part that held one of the keys at the arrival. */
-  readonly firstHolder: PreparedPart | undefined;
+  readonly firstLocker: PreparedPart | undefined;
 }
 
 interface Usage {
@@ -61,7 +61,7 @@ const tooManyWaiters = (group: GroupId): NodeError => {
  * The queue only decides when a request is proposed. The state machine refuses one that meets a lock.
  */
 export class LockedKeyQueue {
-  readonly holders = new LockHolders();
+  readonly lockers = new Lockers();
   readonly #demandListeners: ((group: GroupId) => void)[] = [];
   readonly #deps: LockedKeyQueueDependencies;
   readonly #places = new Map<KeyWaiter, Place>();
@@ -133,13 +133,13 @@ export class LockedKeyQueue {
     );
   }
 
-  /** The longest queue of each group, apart from those behind an overdue holder. */
+  /** The longest queue of each group, apart from those behind an overdue locker. */
   longestQueues(groupNowMs: (group: GroupId) => number): ContendedKey[] {
     const { clock, tableOf } = this.#deps;
     return [...this.#groups].flatMap(([group, waiters]) => {
       const longest = waiters.longestQueue((key) => {
-        const holder = tableOf(group)?.holderOf(key);
-        return holder === undefined || !this.holders.isOverdue(holder, groupNowMs(group));
+        const locker = tableOf(group)?.lockerOf(key);
+        return locker === undefined || !this.lockers.isOverdue(locker, groupNowMs(group));
       });
       if (longest === undefined) return [];
       const nowMs = clock.monotonic();
@@ -168,9 +168,9 @@ export class LockedKeyQueue {
 
   /** The resolve of a part has been queued for the log, or has ended. */
   setReleasing(group: GroupId, part: PreparedPart, isReleasing: boolean): void {
-    if (!isReleasing) this.holders.releasing.delete(part);
+    if (!isReleasing) this.lockers.releasing.delete(part);
     else {
-      this.holders.releasing.add(part);
+      this.lockers.releasing.add(part);
       this.#waitersOf(group).wake(part.keys);
     }
   }
@@ -203,7 +203,7 @@ export class LockedKeyQueue {
     if (waiters === undefined) {
       waiters = new GroupWaiters({
         table: () => this.#deps.tableOf(group),
-        releasing: this.holders.releasing,
+        releasing: this.lockers.releasing,
         onReady: (waiter) => {
           this.#freePlace(waiter);
           waiter.run();
@@ -234,7 +234,7 @@ export class LockedKeyQueue {
       term: log.leaderTerm(waiter.group),
       untilMs,
       isDeadline: untilMs === lastMs,
-      firstHolder: this.#waitersOf(waiter.group).holderFor(waiter),
+      firstLocker: this.#waitersOf(waiter.group).lockerFor(waiter),
     });
     const usage = this.#usageOf(waiter);
     usage.waiters++;
@@ -260,11 +260,11 @@ export class LockedKeyQueue {
     this.#timer = this.#places.size === 0 ? undefined : clock.setTimer(CHECK_MS, () => this.#check(), { unref: true });
   }
 
-  #timedOut(waiter: KeyWaiter, { isDeadline, firstHolder }: Place): NodeError {
-    const holder = this.#waitersOf(waiter.group).holderFor(waiter);
+  #timedOut(waiter: KeyWaiter, { isDeadline, firstLocker }: Place): NodeError {
+    const locker = this.#waitersOf(waiter.group).lockerFor(waiter);
     const advice =
-      holder !== undefined && holder === firstHolder
-        ? `If this persists, check that Raft group ${holder.attempt.home} has a quorum.`
+      locker !== undefined && locker === firstLocker
+        ? `If this persists, check that Raft group ${locker.attempt.home} has a quorum.`
         : 'Other transactions were ahead of it. If this persists, check the health problems of the cluster.';
     const message =
       `The request timed out waiting for a key of Raft group ${waiter.group} that a transaction has locked. ` +

@@ -19,7 +19,7 @@ const CALL_TIMEOUT_MS = 1_000;
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 500;
 
-/** Ends a leader's pause or hold, and returns those of `ends` that it confirms. */
+/** Ends a leader's pause or freeze, and returns those of `ends` that it confirms. */
 type Resume = (nodeId: string, ends: readonly LogEnd[]) => Promise<readonly LogEnd[]>;
 
 export interface CutCoordinatorDependencies {
@@ -55,7 +55,7 @@ export interface CutCoordinatorDependencies {
  *
  * Any failure discards the attempt. Attempts of several callers or nodes may overlap.
  *
- * A snapshot's cut has the same rounds, but holds commits instead of pausing proposals (`SnapshotCuts`).
+ * A snapshot's cut has the same rounds, but freezes commits instead of pausing proposals (`SnapshotCuts`).
  */
 export class CutCoordinator {
   readonly #deps: CutCoordinatorDependencies;

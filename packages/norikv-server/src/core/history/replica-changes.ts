@@ -34,7 +34,7 @@ export interface RecordedGroups {
   settledMachine(group: GroupId): GroupStateMachine | undefined;
   readonly writes: Pick<Proposer, 'barrier'>;
   readonly reads: { barrier(group: GroupId): Promise<void>; groupNowMs(group: GroupId): number };
-  readonly waits: Pick<LockedKeyQueue, 'untilResolved' | 'holders'>;
+  readonly waits: Pick<LockedKeyQueue, 'untilResolved' | 'lockers'>;
 }
 
 export interface ReplicaChangesDependencies {
@@ -118,7 +118,7 @@ export class ReplicaChanges implements ChangeHistory, EffectSink {
     if (table?.hasLocks) {
       const nowMs = groups.reads.groupNowMs(group);
       for (const part of table.parts.values()) {
-        if (groups.waits.holders.isOverdue(part, nowMs) && locksKeyOf(part, ranges)) return true;
+        if (groups.waits.lockers.isOverdue(part, nowMs) && locksKeyOf(part, ranges)) return true;
       }
     }
     return expiries.isLate(group);

@@ -32,7 +32,7 @@ export interface WatchedNode {
   readonly nodeId: string;
   /** Returns the local report, with history newer than `sinceMs`. */
   readonly report: (sinceMs: number) => NodeReport;
-  readonly view: () => ClusterSnapshot;
+  readonly clusterMap: () => ClusterSnapshot;
   readonly groupOfShard: () => Readonly<Uint16Array>;
   /** Returns undefined while the node has no peer transport. */
   readonly calls: () => PeerCalls | undefined;
@@ -108,9 +108,9 @@ export class ClusterWatcher implements ClusterWatch {
   }
 
   since(from: number): { readonly next: number; readonly report: ClusterReport } {
-    const { clock, nodeId, view } = this.#node;
+    const { clock, nodeId, clusterMap } = this.#node;
     const nowMs = clock.monotonic();
-    const cluster = view();
+    const cluster = clusterMap();
     this.#store(nodeId, this.#node.report(this.#newestMs(nodeId)), nowMs);
     if (nowMs - this.#polledMs >= POLL_INTERVAL_MS) {
       this.#polledMs = nowMs;
@@ -141,7 +141,7 @@ export class ClusterWatcher implements ClusterWatch {
     return { next: this.#position, report };
   }
 
-  /** The groups of a view. In a healthy cluster they are computed once for each revision. */
+  /** The groups of a clusterMap. In a healthy cluster they are computed once for each revision. */
   groupsOf(cluster: ClusterSnapshot): readonly ObservedGroup[] {
     const contacts = this.#node.contact?.();
     if (contacts !== undefined) return groupsOf(cluster, this.#node.groupOfShard(), contacts);

@@ -1,4 +1,4 @@
-// Derives each Raft group's leader and replicas from the per-shard cluster view, and finds the groups at risk.
+// Derives each Raft group's leader and replicas from the per-shard cluster map, and finds the groups at risk.
 
 import { countHosts } from '../../domain/cluster/hosts.js';
 import type { ClusterSnapshot } from '../../ports/kv.js';
@@ -37,7 +37,7 @@ export const groupsOf = (
       // During a move the list includes a learner. Half of it can then be a quorum, which a known leader shows.
       const hasQuorum = 2 * live > count || (2 * live === count && count > replicationFactor && term > 0);
       const contact = contacts?.get(id);
-      // The view names an expected leader even for a group that cannot elect one.
+      // The map names an expected leader even for a group that cannot elect one.
       const leader = hasQuorum && contact?.hasQuorum !== false ? nodeOf(shardLeaders[shard]!) : -1;
       // Where too many nodes are down, that explains why the other replicas have no leader.
       const missing = hasQuorum && contact !== undefined && contact.copies < live ? { copies: contact.copies } : {};

@@ -42,20 +42,20 @@ const isLearner = (status: MemberStatus | undefined, shard: number): boolean =>
   status?.votingShards !== undefined && status.votingShards.findLastIndex((bound) => bound <= shard) % 2 !== 0;
 
 /** Why stopping the node with all its workers would make data unavailable, as sentences. Empty: it is safe to stop. */
-export const stopObstacles = (view: Placement, statuses: MemberStatuses, host: HostId): string[] => {
+export const stopObstacles = (placement: Placement, statuses: MemberStatuses, host: HostId): string[] => {
   const isReady = (id: MemberId): boolean => statuses.get(id)?.ready === true;
   const stops = (id: MemberId): boolean => hostOf(id) === host;
   const losesMajority = (ids: readonly MemberId[]): boolean =>
     ids.some(stops) && 2 * ids.filter((id) => !stops(id) && isReady(id)).length <= ids.length;
   // A learner may have been promoted without knowing it yet, so the majority must hold with and without learners.
-  const atRisk = view.groups.filter(
+  const atRisk = placement.groups.filter(
     ({ replicas, firstShard }) =>
       losesMajority(replicas) || losesMajority(replicas.filter((id) => !isLearner(statuses.get(id), firstShard))),
   );
   const obstacles: string[] = [];
   if (atRisk.length > 0) {
     obstacles.push(
-      `${shardCount(atRisk)} of ${shardCount(view.groups)} shards would have no majority of ready replicas.`,
+      `${shardCount(atRisk)} of ${shardCount(placement.groups)} shards would have no majority of ready replicas.`,
     );
     for (const id of new Set(atRisk.flatMap(({ replicas }) => replicas).sort())) {
       if (stops(id) || isReady(id)) continue;
@@ -69,8 +69,8 @@ export const stopObstacles = (view: Placement, statuses: MemberStatuses, host: H
     return [...new Set(obstacles)];
   }
   // No group depends on a node that is not ready. It may itself be the one that leaders report as behind.
-  if (!view.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
-  obstacles.push(...metaObstacles(view, host, isReady));
+  if (!placement.nodes.some((node) => stops(node.nodeId) && isReady(node.nodeId))) return obstacles;
+  obstacles.push(...metaObstacles(placement, host, isReady));
   const reports = new Set<string>();
   for (const [id, status] of statuses) {
     for (const { code, message } of status?.problems ?? []) {

@@ -31,7 +31,7 @@ const SURVEY_ROUNDS = 3;
 /** A peer's penalty ends unless the peer repeats it within this time. */
 const STANDING_LIFETIME_MS = 5_000;
 /** How long an impairment outlasts its fault. It doubles if the fault returns within `RELAPSE_MS`. */
-const HOLD_MS = { min: 10_000, max: 80_000 };
+const COOLDOWN_MS = { min: 10_000, max: 80_000 };
 const RELAPSE_MS = 5 * 60_000;
 /** A missing link fails requests, while a slow disk only delays them. */
 const PENALTIES: Readonly<Record<Impairment['reason'], number>> = { disk: 1, link: 2 };
@@ -70,8 +70,8 @@ export class LeaderFitness {
   readonly #nodeId: string;
   readonly #links: LinkMonitor;
   readonly #disk = new DiskComparison();
-  readonly #linkHold: ImpairmentHold;
-  readonly #diskHold: ImpairmentHold;
+  readonly #linkCooldown: ImpairmentCooldown;
+  readonly #diskCooldown: ImpairmentCooldown;
   readonly #impairedPeers = new Map<string, { readonly standing: Standing; readonly atMs: number }>();
   readonly #olderPeers = new Set<string>();
   #standing: Standing;
@@ -82,8 +82,8 @@ export class LeaderFitness {
     this.#deps = deps;
     this.#nodeId = deps.directory.nodeId;
     this.#links = new LinkMonitor(this.#nodeId, deps.links, deps.clock);
-    this.#linkHold = new ImpairmentHold('link', deps);
-    this.#diskHold = new ImpairmentHold('disk', deps);
+    this.#linkCooldown = new ImpairmentCooldown('link', deps);
+    this.#diskCooldown = new ImpairmentCooldown('disk', deps);
     this.#standing = { nodeId: this.#nodeId, penalty: 0, waivesPacing: false };
   }
 
@@ -103,7 +103,7 @@ export class LeaderFitness {
   }
 
   get status(): FitnessStatus {
-    const impairments = [this.#linkHold, this.#diskHold].flatMap(({ impairment }) => impairment ?? []);
+    const impairments = [this.#linkCooldown, this.#diskCooldown].flatMap(({ impairment }) => impairment ?? []);
     return { impairments, unreachable: this.#links.broken };
   }
 
@@ -154,8 +154,8 @@ export class LeaderFitness {
   #judge(nowMs: number): Standing {
     const { blamed } = this.#links;
     const { isSlow, syncMs = 0, peersMs = 0 } = this.#disk;
-    this.#linkHold.update(blamed.length > 0 ? describeLinks(blamed) : undefined, nowMs);
-    this.#diskHold.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
+    this.#linkCooldown.update(blamed.length > 0 ? describeLinks(blamed) : undefined, nowMs);
+    this.#diskCooldown.update(isSlow ? describeDisk(syncMs, peersMs) : undefined, nowMs);
     return {
       nodeId: this.#nodeId,
       penalty: Math.max(0, ...this.status.impairments.map(({ reason }) => PENALTIES[reason])),
@@ -230,14 +230,14 @@ const describeDisk = (syncMs: number, peersMs: number): string =>
   `its disk takes ${Math.ceil(syncMs)} ms per sync, against ${Math.ceil(peersMs)} ms on other nodes`;
 
 /** Keeps an impairment in force for a while after its fault, so that a flapping fault moves leaders only once. */
-class ImpairmentHold {
+class ImpairmentCooldown {
   impairment: Impairment | undefined;
   readonly #reason: Impairment['reason'];
   readonly #logger: Logger;
   readonly #gauge: Gauge;
   readonly #counter: Counter;
   #faultMs = Number.NEGATIVE_INFINITY;
-  #holdMs = HOLD_MS.min;
+  #cooldownMs = COOLDOWN_MS.min;
 
   constructor(reason: Impairment['reason'], { meter, logger }: Pick<LeaderFitnessDependencies, 'meter' | 'logger'>) {
     this.#reason = reason;
@@ -259,13 +259,14 @@ class ImpairmentHold {
     const reason = this.#reason;
     if (detail !== undefined) {
       if (this.impairment === undefined) {
-        this.#holdMs = nowMs - this.#faultMs < RELAPSE_MS ? Math.min(2 * this.#holdMs, HOLD_MS.max) : HOLD_MS.min;
+        this.#cooldownMs =
+          nowMs - this.#faultMs < RELAPSE_MS ? Math.min(2 * this.#cooldownMs, COOLDOWN_MS.max) : COOLDOWN_MS.min;
         this.#counter.inc();
         this.#logger.warn({ reason }, `This node leaves leadership to other nodes, because ${detail}`);
       }
       this.impairment = { reason, detail };
       this.#faultMs = nowMs;
-    } else if (this.impairment !== undefined && nowMs - this.#faultMs >= this.#holdMs) {
+    } else if (this.impairment !== undefined && nowMs - this.#faultMs >= this.#cooldownMs) {
       this.impairment = undefined;
       this.#logger.info({ reason }, `The ${reason} fault no longer keeps this node from leading`);
     }

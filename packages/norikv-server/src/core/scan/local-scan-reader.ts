@@ -84,8 +84,8 @@ export class LocalScanReader implements LocalKeys {
 
   /** A lock postpones the expiry of a key that was live at its prepare, because the transaction may renew it. */
   #isKeptByLock(expiresAtMs: number): boolean {
-    const holder = this.#locked?.get(keyText(this.cursor.key()));
-    return holder !== undefined && expiresAtMs > holder.part.timeMs;
+    const locker = this.#locked?.get(keyText(this.cursor.key()));
+    return locker !== undefined && expiresAtMs > locker.part.timeMs;
   }
 
   noteDue(): boolean {

@@ -46,7 +46,7 @@ export class ScanLocks {
   readonly #store: Store;
   readonly #groups: readonly GroupId[];
   readonly #range: ScanRange;
-  /** The holders at the first capture, by name, because a snapshot replaces their objects. */
+  /** The lockers at the first capture, by name, because a snapshot replaces their objects. */
   #early: ReadonlySet<string> | undefined;
   #locked: LockedKeys | undefined;
   /** The group of each key that the page waits for. */

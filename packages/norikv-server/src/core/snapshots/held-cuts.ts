@@ -5,7 +5,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { NO_VALUE } from '../../domain/kv/read.js';
 import { NodeError } from '../../domain/node-error.js';
 import type { Logger } from '../../ports/logger.js';
-import type { Claim, Ticket } from '../../ports/snapshot-calls.js';
+import type { Claim, Handle } from '../../ports/snapshot-calls.js';
 import type { StoredValue } from '../../ports/stored-value.js';
 import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
 import type { Router } from '../requests/router.js';
@@ -16,7 +16,7 @@ import type { PinnedPage, PinnedState } from './pinned-state.js';
 const IDLE_MS = LIMITS.snapshotIdleMsMax;
 /** Short reads keep working on a low disk. */
 const SPARED_MS = 1_000;
-/** A read reaches the holders that it does not need only this often. */
+/** A read reaches the pinners that it does not need only this often. */
 export const RENEW_MS = 2_000;
 /** Of all users together. Each cut slows compaction a little. */
 const CUTS_MAX = 4096;
@@ -34,7 +34,7 @@ const RETRY_AFTER_MS = 1_000;
  * have served only their first page, so a flood of those displaces its own snapshots before those of running scans.
  */
 export const FIRST_PAGE_SPARED_MS = 500;
-/** A running scan's reads may reach this holder only as renewals. */
+/** A running scan's reads may reach this pinner only as renewals. */
 const RUNNING_SPARED_MS = RENEW_MS + 1_000;
 const UNREAD_SPARED_MS = 5_000;
 const ABSENT: StoredValue = { value: NO_VALUE, term: 0, index: 0, expiresAtMs: 0 };
@@ -63,7 +63,7 @@ export interface HeldCutsDependencies {
   readonly logger: Logger;
 }
 
-interface HeldTicket {
+interface HeldHandle {
   readonly user: string;
   readMs: number;
   firstReadMs: number | undefined;
@@ -76,19 +76,19 @@ interface HeldCut {
   readonly state: PinnedState;
   readonly overlayBytes: number;
   readonly openedMs: number;
-  readonly tickets: Map<string, HeldTicket>;
+  readonly handles: Map<string, HeldHandle>;
 }
 
 /**
- * The cuts that this member holds, and their reads. Each caller has its own ticket, and a cut stays pinned while it has
+ * The cuts that this member holds, and their reads. Each caller has its own handle, and a cut stays pinned while it has
  * one. A read either comes from the pin or fails with `COMPACTED`.
  */
 export class HeldCuts {
   readonly #deps: HeldCutsDependencies;
   /** Oldest first. */
   readonly #cuts = new Map<string, HeldCut>();
-  readonly #ticketsByUser = new Map<string, number>();
-  /** By ticket: the error messages of the latest ones. Callers that close in a loop must not displace the others. */
+  readonly #handlesByUser = new Map<string, number>();
+  /** By handle: the error messages of the latest ones. Callers that close in a loop must not displace the others. */
   readonly #endings = { closed: new Map<string, string>(), forced: new Map<string, string>() };
   readonly #gauges: Readonly<Record<'open' | 'pinned' | 'oldest', Gauge>>;
   readonly #ended: ReadonlyMap<string, Counter>;
@@ -129,23 +129,23 @@ export class HeldCuts {
    */
   makeRoom(user: string, pending: number, onEnd: (claim: Claim, message: string) => void): NodeError | undefined {
     for (;;) {
-      const hasTooMany = (this.#ticketsByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
+      const hasTooMany = (this.#handlesByUser.get(user) ?? 0) + pending >= this.#deps.perUserMax;
       if (!hasTooMany && this.#cuts.size < CUTS_MAX) return undefined;
       const next = this.#nextToDisplace(hasTooMany ? user : undefined);
-      const waitMs = (next?.ticket.sparedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
+      const waitMs = (next?.handle.sparedUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.monotonic();
       if (next === undefined || waitMs > 0) return this.#refuse(hasTooMany, waitMs);
-      const { cut, id, ticket } = next;
+      const { cut, id, handle } = next;
       this.#end(cut, id, 'displaced');
-      onEnd({ cut: cut.id, ticket: { id, user: ticket.user } }, this.#messageOf('displaced'));
+      onEnd({ cut: cut.id, handle: { id, user: handle.user } }, this.#messageOf('displaced'));
     }
   }
 
-  #nextToDisplace(user: string | undefined): { cut: HeldCut; id: string; ticket: HeldTicket } | undefined {
-    let next: { cut: HeldCut; id: string; ticket: HeldTicket } | undefined;
+  #nextToDisplace(user: string | undefined): { cut: HeldCut; id: string; handle: HeldHandle } | undefined {
+    let next: { cut: HeldCut; id: string; handle: HeldHandle } | undefined;
     for (const cut of this.#cuts.values()) {
-      for (const [id, ticket] of cut.tickets) {
-        const isSooner = ticket.sparedUntilMs < (next?.ticket.sparedUntilMs ?? Number.POSITIVE_INFINITY);
-        if (isSooner && (user ?? ticket.user) === ticket.user) next = { cut, id, ticket };
+      for (const [id, handle] of cut.handles) {
+        const isSooner = handle.sparedUntilMs < (next?.handle.sparedUntilMs ?? Number.POSITIVE_INFINITY);
+        if (isSooner && (user ?? handle.user) === handle.user) next = { cut, id, handle };
       }
     }
     return next;
@@ -166,7 +166,7 @@ export class HeldCuts {
   }
 
   /** Takes over the state. */
-  add(id: string, state: PinnedState, tickets: readonly Ticket[]): void {
+  add(id: string, state: PinnedState, handles: readonly Handle[]): void {
     if (this.#cuts.has(id)) {
       state.close();
       return;
@@ -181,32 +181,32 @@ export class HeldCuts {
       if (this.#overlayBytes <= OVERLAY_BYTES_MAX) break;
       if (older.overlayBytes > 0) this.#evict(older, 'memory');
     }
-    const byId = new Map<string, HeldTicket>();
-    for (const { id: ticketId, user, implicit } of tickets) {
+    const byId = new Map<string, HeldHandle>();
+    for (const { id: handleId, user, implicit } of handles) {
       const sparedUntilMs = implicit ? openedMs + UNREAD_SPARED_MS : Number.POSITIVE_INFINITY;
-      byId.set(ticketId, { user, readMs: openedMs, firstReadMs: undefined, sparedUntilMs });
+      byId.set(handleId, { user, readMs: openedMs, firstReadMs: undefined, sparedUntilMs });
     }
-    this.#cuts.set(id, { id, state, overlayBytes, openedMs, tickets: byId });
+    this.#cuts.set(id, { id, state, overlayBytes, openedMs, handles: byId });
     for (const { user } of byId.values()) this.#count(user, 1);
   }
 
   #count(user: string, change: number): void {
-    const count = (this.#ticketsByUser.get(user) ?? 0) + change;
-    if (count === 0) this.#ticketsByUser.delete(user);
-    else this.#ticketsByUser.set(user, count);
+    const count = (this.#handlesByUser.get(user) ?? 0) + change;
+    if (count === 0) this.#handlesByUser.delete(user);
+    else this.#handlesByUser.set(user, count);
     this.#open += change;
     this.#gauges.open.set(this.#open);
   }
 
-  /** Renews the ticket. @throws NodeError `COMPACTED`, `PERMISSION_DENIED`, `INVALID_ARGUMENT` */
-  stateOf({ cut, ticket }: Claim, groups: readonly GroupId[] = []): PinnedState {
+  /** Renews the handle. @throws NodeError `COMPACTED`, `PERMISSION_DENIED`, `INVALID_ARGUMENT` */
+  stateOf({ cut, handle }: Claim, groups: readonly GroupId[] = []): PinnedState {
     const held = this.#cuts.get(cut);
-    const known = held?.tickets.get(ticket.id);
+    const known = held?.handles.get(handle.id);
     if (held === undefined || known === undefined) {
-      const message = this.#endings.forced.get(ticket.id) ?? this.#endings.closed.get(ticket.id);
+      const message = this.#endings.forced.get(handle.id) ?? this.#endings.closed.get(handle.id);
       throw new NodeError('COMPACTED', message ?? this.#messageOf('lost'));
     }
-    if (known.user !== ticket.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
+    if (known.user !== handle.user) throw new NodeError('PERMISSION_DENIED', 'The snapshot belongs to another user.');
     if (!groups.every((group) => held.state.positions.has(group))) throw invalidView();
     known.readMs = this.#deps.clock.monotonic();
     known.firstReadMs ??= known.readMs;
@@ -257,21 +257,21 @@ export class HeldCuts {
     });
   }
 
-  /** Ends one ticket, if it is this user's. @param message why another holder has ended it, or empty */
-  release({ cut, ticket }: Claim, message: string): void {
+  /** Ends one handle, if it is this user's. @param message why another pinner has ended it, or empty */
+  release({ cut, handle }: Claim, message: string): void {
     const held = this.#cuts.get(cut);
-    if (held === undefined || held.tickets.get(ticket.id)?.user !== ticket.user) return;
-    if (message === '') this.#end(held, ticket.id, 'closed');
-    else this.#end(held, ticket.id, 'lost', message);
+    if (held === undefined || held.handles.get(handle.id)?.user !== handle.user) return;
+    if (message === '') this.#end(held, handle.id, 'closed');
+    else this.#end(held, handle.id, 'lost', message);
   }
 
-  #end(cut: HeldCut, ticketId: string, reason: Reason, message = this.#messageOf(reason)): void {
+  #end(cut: HeldCut, handleId: string, reason: Reason, message = this.#messageOf(reason)): void {
     const endings = reason === 'closed' ? this.#endings.closed : this.#endings.forced;
-    if (endings.set(ticketId, message).size > ENDINGS_MAX) endings.delete(endings.keys().next().value!);
+    if (endings.set(handleId, message).size > ENDINGS_MAX) endings.delete(endings.keys().next().value!);
     this.#ended.get(reason)!.inc();
-    this.#count(cut.tickets.get(ticketId)!.user, -1);
-    cut.tickets.delete(ticketId);
-    if (cut.tickets.size > 0) return;
+    this.#count(cut.handles.get(handleId)!.user, -1);
+    cut.handles.delete(handleId);
+    if (cut.handles.size > 0) return;
     this.#cuts.delete(cut.id);
     this.#overlayBytes -= cut.overlayBytes;
     cut.state.close();
@@ -289,7 +289,7 @@ export class HeldCuts {
       { ageMs: Math.round(clock.monotonic() - cut.openedMs) },
       `Ended a client's snapshot: ${REASONS[reason]}`,
     );
-    for (const ticketId of cut.tickets.keys()) this.#end(cut, ticketId, reason);
+    for (const handleId of cut.handles.keys()) this.#end(cut, handleId, reason);
   }
 
   /** Ends the abandoned snapshots, and the oldest ones while they take too much space. */
@@ -297,7 +297,7 @@ export class HeldCuts {
     const { clock, nowMs, pinnedBytesMax } = this.#deps;
     const atMs = clock.monotonic();
     for (const cut of this.#cuts.values()) {
-      for (const [id, { readMs }] of cut.tickets) if (atMs - readMs > IDLE_MS + RENEW_MS) this.#end(cut, id, 'idle');
+      for (const [id, { readMs }] of cut.handles) if (atMs - readMs > IDLE_MS + RENEW_MS) this.#end(cut, id, 'idle');
     }
     for (const cut of this.#cuts.values()) {
       const reason = this.excessOf(cut.state, disk);
@@ -325,7 +325,7 @@ export class HeldCuts {
   /** Ends a cut for all its callers. */
   discard(id: string): void {
     const cut = this.#cuts.get(id);
-    if (cut !== undefined) for (const ticketId of cut.tickets.keys()) this.#end(cut, ticketId, 'lost');
+    if (cut !== undefined) for (const handleId of cut.handles.keys()) this.#end(cut, handleId, 'lost');
   }
 
   close(): void {

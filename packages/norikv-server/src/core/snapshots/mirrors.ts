@@ -6,8 +6,8 @@ import type { PinnedPosition, SnapshotView } from '../../ports/snapshot-calls.js
 import type { Router } from '../requests/router.js';
 import { ReplicaCatchUp } from '../scan/replica-catch-up.js';
 import type { Store } from '../store/store.js';
-import type { HolderCalls } from './holder-calls.js';
 import { PinnedState } from './pinned-state.js';
+import type { PinnerCalls } from './pinner-calls.js';
 
 const MIRRORS_MAX = 8;
 const IDLE_MS = 5_000;
@@ -22,12 +22,12 @@ const NO_DEADLINE = Number.POSITIVE_INFINITY;
 export interface MirrorsDependencies {
   readonly store: Store;
   readonly router: Router;
-  readonly holders: HolderCalls;
+  readonly pinners: PinnerCalls;
   readonly clock: Clock;
 }
 
 interface Mirror {
-  readonly ticketId: string;
+  readonly handleId: string;
   usedMs: number;
   /** Undefined while it is being built, and if that has failed. */
   state?: PinnedState | undefined;
@@ -37,8 +37,8 @@ interface Mirror {
  * Lets a long scan read a snapshot from this member's own replicas, so that no values cross the network.
  *
  * A *mirror* pins the replicas that have applied the cut's positions. The log tells which keys with the scan's prefix
- * have changed since. Those keys, and the ones that were locked at the cut, are fetched from the holders and overlaid.
- * A mirror is only a cache: the holders still confirm each page's ticket, and serve the pages when there is none.
+ * have changed since. Those keys, and the ones that were locked at the cut, are fetched from the pinners and overlaid.
+ * A mirror is only a cache: the pinners still confirm each page's handle, and serve the pages when there is none.
  */
 export class Mirrors {
   readonly #deps: MirrorsDependencies;
@@ -61,7 +61,7 @@ export class Mirrors {
   request(view: SnapshotView, prefix: Uint8Array): void {
     const name = nameOf(view, prefix);
     if (this.#mirrors.has(name) || this.#mirrors.size >= MIRRORS_MAX) return;
-    const mirror: Mirror = { ticketId: view.ticket.id, usedMs: this.#deps.clock.monotonic() };
+    const mirror: Mirror = { handleId: view.handle.id, usedMs: this.#deps.clock.monotonic() };
     this.#mirrors.set(name, mirror);
     const keep = (state: PinnedState | undefined): void => {
       if (this.#mirrors.get(name) === mirror) mirror.state = state;
@@ -71,10 +71,10 @@ export class Mirrors {
   }
 
   async #build(view: SnapshotView, prefix: string): Promise<PinnedState | undefined> {
-    const { store, holders } = this.#deps;
-    const { cut, ticket } = view;
+    const { store, pinners } = this.#deps;
+    const { cut, handle } = view;
     const described = await Promise.all(
-      view.holders.map((id) => holders.call(id, NO_DEADLINE, (member) => member.describe({ cut, ticket }))),
+      view.pinners.map((id) => pinners.call(id, NO_DEADLINE, (member) => member.describe({ cut, handle }))),
     );
     const all = described.flatMap(({ positions }) => positions);
     await this.#catchUp.wait(all);
@@ -130,12 +130,12 @@ export class Mirrors {
 
   /** Returns false if the values are too large. */
   async #overlay(state: PinnedState, view: SnapshotView, keys: readonly Uint8Array[]): Promise<boolean> {
-    const { holders, router } = this.#deps;
+    const { pinners, router } = this.#deps;
     const overlay = [];
     let bytes = 0;
     while (overlay.length < keys.length) {
       const some = keys.slice(overlay.length, overlay.length + GET_KEYS_MAX);
-      for (const [at, stored] of (await holders.get(view, some, NO_DEADLINE)).entries()) {
+      for (const [at, stored] of (await pinners.get(view, some, NO_DEADLINE)).entries()) {
         bytes += stored?.value.length ?? 0;
         if (stored === undefined || bytes > VALUE_BYTES_MAX) return false;
         overlay.push({
@@ -149,9 +149,9 @@ export class Mirrors {
     return true;
   }
 
-  /** Drops the mirrors of a ticket, or all. */
-  drop(ticketId?: string): void {
-    this.#dropIf((mirror) => ticketId === undefined || mirror.ticketId === ticketId);
+  /** Drops the mirrors of a handle, or all. */
+  drop(handleId?: string): void {
+    this.#dropIf((mirror) => handleId === undefined || mirror.handleId === handleId);
   }
 
   /** Drops the idle mirrors, and those that take too much space. */

@@ -22,7 +22,7 @@ export interface Override {
   readonly group: GroupId;
 }
 
-/** One page of a snapshot, or one holder's part of it. */
+/** One page of a snapshot, or one pinner's part of it. */
 export interface PinnedPage {
   readonly range: ScanRange;
   readonly shape: PageShape;

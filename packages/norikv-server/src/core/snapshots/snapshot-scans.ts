@@ -22,11 +22,11 @@ import { type Merged, SHARED_SKIP_BUDGET } from '../scan/scan-read.js';
 import { ScanSlicer } from '../scan/scan-slicer.js';
 import type { Store } from '../store/store.js';
 import type { HeldCuts } from './held-cuts.js';
-import { byHolder, type HolderCalls, holderOf } from './holder-calls.js';
 import type { Mirrors } from './mirrors.js';
 import type { PinnedPage, PinnedState } from './pinned-state.js';
+import { byPinner, type PinnerCalls, pinnerOf } from './pinner-calls.js';
 
-/** A page that waits longer for a holder leaves its admission slot to the scans of other snapshots. */
+/** A page that waits longer for a pinner leaves its admission slot to the scans of other snapshots. */
 const LATE_PART_MS = 100;
 const NO_GROUPS = GroupSet.ofSize(0);
 
@@ -35,7 +35,7 @@ export interface SnapshotScansDependencies {
   readonly store: Store;
   readonly router: Router;
   readonly held: HeldCuts;
-  readonly holders: HolderCalls;
+  readonly pinners: PinnerCalls;
   readonly mirrors: Mirrors;
   readonly clock: Clock;
 }
@@ -45,7 +45,7 @@ interface PageRequest extends PinnedPage {
   readonly deadlineMs: number;
 }
 
-/** Reads the pages of snapshots. Each group comes from a mirror or from its holder, whichever member leads it now. */
+/** Reads the pages of snapshots. Each group comes from a mirror or from its pinner, whichever member leads it now. */
 export class SnapshotScans {
   readonly #deps: SnapshotScansDependencies;
   readonly #admission: ScanAdmission;
@@ -77,7 +77,7 @@ export class SnapshotScans {
       const first = await read(false);
       const { keysMax } = page.shape;
       const isShort = keysMax <= SMALL_PAGE_MAX && first.count < keysMax && first.resume !== undefined;
-      return isShort && view.holders.length > 1 ? read(true) : first;
+      return isShort && view.pinners.length > 1 ? read(true) : first;
     });
     const isLong = merged.resume !== undefined && (query.token.length > 0 || merged.count > SMALL_PAGE_MAX);
     if (isLong && this.#gainsFromMirror(groups, page)) mirrors.request(view, prefix);
@@ -88,29 +88,29 @@ export class SnapshotScans {
   #gainsFromMirror(groups: readonly GroupId[], { view, shape }: PageRequest): boolean {
     const { store, nodeId } = this.#deps;
     const canCache = !store.storage.exceedsCache || (shape.content !== 'values' && store.storage.cachesKeys);
-    return canCache && groups.some((group) => store.isActive(group) && holderOf(view, group) !== nodeId);
+    return canCache && groups.some((group) => store.isActive(group) && pinnerOf(view, group) !== nodeId);
   }
 
-  /** @param asksWhole whether each holder is asked for a whole page instead of its share */
+  /** @param asksWhole whether each pinner is asked for a whole page instead of its share */
   async #read(
     groups: readonly GroupId[],
     page: PageRequest,
     mirror: PinnedState | undefined,
     asksWhole: boolean,
   ): Promise<Merged> {
-    const { nodeId, held, holders } = this.#deps;
+    const { nodeId, held, pinners } = this.#deps;
     const { view, shape, range, deadlineMs } = page;
-    const isLocal = (group: GroupId): boolean => mirror?.positions.has(group) ?? holderOf(view, group) === nodeId;
+    const isLocal = (group: GroupId): boolean => mirror?.positions.has(group) ?? pinnerOf(view, group) === nodeId;
     const local = groups.filter(isLocal);
-    const needed = byHolder(view, groups, (group) => group);
+    const needed = byPinner(view, groups, (group) => group);
     const remote = [
-      ...byHolder(
+      ...byPinner(
         view,
         groups.filter((group) => !isLocal(group)),
         (group) => group,
       ),
     ];
-    holders.renewOthers(view, needed);
+    pinners.renewOthers(view, needed);
     if (mirror === undefined && remote.length === 0) return held.scan(view, local, page);
     if (local.length === 0 && remote.length === 1)
       return this.#admission.whileBlocked(this.#ask(...remote[0]!, page, shape), LATE_PART_MS);
@@ -119,12 +119,12 @@ export class SnapshotScans {
     const content = shape.content === 'values' ? 'values' : 'keys';
     const bytesMax = partBytesMax(remote.length + Math.min(1, local.length));
     const parts = Promise.all(
-      remote.map(([holder, its]) => {
+      remote.map(([pinner, its]) => {
         const keysMax = asksWhole ? limit : shareOf(limit, its.length / groups.length);
-        return this.#ask(holder, its, page, { ...shape, content, keysMax, bytesMax });
+        return this.#ask(pinner, its, page, { ...shape, content, keysMax, bytesMax });
       }),
     );
-    const confirmed = mirror && holders.renew(view, [...needed.keys()], deadlineMs);
+    const confirmed = mirror && pinners.renew(view, [...needed.keys()], deadlineMs);
     const responses = this.#admission.whileBlocked(Promise.all([parts, confirmed]), LATE_PART_MS);
     const merge = async (): Promise<Merged> => {
       if (local.length > 0) return mirror?.scan(local, page, parts) ?? held.scan(view, local, page, parts);
@@ -141,12 +141,12 @@ export class SnapshotScans {
   }
 
   #ask(
-    holder: string,
+    pinner: string,
     its: readonly GroupId[],
     { view, range, deadlineMs }: PageRequest,
     shape: PageShape,
   ): Promise<Merged> {
-    const { holders, router } = this.#deps;
+    const { pinners, router } = this.#deps;
     const { content, withExpiry, keysMax, bytesMax } = shape;
     const groups = GroupSet.ofSize(router.groupCount);
     for (const group of its) groups.add(group);
@@ -157,14 +157,14 @@ export class SnapshotScans {
       withExpiry,
       keysOnly: content === 'keys',
     };
-    return holders.call(holder, deadlineMs, async (member, timeoutMs) => {
+    return pinners.call(pinner, deadlineMs, async (member, timeoutMs) => {
       const part = encodePartRequest({ ...range, ...wanted, timeoutMs, consistency: 'lease', maxStalenessMs: 0 });
-      const response = await member.scan({ cut: view.cut, ticket: view.ticket, part, countOnly: content === 'count' });
+      const response = await member.scan({ cut: view.cut, handle: view.handle, part, countOnly: content === 'count' });
       return { ...decodePartResponse(response.part), count: response.count };
     });
   }
 
-  /** Reads this holder's part for another member. @throws NodeError */
+  /** Reads this pinner's part for another member. @throws NodeError */
   async servePart(claim: Claim, part: Uint8Array, countOnly: boolean): Promise<{ part: Uint8Array; count: number }> {
     const { held, clock } = this.#deps;
     const request = decodePartRequest(part);

@@ -8,11 +8,11 @@ import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type {
+  Handle,
   SnapshotMember,
   SnapshotMembers,
   SnapshotView,
   SnapshotViewCodec,
-  Ticket,
 } from '../../ports/snapshot-calls.js';
 import type { SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
@@ -23,10 +23,10 @@ import { resultOfVerdict } from '../proposals/txn-result.js';
 import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
 import { sleep, within } from '../time/waiting.js';
-import { CommitHolds, STEP_MS_MAX } from './commit-holds.js';
+import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
 import { FIRST_PAGE_SPARED_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
-import { DEADLINE_SHARE, HolderCalls } from './holder-calls.js';
 import { Mirrors } from './mirrors.js';
+import { DEADLINE_SHARE, PinnerCalls } from './pinner-calls.js';
 import { COORDINATING_GROUP, SnapshotCuts } from './snapshot-cuts.js';
 import { SnapshotScans } from './snapshot-scans.js';
 
@@ -60,7 +60,7 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
 /**
  * Clients' snapshots on one member (docs/rules.md, "Snapshots").
  *
- * {@link SnapshotCuts} has each leader pin its groups at one instant. Those members are the snapshot's *holders* from
+ * {@link SnapshotCuts} has each leader pin its groups at one instant. Those members are the snapshot's *pinners* from
  * then on ({@link HeldCuts}). The view names them, so any member can serve a read without state of its own.
  */
 export class SnapshotService implements SnapshotViews {
@@ -69,8 +69,8 @@ export class SnapshotService implements SnapshotViews {
   readonly #deps: SnapshotServiceDependencies;
   readonly #members: SnapshotMembers;
   readonly #held: HeldCuts;
-  readonly #holds: CommitHolds;
-  readonly #holders: HolderCalls;
+  readonly #freezes: CommitFreezes;
+  readonly #pinners: PinnerCalls;
   readonly #mirrors: Mirrors;
   readonly #scans: SnapshotScans;
   /** For a member that has no replica of the coordinating group. */
@@ -80,22 +80,22 @@ export class SnapshotService implements SnapshotViews {
   constructor(deps: SnapshotServiceDependencies) {
     const members: SnapshotMembers = (id, timeoutMs) => (id === deps.nodeId ? this.member : deps.remote(id, timeoutMs));
     const held = new HeldCuts(deps);
-    const holders = new HolderCalls({ ...deps, members });
-    const parts = { ...deps, members, held, holders, groupCount: deps.router.groupCount };
-    const holds = new CommitHolds(parts);
-    const cuts = new SnapshotCuts({ ...parts, holds });
+    const pinners = new PinnerCalls({ ...deps, members });
+    const parts = { ...deps, members, held, pinners, groupCount: deps.router.groupCount };
+    const freezes = new CommitFreezes(parts);
+    const cuts = new SnapshotCuts({ ...parts, freezes });
     this.#deps = deps;
     this.#members = members;
     this.#held = held;
-    this.#holds = holds;
-    this.#holders = holders;
+    this.#freezes = freezes;
+    this.#pinners = pinners;
     this.#mirrors = new Mirrors(parts);
     this.#scans = new SnapshotScans({ ...parts, mirrors: this.#mirrors });
     this.member = {
-      open: ({ ticket, timeoutMs }) => cuts.open(ticket, timeoutMs),
-      prepare: async ({ cut }) => holds.prepare(cut).then(() => ({})),
-      hold: async ({ cut }) => holds.hold(cut),
-      release: async (request) => ({ unconfirmed: await holds.release(request) }),
+      open: ({ handle, timeoutMs }) => cuts.open(handle, timeoutMs),
+      prepare: async ({ cut }) => freezes.prepare(cut).then(() => ({})),
+      freeze: async ({ cut }) => freezes.freeze(cut),
+      release: async (request) => ({ unconfirmed: await freezes.release(request) }),
       get: async (request) => ({ values: await held.get(request, request.keys) }),
       scan: (request) => this.#scans.servePart(request, request.part, request.countOnly),
       describe: async (claim) => {
@@ -105,7 +105,7 @@ export class SnapshotService implements SnapshotViews {
       },
       close: async (request) => {
         held.release(request, request.message);
-        this.#mirrors.drop(request.ticket.id);
+        this.#mirrors.drop(request.handle.id);
         return {};
       },
     };
@@ -115,13 +115,13 @@ export class SnapshotService implements SnapshotViews {
     const { clock, codec, participant, newId } = this.#deps;
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
-    let ticket = { id: newId(), user, implicit };
+    let handle = { id: newId(), user, implicit };
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
       try {
-        const view = await this.#attempt(ticket, untilMs);
+        const view = await this.#attempt(handle, untilMs);
         if (view !== undefined) return codec.encode(view);
-        ticket = { ...ticket, id: newId() };
+        handle = { ...handle, id: newId() };
       } catch (error) {
         cause = asNodeError(error);
         // A short delay means that an abandoned scan's snapshot is about to make room.
@@ -135,8 +135,8 @@ export class SnapshotService implements SnapshotViews {
     throw new NodeError(code, `Cannot open a snapshot. ${cause.message}`, { cause });
   }
 
-  /** Undefined: the time is up, or the coordinator has been replaced without responding. The ticket is then spent. */
-  async #attempt(ticket: Ticket, untilMs: number): Promise<SnapshotView | undefined> {
+  /** Undefined: the time is up, or the coordinator has been replaced without responding. The handle is then spent. */
+  async #attempt(handle: Handle, untilMs: number): Promise<SnapshotView | undefined> {
     const { leaderOf, clock } = this.#deps;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonic()));
     const coordinator =
@@ -146,7 +146,7 @@ export class SnapshotService implements SnapshotViews {
     if (coordinator === undefined) return undefined;
     // The call outlasts its caller, so that a view that comes too late can be closed.
     const member = this.#members(coordinator, leftMs() + STEP_MS_MAX);
-    const opening = member.open({ ticket, timeoutMs: leftMs() });
+    const opening = member.open({ handle, timeoutMs: leftMs() });
     while (leftMs() > 0 && (leaderOf(COORDINATING_GROUP) ?? coordinator) === coordinator) {
       const view = await within(clock, Math.min(FAILOVER_POLL_MS, leftMs()), opening);
       if (view === undefined) continue;
@@ -154,7 +154,7 @@ export class SnapshotService implements SnapshotViews {
       return view;
     }
     opening.then(
-      (late) => this.#holders.close(late, ''),
+      (late) => this.#pinners.close(late, ''),
       () => {},
     );
     return undefined;
@@ -172,14 +172,14 @@ export class SnapshotService implements SnapshotViews {
   read(view: View, { txn, deadlineMs }: TxnRequest): Promise<TxnSuccess> {
     return this.#reading(view, async (snapshot) => {
       if (txn.reads.length === 0) {
-        await this.#holders.renew(snapshot, snapshot.holders, deadlineMs);
+        await this.#pinners.renew(snapshot, snapshot.pinners, deadlineMs);
         return { ok: true, reads: [], writes: [] };
       }
-      const found = (await this.#holders.get(snapshot, txn.reads, deadlineMs)).map((stored) =>
+      const found = (await this.#pinners.get(snapshot, txn.reads, deadlineMs)).map((stored) =>
         stored?.index ? stored : undefined,
       );
       let next = 0;
-      // This rejects the read if a holder has left values out.
+      // This rejects the read if a pinner has left values out.
       const result = resultOfVerdict(
         txn,
         evaluateTxn(txn, { version: NO_VERSION, timeMs: 0, get: () => found[next++] }),
@@ -193,7 +193,7 @@ export class SnapshotService implements SnapshotViews {
     return this.#reading(view, (snapshot) => this.#scans.page(snapshot, query));
   }
 
-  /** A snapshot that one holder has lost is useless, so the others release it and report the same cause. */
+  /** A snapshot that one pinner has lost is useless, so the others release it and report the same cause. */
   async #reading<T>(view: View, read: (snapshot: SnapshotView) => Promise<T>): Promise<T> {
     const snapshot = this.#decode(view);
     try {
@@ -210,20 +210,20 @@ export class SnapshotService implements SnapshotViews {
   }
 
   #close(snapshot: SnapshotView, message: string): void {
-    this.#mirrors.drop(snapshot.ticket.id);
-    this.#holders.close(snapshot, message);
+    this.#mirrors.drop(snapshot.handle.id);
+    this.#pinners.close(snapshot, message);
   }
 
-  /** The ticket gets the authenticated user, whom the holders compare with the one that opened it. */
+  /** The handle gets the authenticated user, whom the pinners compare with the one that opened it. */
   #decode({ state, user }: View): SnapshotView {
     const { groupCount } = this.#deps.router;
     const view = this.#deps.codec.decode(state);
     if (view === undefined) throw invalidView();
-    const { cut, ticket, holders, holderOfGroup } = view;
-    const isWhole = holderOfGroup.length === groupCount && holderOfGroup.every((at) => at < holders.length);
-    if (!isWhole || holders.length > groupCount || Math.max(cut.length, ticket.id.length) > ID_LENGTH_MAX)
+    const { cut, handle, pinners, pinnerOfGroup } = view;
+    const isWhole = pinnerOfGroup.length === groupCount && pinnerOfGroup.every((at) => at < pinners.length);
+    if (!isWhole || pinners.length > groupCount || Math.max(cut.length, handle.id.length) > ID_LENGTH_MAX)
       throw invalidView();
-    return { cut, ticket: { id: ticket.id, user }, holders, holderOfGroup };
+    return { cut, handle: { id: handle.id, user }, pinners, pinnerOfGroup };
   }
 
   /** Enforces the limits on idle time and space. To be called with each health sample. */
@@ -239,7 +239,7 @@ export class SnapshotService implements SnapshotViews {
 
   /** Releases all pins. It must precede the store's close. */
   stop(): void {
-    this.#holds.close();
+    this.#freezes.close();
     this.#mirrors.drop();
     this.#held.close();
   }

@@ -122,7 +122,7 @@ export class EntrySteps {
     }
   }
 
-  /** A key whose lock is still shared has not expired. One that has expired waits for its last holder. */
+  /** A key whose lock is still shared has not expired. One that has expired waits for its last locker. */
   #endsExclusiveLock(key: string): boolean {
     const { locks, sharers } = this.#table;
     return locks.has(key) && [...(sharers.get(key) ?? [])].every((part) => this.#resolved.has(part));

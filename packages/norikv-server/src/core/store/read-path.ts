@@ -261,7 +261,7 @@ export class ReadPath {
     });
   }
 
-  /** The holders of a shared lock may still commit, so their key must not be found absent before that. */
+  /** The lockers of a shared lock may still commit, so their key must not be found absent before that. */
   #mayExpireUnlogged(group: GroupId): boolean {
     return this.#log.isSoleVoter(group) && !this.#tableOf(group)?.sharesExpiringKey;
   }

@@ -104,7 +104,7 @@ export class CrossGroupTxns {
       if (!store.leads(group)) continue;
       const nowMs = store.reads.groupNowMs(group);
       for (const part of store.tableOf(group)?.parts.values() ?? []) {
-        const inDoubtMs = store.waits.holders.inDoubtMs(part, nowMs);
+        const inDoubtMs = store.waits.lockers.inDoubtMs(part, nowMs);
         if (inDoubtMs <= (longest?.inDoubtMs ?? 0)) continue;
         longest = { group, home: part.attempt.home, ageMs: nowMs - part.timeMs, inDoubtMs };
       }

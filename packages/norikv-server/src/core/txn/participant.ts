@@ -177,7 +177,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
       const nowMs = store.reads.groupNowMs(group);
       for (const [at, part] of parts.entries()) {
         const isRunning = decisions[at] === 'running' && nowMs - part.timeMs < RUNNING_MS_MAX;
-        if (isRunning) store.waits.holders.noteRunning(part, nowMs);
+        if (isRunning) store.waits.lockers.noteRunning(part, nowMs);
       }
       const resolutions = inquiries.flatMap(({ attempt, index }, at) =>
         decisions[at] === 'running' ? [] : { attempt, index, commits: decisions[at] === 'commit' },

@@ -11,10 +11,10 @@ const WINDOW_MAX = 96;
 /** The steps by which each end of a transaction moves the window. It is stable at one conflict per ten commits. */
 const STEPS = { conflict: -1, commit: 0.1, silence: 1 } as const;
 /** A slot is held for a few times the usual duration of the queue's transactions, within these bounds. */
-const HOLD_FACTOR = 3;
-const HOLD_MS_MIN = 20;
-const HOLD_MS_MAX = 1_000;
-const HOLD_MS_AT_START = 250;
+const PERMIT_FACTOR = 3;
+const PERMIT_MS_MIN = 20;
+const PERMIT_MS_MAX = 1_000;
+const PERMIT_MS_AT_START = 250;
 /** Waiters that are admitted out of turn mostly conflict, so each uses most of its time first. */
 const WAIT_SHARE = 0.8;
 const WAIT_MS_MAX = 10_000;
@@ -46,7 +46,7 @@ interface Caller {
 }
 
 interface Waiter extends Caller {
-  /** Removes it from the queue, and responds with a ticket or an error. */
+  /** Removes it from the queue, and responds with a permit or an error. */
   readonly release: (outcome: number | NotYetAdmitted) => void;
 }
 
@@ -57,7 +57,7 @@ interface Queue {
   /** A moving average of the time from admission to commit. */
   durationMs: number;
   usedMs: number;
-  /** By ticket. */
+  /** By permit. */
   readonly slots: Map<number, Slot>;
   /** The latest slots that have expired without a report. */
   readonly expired: Map<number, Slot>;
@@ -90,14 +90,14 @@ interface Queue {
 export class RivalQueues {
   readonly #clock: Clock;
   readonly #queues = new Map<number, Queue>();
-  #lastTicket = 0;
+  #lastPermit = 0;
   #waiterCount = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Returns the ticket of a slot, or 0 if the transaction gets none. Rejects with {@link NotYetAdmitted}. */
+  /** Returns the permit for a slot, or 0 if the transaction gets none. Rejects with {@link NotYetAdmitted}. */
   enter(name: number, deadlineMs: number, pool?: PooledCaller): number | Promise<number> {
     const queue = this.#find(name);
     if (queue === undefined) return 0;
@@ -127,9 +127,9 @@ export class RivalQueues {
   }
 
   /** A transaction has met a conflict, or has committed. */
-  finish(name: number, ticket: number, hasConflict: boolean): void {
+  finish(name: number, permit: number, hasConflict: boolean): void {
     const queue = this.#find(name) ?? (hasConflict ? this.#create(name) : undefined);
-    if (queue !== undefined) this.#vacate(queue, ticket, hasConflict ? 'conflict' : 'commit');
+    if (queue !== undefined) this.#vacate(queue, permit, hasConflict ? 'conflict' : 'commit');
   }
 
   #find(name: number): Queue | undefined {
@@ -142,7 +142,7 @@ export class RivalQueues {
   #create(name: number): Queue {
     // The waiters of a dropped queue are admitted as its slots expire.
     if (this.#queues.size >= QUEUES_MAX) this.#queues.delete(this.#queues.keys().next().value!);
-    const durationMs = HOLD_MS_AT_START / HOLD_FACTOR;
+    const durationMs = PERMIT_MS_AT_START / PERMIT_FACTOR;
     const queue: Queue = {
       name,
       window: WINDOW_AT_START,
@@ -178,25 +178,25 @@ export class RivalQueues {
   }
 
   #occupy(queue: Queue, pool: PooledCaller | undefined): number {
-    const ticket = (this.#lastTicket = (this.#lastTicket % 0xffff_ffff) + 1);
-    const holdMs = Math.max(HOLD_MS_MIN, Math.min(HOLD_MS_MAX, HOLD_FACTOR * queue.durationMs));
-    const timer = this.#clock.setTimer(holdMs, () => this.#vacate(queue, ticket, 'silence'), { unref: true });
+    const permit = (this.#lastPermit = (this.#lastPermit % 0xffff_ffff) + 1);
+    const permitMs = Math.max(PERMIT_MS_MIN, Math.min(PERMIT_MS_MAX, PERMIT_FACTOR * queue.durationMs));
+    const timer = this.#clock.setTimer(permitMs, () => this.#vacate(queue, permit, 'silence'), { unref: true });
     queue.usedMs = this.#clock.monotonic();
-    queue.slots.set(ticket, { sinceMs: queue.usedMs, timer, pool });
-    return ticket;
+    queue.slots.set(permit, { sinceMs: queue.usedMs, timer, pool });
+    return permit;
   }
 
-  #vacate(queue: Queue, ticket: number, end: keyof typeof STEPS): void {
-    const slot = queue.slots.get(ticket);
-    queue.slots.delete(ticket);
+  #vacate(queue: Queue, permit: number, end: keyof typeof STEPS): void {
+    const slot = queue.slots.get(permit);
+    queue.slots.delete(permit);
     slot?.timer.cancel();
     queue.usedMs = this.#clock.monotonic();
-    const late = queue.expired.get(ticket);
-    queue.expired.delete(ticket);
-    if (end === 'silence') queue.expired.set(ticket, slot!);
+    const late = queue.expired.get(permit);
+    queue.expired.delete(permit);
+    if (end === 'silence') queue.expired.set(permit, slot!);
     if (queue.expired.size > EXPIRED_MAX) queue.expired.delete(queue.expired.keys().next().value!);
     const timed = late ?? (end === 'commit' ? slot : undefined);
-    if (timed) queue.durationMs += (Math.min(queue.usedMs - timed.sinceMs, HOLD_MS_MAX) - queue.durationMs) / 8;
+    if (timed) queue.durationMs += (Math.min(queue.usedMs - timed.sinceMs, PERMIT_MS_MAX) - queue.durationMs) / 8;
     // A transaction that was only slow takes back the step of its expiry.
     const step = STEPS[end] - (late ? STEPS.silence : 0);
     queue.window = Math.max(1, queue.window + step * (0.5 + queue.window / 10));

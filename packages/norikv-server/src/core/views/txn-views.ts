@@ -97,7 +97,7 @@ export class TxnViews implements TransactionViews {
     this.calls = {
       baseline: async () => ({ baseline: baselines.issue(), led: groups.filter((group) => store.log.mayLead(group)) }),
       validate: (request) => this.#detector.validate(request),
-      finish: async (queue, ticket, hasConflict) => this.#queues.finish(queue, ticket, hasConflict),
+      finish: async (queue, permit, hasConflict) => this.#queues.finish(queue, permit, hasConflict),
     };
     txns.onCommitted((group, part) => baselines.onCommitted(group, part));
     this.#opened = meter.counter('norikv_txn_views_total', undefined, {
@@ -114,18 +114,18 @@ export class TxnViews implements TransactionViews {
   async openAndRead(request: TxnRequest): Promise<TxnSuccess & { readonly view: Uint8Array }> {
     const { txn, deadlineMs } = request;
     const queue = hashOf(txn.reads[0] ?? txn.scanPrefix ?? NO_VALUE);
-    let ticket = this.#queues.enter(queue, deadlineMs, txn.pool);
+    let permit = this.#queues.enter(queue, deadlineMs, txn.pool);
     this.#opened.inc();
-    if (typeof ticket !== 'number') {
+    if (typeof permit !== 'number') {
       this.#queued.inc();
-      ticket = await ticket;
+      permit = await permit;
     }
     for (let reopens = 0; ; reopens++) {
-      if (ticket > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
+      if (permit > 0) await this.#inFlight.after(txn.reads, IN_FLIGHT_WAIT_MS, async () => {});
       const round = this.#leaders.remoteBaselines();
       const remote = round === undefined ? [] : await round;
       // The local baseline is taken last, so that no write falls between it and a local read.
-      const view = { baselines: [this.#baselines.issue(), ...remote], queue, ticket };
+      const view = { baselines: [this.#baselines.issue(), ...remote], queue, permit };
       const result = await this.#get(view.baselines, request);
       if (typeof result !== 'string') return { ...result, view: this.#deps.codec.encode(view) };
       if (reopens === REOPENS_MAX || request.cancelled) throw this.#readConflict(view, result);
@@ -135,7 +135,7 @@ export class TxnViews implements TransactionViews {
   async read({ state }: View, request: TxnRequest): Promise<TxnSuccess> {
     const view = this.#deps.codec.decode(state);
     const get = (): Promise<TxnSuccess | ConflictCause> => this.#get(view.baselines, request);
-    const result = await (view.ticket > 0 ? this.#inFlight.after(request.txn.reads, IN_FLIGHT_WAIT_MS, get) : get());
+    const result = await (view.permit > 0 ? this.#inFlight.after(request.txn.reads, IN_FLIGHT_WAIT_MS, get) : get());
     if (typeof result === 'string') throw this.#readConflict(view, result);
     return result;
   }
@@ -152,11 +152,11 @@ export class TxnViews implements TransactionViews {
 
   async commit({ state }: View, request: TxnRequest): Promise<TxnResult> {
     const view = this.#deps.codec.decode(state);
-    const isContended = view.ticket > 0 && request.txn.writes.length > 0;
+    const isContended = view.permit > 0 && request.txn.writes.length > 0;
     const result = await (isContended ? this.#commitInTurn(view, request) : this.#commit(view, request));
     const hasConflict = !result.ok && (result.reason === 'check' || result.reason === 'changed');
     if (hasConflict) this.#conflicts[result.reason === 'check' ? 'check' : 'range'].inc();
-    if (hasConflict || view.ticket > 0) this.#finish(view, hasConflict);
+    if (hasConflict || view.permit > 0) this.#finish(view, hasConflict);
     return result;
   }
 
@@ -264,12 +264,12 @@ export class TxnViews implements TransactionViews {
   }
 
   /** If the report is lost, the transaction's slot expires. */
-  #finish({ baselines, queue, ticket }: TxnView, hasConflict: boolean): void {
+  #finish({ baselines, queue, permit }: TxnView, hasConflict: boolean): void {
     const { peers } = this.#deps;
     const { member } = baselines[0]!;
     if (member !== peers.nodeId && !peers.reachable().includes(member)) return;
     this.#callsOf(member)
-      .finish(queue, ticket, hasConflict)
+      .finish(queue, permit, hasConflict)
       .catch(() => {});
   }
 

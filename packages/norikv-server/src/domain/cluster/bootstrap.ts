@@ -36,7 +36,7 @@ export interface ClusterSighting {
 }
 
 /** What a node knows about the others. */
-export interface BootstrapView {
+export interface BootstrapSurvey {
   /** The live nodes at the addresses of `--join`, without this one. */
   readonly seen: readonly BootstrapNotice[];
   /** The addresses and unresolved names of `--join` that may hide a member. */
@@ -107,11 +107,11 @@ const EMPTY_ALL = 'Empty the data directories of all nodes that have not complet
 export const nextStep = (
   nodeId: MemberId,
   { accepted }: BootstrapState,
-  view: BootstrapView,
+  survey: BootstrapSurvey,
   settings: BootstrapSettings,
   newClusterId: () => string,
 ): BootstrapStep => {
-  const [member, ...more] = view.seen.filter(({ isFormed }) => isFormed);
+  const [member, ...more] = survey.seen.filter(({ isFormed }) => isFormed);
   if (member !== undefined) {
     const other = more.find(({ clusterId }) => clusterId !== member.clusterId);
     if (other !== undefined) {
@@ -126,8 +126,8 @@ export const nextStep = (
   }
   if (!settings.mayBootstrap) return wait('no cluster was found, and --bootstrap is never');
   return accepted === undefined
-    ? beforeAccepting(nodeId, view, settings, newClusterId)
-    : afterAccepting(nodeId, accepted, view);
+    ? beforeAccepting(nodeId, survey, settings, newClusterId)
+    : afterAccepting(nodeId, accepted, survey);
 };
 
 /** Waits if a node belongs to a cluster, or if one outside `members` has accepted a proposal. */
@@ -160,7 +160,7 @@ const describeAbsent = (initialMembers: readonly MemberId[], running: readonly s
 
 const beforeAccepting = (
   nodeId: MemberId,
-  { seen, silent, sightings }: BootstrapView,
+  { seen, silent, sightings }: BootstrapSurvey,
   { expect, initialMembers, isNamed }: BootstrapSettings,
   newClusterId: () => string,
 ): BootstrapStep => {
@@ -212,7 +212,7 @@ const proposeOrAccept = (
 const afterAccepting = (
   nodeId: MemberId,
   accepted: BootstrapProposal,
-  { seen, silent, sightings }: BootstrapView,
+  { seen, silent, sightings }: BootstrapSurvey,
 ): BootstrapStep => {
   const foreign = sightings.filter(({ clusterId }) => clusterId !== accepted.clusterId);
   const sighted = waitForSighted(foreign, accepted.members);

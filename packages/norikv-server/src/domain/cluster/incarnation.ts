@@ -4,7 +4,7 @@
 //   LOG.NUMBER.ID.PARENT    PARENT is the id of the registered start that this one follows; older releases ignore it
 //   LOG.NUMBER.ID           the parent is not known
 //   LOG                     the start was not counted
-//   blank-TICKET            an applicant: a process without a log that asks to join; older releases send `blank`
+//   blank-NONCE             an applicant: a process without a log that asks to join; older releases send `blank`
 //
 // A successor, which has taken over the id of a lost or removed member, appends its member number as a fifth field. A
 // peer can thus tell a successor that its meta state does not list yet from a member that has been replaced.
@@ -37,8 +37,8 @@ export const incarnationOf = (log: string, start: NodeStart = NOT_COUNTED, regis
   return `${log}.${start.number}.${start.id}${id !== '' && start.number === number + 1 ? `.${id}` : ''}`;
 };
 
-/** The incarnation of an applicant. @param ticket random, to distinguish applicants for one id */
-export const applicantIncarnation = (ticket: string): string => `${NO_LOG}-${ticket}`;
+/** The incarnation of an applicant. @param nonce random, to distinguish applicants for one id */
+export const applicantIncarnation = (nonce: string): string => `${NO_LOG}-${nonce}`;
 
 /** Whether the process has no log. Registered, such an incarnation reserves a member number for that process. */
 export const isApplicant = (incarnation: string): boolean => incarnation.startsWith(NO_LOG);

@@ -175,7 +175,7 @@ export class MetaState {
     return this.#groupOfShard;
   }
 
-  /** Has its own revision, because every change of the epoch sends each client a view of the cluster. */
+  /** Has its own revision, because every change of the epoch sends each client a cluster map. */
   get users(): UserTable {
     return this.#users;
   }

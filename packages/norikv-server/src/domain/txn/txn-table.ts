@@ -55,8 +55,8 @@ export const recordBytes = ({ prepares }: CommitRecord): number => ITEM_BYTES * 
  * commit records of which it is the home. It is part of the applied state, so only applying entries changes it.
  *
  * A key has one exclusive lock, or any number of shared ones. A shared lock keeps only writers away, until the group's
- * time reaches the key's expiry. From then on it counts as exclusive: its holders have seen the key, so no request may
- * find it absent yet, and no further holder may prolong its life.
+ * time reaches the key's expiry. From then on it counts as exclusive: its lockers have seen the key, so no request may
+ * find it absent yet, and no further locker may prolong its life.
  */
 export class TxnTable {
   /** By the attempt's name, oldest first. */
@@ -73,12 +73,12 @@ export class TxnTable {
     return this.#parts;
   }
 
-  /** The holder of each exclusive lock, by `keyText`. For an expired key with shared locks, it is the oldest. */
+  /** The locker of each exclusive lock, by `keyText`. For an expired key with shared locks, it is the oldest. */
   get locks(): ReadonlyMap<string, PreparedPart> {
     return this.#locks;
   }
 
-  /** The holders of each key with shared locks, oldest first. */
+  /** The lockers of each key with shared locks, oldest first. */
   get sharers(): ReadonlyMap<string, ReadonlySet<PreparedPart>> {
     return this.#sharers;
   }
@@ -118,7 +118,7 @@ export class TxnTable {
   }
 
   /** The oldest part that has any lock on a key. */
-  holderOf(key: string): PreparedPart | undefined {
+  lockerOf(key: string): PreparedPart | undefined {
     return this.#locks.get(key) ?? this.#sharers.get(key)?.values().next().value;
   }
 
@@ -133,14 +133,14 @@ export class TxnTable {
     this.#nextExpiryMs = Number.POSITIVE_INFINITY;
     for (const key of this.#sharers.keys()) {
       const expiresAtMs = this.#expiryOf(key);
-      if (expiresAtMs <= timeMs) this.#locks.set(key, this.holderOf(key)!);
+      if (expiresAtMs <= timeMs) this.#locks.set(key, this.lockerOf(key)!);
       else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs);
     }
   }
 
-  /** All holders of a key have seen the same value and expiry. */
+  /** All lockers of a key have seen the same value and expiry. */
   #expiryOf(key: string): number {
-    return this.holderOf(key)!.shared?.get(key) || Number.POSITIVE_INFINITY;
+    return this.lockerOf(key)!.shared?.get(key) || Number.POSITIVE_INFINITY;
   }
 
   /** On the home: whether the part that `group` has prepared at `index` must be applied. */
@@ -175,7 +175,7 @@ export class TxnTable {
       if (sharers === undefined) continue;
       sharers.delete(part);
       if (sharers.size === 0) this.#sharers.delete(key);
-      else if (wasExclusive) this.#locks.set(key, this.holderOf(key)!);
+      else if (wasExclusive) this.#locks.set(key, this.lockerOf(key)!);
     }
     this.#partBytes -= partBytes(part);
   }

@@ -18,5 +18,5 @@ export interface TxnView {
   /** A hash of the transaction's first key or prefix, by which its rivals are paced. */
   readonly queue: number;
   /** Its slot in that queue. 0: it has none. */
-  readonly ticket: number;
+  readonly permit: number;
 }

@@ -22,7 +22,7 @@ const applyPrepares = () => {
   for (let waiter = proposed.shift(); waiter; waiter = proposed.shift()) {
     const { keys } = waiter;
     const shared = new Map([...(waiter.shared ?? [])].map((key) => [key, 0]));
-    expect(keys.filter((key) => (shared.has(key) ? table.locks.has(key) : table.holderOf(key)))).toEqual([]);
+    expect(keys.filter((key) => (shared.has(key) ? table.locks.has(key) : table.lockerOf(key)))).toEqual([]);
     table.addPart({ attempt: { home: 2, term: 1, counter: ++counter }, timeMs: 0, keys, shared, writes: [] });
     queue.leave(waiter);
   }
@@ -41,9 +41,9 @@ const add = (name, kind, keys, more = {}) => {
   applyPrepares();
 };
 
-/** Resolves the holder of a key, and returns the waiters that have run as a result. */
+/** Resolves the locker of a key, and returns the waiters that have run as a result. */
 const release = (key) => {
-  const [part, before] = [table.holderOf(key), ended.length];
+  const [part, before] = [table.lockerOf(key), ended.length];
   queue.setReleasing(group, part, true);
   table.removePart(part);
   queue.onUnlocked(group, part);
@@ -63,7 +63,7 @@ test('a write goes before the queued prepares, and a read does not delay the nex
   expect(release('a')).toEqual(['write', 'a1', 'read']);
 });
 
-test.each(['read', 'write', 'range'])('a %s of two busy keys waits only for their holders', (kind) => {
+test.each(['read', 'write', 'range'])('a %s of two busy keys waits only for their lockers', (kind) => {
   for (const key of 'ab') addPrepares(key, 5);
   add('plain', kind, 'ab');
   expect(release('a')).toEqual([]);
@@ -115,7 +115,7 @@ test.each([false, true])(
 );
 
 test('any number of prepares that share a key follow the write that they waited for', () => {
-  add('holder', 'prepare', 'a', SHARES_A);
+  add('locker', 'prepare', 'a', SHARES_A);
   add('renewal', 'write', 'a');
   addPrepares('a', 200, SHARES_A);
   const order = release('a');
@@ -131,7 +131,7 @@ test.each(['prepare', 'write', 'read'])('a %s that waits for another key delays 
   expect([release('c'), release('b')]).toEqual([['next'], ['blocked']]);
 });
 
-test('a timeout behind changing holders does not blame a quorum', () => {
+test('a timeout behind changing lockers does not blame a quorum', () => {
   const messages = [];
   addPrepares('a', 3);
   add('late', 'prepare', 'a', { waitMsMax: 100, fail: ({ message }) => messages.push(message) });
@@ -140,12 +140,12 @@ test('a timeout behind changing holders does not blame a quorum', () => {
   expect(messages).toEqual([expect.stringContaining('Other transactions were ahead')]);
 });
 
-test('reports the longest queue, unless its holder is overdue', () => {
+test('reports the longest queue, unless its locker is overdue', () => {
   addPrepares('a', 3);
   addPrepares('b', 4);
   clock.advance(300);
   expect(queue.longestQueues(() => 300)).toEqual([{ group, key: Buffer.from('b'), waiters: 3, waitMs: 300 }]);
-  queue.holders.noteRunning(table.locks.get('a'), 1900);
+  queue.lockers.noteRunning(table.locks.get('a'), 1900);
   expect(queue.longestQueues(() => 2000)).toMatchObject([{ key: Buffer.from('a'), waiters: 2 }]);
 });
 

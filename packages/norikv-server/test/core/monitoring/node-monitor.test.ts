@@ -139,7 +139,7 @@ test('groups a problem that several nodes have, whatever their figures, but not 
   ]);
 });
 
-const viewOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {
+const clusterMapOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): ClusterSnapshot => {
   const nodes = states.map((state, i) => ({
     nodeId: `n${i + 1}`,
     state,
@@ -155,7 +155,7 @@ const viewOf = (...states: ClusterSnapshot['nodes'][number]['state'][]): Cluster
 };
 
 test('shards that are replicated together are one group', () => {
-  expect(groupsOf(viewOf('alive', 'alive'), Uint16Array.of(1, 1, 2, 3))).toEqual([
+  expect(groupsOf(clusterMapOf('alive', 'alive'), Uint16Array.of(1, 1, 2, 3))).toEqual([
     { shards: 2, firstShard: 0, leader: 0, term: 5, replicas: [0, 1] },
     { shards: 1, firstShard: 2, leader: 1, term: 6, replicas: [1] },
     { shards: 1, firstShard: 3, leader: -1, term: 0, replicas: [] },
@@ -165,17 +165,23 @@ test('shards that are replicated together are one group', () => {
 /** Two nodes, of which the first polls the second. */
 const pair = (aheadMs = 0) => {
   const clock = new VirtualClock();
-  const view = viewOf('alive', 'alive');
+  const clusterMap = clusterMapOf('alive', 'alive');
   let isConnected = true;
   const nodes = ['n1', 'n2'].map((nodeId, at) => {
     const monitor = new NodeMonitor();
     const status = { nodeId, uptimeMs: 1, ready: true, reasons: [], problems: [], storage: {}, log: {} };
     const report = (sinceMs: number) =>
-      monitor.report(status as unknown as NodeStatus, view, clock.now() + at * aheadMs, sinceMs);
+      monitor.report(status as unknown as NodeStatus, clusterMap, clock.now() + at * aheadMs, sinceMs);
     return { nodeId, monitor, report };
   });
   const watcher = new ClusterWatcher({
-    ...{ clock, nodeId: 'n1', report: nodes[0]!.report, view: () => view, groupOfShard: () => new Uint16Array(4) },
+    ...{
+      clock,
+      nodeId: 'n1',
+      report: nodes[0]!.report,
+      clusterMap: () => clusterMap,
+      groupOfShard: () => new Uint16Array(4),
+    },
     calls: () => ({
       reachable: () => (isConnected ? ['n2'] : []),
       call: async (_nodeId, _method, body) => {
@@ -201,7 +207,7 @@ const pair = (aheadMs = 0) => {
         lateMs: 0,
       };
       const facts: HealthInput = {
-        ...{ atMs, monotonicMs: clock.monotonic(), nodes: view.nodes, replaceAfterMs: 60_000, refusals: [] },
+        ...{ atMs, monotonicMs: clock.monotonic(), nodes: clusterMap.nodes, replaceAfterMs: 60_000, refusals: [] },
         isDiskFull: false,
         ...{
           replication: { wanted: 2, unavailable: [], underReplicated: [], zonesAtRisk: [] },
@@ -290,8 +296,8 @@ test.each([
   const report = (ready: boolean) => ({ ready, problems: [], history: [], incidents: [] }) as unknown as NodeReport;
   const watcher = new ClusterWatcher({
     ...{ clock, nodeId: 'n1', report: () => report(true), groupOfShard: () => new Uint16Array(1) },
-    view: () => ({
-      ...viewOf('alive', 'alive', third === 'suspect' ? 'suspect' : 'alive'),
+    clusterMap: () => ({
+      ...clusterMapOf('alive', 'alive', third === 'suspect' ? 'suspect' : 'alive'),
       ...{ shardLeaders: [1], replicaCounts: [3], replicas: [1, 2, 3] },
     }),
     calls: () => ({

@@ -114,7 +114,7 @@ test("the dashboard's report has one entry for each node, with its workers as de
     };
   };
   const nodes = membersOf(['n3~1']);
-  const view = {
+  const clusterMap = {
     ...{ clusterId: new Uint8Array(16), epoch: 1, revision: 1, shardCount: 2, replicationFactor: 3, nodes },
     ...{ stores: nodes, shardLeaders: [1, 5], shardTerms: [1, 1], replicaCounts: [3, 4] },
     replicas: [1, 2, 3, 4, 5, 6, 2],
@@ -124,7 +124,7 @@ test("the dashboard's report has one entry for each node, with its workers as de
       clock: { now: () => 100_000, monotonic: () => 10_000 },
       nodeId,
       report: (sinceMs) => reportOf(nodeId, sinceMs),
-      view: () => view,
+      clusterMap: () => clusterMap,
       groupOfShard: () => Uint16Array.of(1, 2),
       calls: () => ({ reachable: () => IDS.slice(0, -1), call: async (id) => encodeReport(reportOf(id, 0)) }),
     });

@@ -503,14 +503,14 @@ describe('a shared lock', () => {
   test.each([
     ['put', (node) => put(node, A, '', { ttlMs: 9000 })],
     ['renewal', (node) => transact(node, { checks: [check(A, 'present')], writes: [touchOf(A, 9000)] })],
-  ])('delays a %s until its last holder has ended, and later holders until that write', async (_, write) => {
+  ])('delays a %s until its last locker has ended, and later lockers until that write', async (_, write) => {
     const { node, prepare, isPending } = await open();
     await put(node, A, '');
-    const holders = [await prepare(A, { reads: [A] }), await prepare(A, fenced(OWN))];
+    const lockers = [await prepare(A, { reads: [A] }), await prepare(A, fenced(OWN))];
     const written = write(node);
     expect(await isPending(written)).toBe(true);
     const later = [prepare(A, { reads: [A] }), prepare(A, { reads: [A] })];
-    for (const { end } of holders) {
+    for (const { end } of lockers) {
       expect(await isPending(Promise.race([written, ...later]))).toBe(true);
       await end(true);
     }
@@ -546,14 +546,14 @@ describe('a shared lock', () => {
     }
   });
 
-  test('postpones the expiry until its last holder has ended, and admits no holder after the expiry', async () => {
+  test('postpones the expiry until its last locker has ended, and admits no locker after the expiry', async () => {
     const { node, store, prepare, pass, isPending } = await open();
     await put(node, A, 'lease', { ttlMs: 100 });
     const events = eventsOf(store);
-    const holders = [await prepare(A, { reads: [A] }), await prepare(A, { reads: [A] })];
+    const lockers = [await prepare(A, { reads: [A] }), await prepare(A, { reads: [A] })];
     await pass(200);
     const later = [get(node, A), scanAll(node), transact(node, fenced(OWN)), transact(node, fenced(D))];
-    for (const { end } of holders) {
+    for (const { end } of lockers) {
       expect([await isPending(Promise.race(later)), events]).toEqual([true, []]);
       await end(false);
     }
@@ -600,12 +600,12 @@ describe('a shared lock', () => {
     expect((await barrier).index).toBeGreaterThan(vote.index);
   });
 
-  test.each(['flush', 'crash', 'repair'])('survives a %s with all its holders', async (event) => {
+  test.each(['flush', 'crash', 'repair'])('survives a %s with all its lockers', async (event) => {
     const fs = new MemoryFileSystem();
     const before = await open({ fs });
     const group = groupOf(A);
     await put(before.node, A, 'lease', { ttlMs: 60_000 });
-    const holders = [await before.prepare(A, fenced(OWN)), await before.prepare(A, fenced(OTHER))];
+    const lockers = [await before.prepare(A, fenced(OWN)), await before.prepare(A, fenced(OTHER))];
     if (event !== 'repair') await before.store.close({ flush: event === 'flush' });
     const { node, store, txns, rebuild, isPending } = await open(event === 'repair' ? {} : { fs });
     if (event === 'repair') {
@@ -616,7 +616,7 @@ describe('a shared lock', () => {
     }
     expect((await get(node, A)).value).toBe('lease');
     const write = put(node, A, 'next');
-    for (const { attempt, vote } of holders) {
+    for (const { attempt, vote } of lockers) {
       expect(await isPending(write)).toBe(true);
       await txns.calls.resolve(group, [{ attempt, index: vote.index, commits: true }]);
     }

@@ -28,16 +28,16 @@ export const contend = async ({ calls, connections, roundTripMs, pool }) => {
   };
   const open = async () => {
     try {
-      return { ticket: await queues.enter(1, deadlineMs, pool), read: totals.committed };
+      return { permit: await queues.enter(1, deadlineMs, pool), read: totals.committed };
     } catch ({ retryAfterMs }) {
       return { retryAfterMs };
     }
   };
-  const commit = async ({ ticket, read }) => {
+  const commit = async ({ permit, read }) => {
     await sleep(COMMIT_MS);
     const isApplied = read === totals.committed && clock.monotonic() < deadlineMs;
     if (isApplied) Object.assign(totals, { committed: read + 1, lastCommitMs: clock.monotonic() - startMs });
-    if (!isApplied || ticket > 0) queues.finish(1, ticket, !isApplied);
+    if (!isApplied || permit > 0) queues.finish(1, permit, !isApplied);
     return isApplied;
   };
   const transact = async () => {

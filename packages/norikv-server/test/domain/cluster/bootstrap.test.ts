@@ -6,7 +6,7 @@ import {
   type BootstrapSettings,
   type BootstrapState,
   type BootstrapStep,
-  type BootstrapView,
+  type BootstrapSurvey,
   type ClusterSighting,
   membersKey,
   nextStep,
@@ -41,7 +41,11 @@ const sightingOf = ({ nodeId, clusterId, isFormed }: BootstrapNotice): ClusterSi
 });
 
 /** @param outside nodes that gossip shows, but that are down or not in `--join` */
-const viewOf = (seen: BootstrapNotice[], outside: BootstrapNotice[] = [], silent: string[] = []): BootstrapView => ({
+const surveyOf = (
+  seen: BootstrapNotice[],
+  outside: BootstrapNotice[] = [],
+  silent: string[] = [],
+): BootstrapSurvey => ({
   seen,
   silent,
   sightings: [...seen, ...outside].filter(({ clusterId }) => clusterId !== '').map(sightingOf),
@@ -114,7 +118,7 @@ class Simulation {
     const order = { ...SETTINGS, expect: this.#named, isNamed };
     this.#obey(
       node,
-      nextStep(node.id, node.state, viewOf(seen), order, () => `${node.id}${++this.#made}`),
+      nextStep(node.id, node.state, surveyOf(seen), order, () => `${node.id}${++this.#made}`),
     );
   }
 
@@ -194,7 +198,13 @@ test('six nodes that each resolve any subset bootstrap only the named initial me
       const node = i < 240 ? rng.pick(nodes) : nodes[i % 6]!;
       if (node.state.isFormed) continue;
       const seen = nodes.filter((other) => other !== node && (i >= 240 || rng.chance(0.4))).map(noticeOf);
-      const step = nextStep(node.id, node.state, viewOf(seen), { ...SETTINGS, initialMembers }, () => `${node.id}${i}`);
+      const step = nextStep(
+        node.id,
+        node.state,
+        surveyOf(seen),
+        { ...SETTINGS, initialMembers },
+        () => `${node.id}${i}`,
+      );
       if (step.type === 'accept' || step.type === 'form') {
         node.state = { accepted: step.proposal, isFormed: step.type === 'form' };
       }
@@ -219,40 +229,45 @@ const AB = membersKey(['a', 'b']);
 const waiting = (why: string) => ({ type: 'wait', why: expect.stringContaining(why) });
 
 describe('a blank node', () => {
-  const step = (nodeId: string, view: BootstrapView, settings: Partial<BootstrapSettings> = {}): BootstrapStep =>
-    nextStep(nodeId, BLANK, view, { ...SETTINGS, ...settings }, () => 'new');
+  const step = (nodeId: string, survey: BootstrapSurvey, settings: Partial<BootstrapSettings> = {}): BootstrapStep =>
+    nextStep(nodeId, BLANK, survey, { ...SETTINGS, ...settings }, () => 'new');
 
   test('joins the cluster of a node in --join, whatever its settings', () => {
     const settings = { mayBootstrap: false, initialMembers: ['z'] };
-    expect(step('a', viewOf([member('b', 'x')], [], ['c:1']), settings)).toEqual({ type: 'join', clusterId: 'x' });
+    expect(step('a', surveyOf([member('b', 'x')], [], ['c:1']), settings)).toEqual({ type: 'join', clusterId: 'x' });
   });
 
   test('refuses if the others belong to two clusters', () => {
-    expect(step('a', viewOf([member('b', 'x'), member('c', 'y')]))).toMatchObject({ type: 'refuse' });
+    expect(step('a', surveyOf([member('b', 'x'), member('c', 'y')]))).toMatchObject({ type: 'refuse' });
   });
 
-  test.each<[string, BootstrapView, Partial<BootstrapSettings>, string]>([
-    ['--join does not list it', viewOf([notice('b')]), { isNamed: false }, '--join does not list it'],
-    ['--initial-members does not list it', viewOf([notice('b')]), { initialMembers: ['b', 'c'] }, 'does not list it'],
-    ['an initial member is missing', viewOf([notice('b')]), { initialMembers: ['a', 'c'] }, '1 of 2 nodes'],
-    ['an initial member is misspelt', viewOf([notice('b')]), { initialMembers: ['a', 'B'] }, 'also lists B, but not b'],
-    ['--bootstrap is never', viewOf([notice('b')]), { mayBootstrap: false }, '--bootstrap is never'],
-    ['it sees more nodes than expected', viewOf([notice('b'), notice('c')]), {}, 'with --initial-members'],
-    ['an address does not respond', viewOf([notice('b')], [], ['c:1']), {}, 'no response from c:1'],
-    ['gossip shows a member elsewhere', viewOf([notice('b')], [member('c', 'x')]), {}, 'cluster x (node c'],
-    ['gossip shows a former run of a peer', viewOf([notice('b')], [member('b', 'x')]), {}, 'cluster x (node b'],
-    ['other nodes are bootstrapping', viewOf([notice('b')], [notice('c', 'x', 'cd')]), {}, 'cluster x (node c'],
-  ])('waits if %s', (_, view, settings, why) => {
-    expect(step('a', view, settings)).toMatchObject(waiting(why));
+  test.each<[string, BootstrapSurvey, Partial<BootstrapSettings>, string]>([
+    ['--join does not list it', surveyOf([notice('b')]), { isNamed: false }, '--join does not list it'],
+    ['--initial-members does not list it', surveyOf([notice('b')]), { initialMembers: ['b', 'c'] }, 'does not list it'],
+    ['an initial member is missing', surveyOf([notice('b')]), { initialMembers: ['a', 'c'] }, '1 of 2 nodes'],
+    [
+      'an initial member is misspelt',
+      surveyOf([notice('b')]),
+      { initialMembers: ['a', 'B'] },
+      'also lists B, but not b',
+    ],
+    ['--bootstrap is never', surveyOf([notice('b')]), { mayBootstrap: false }, '--bootstrap is never'],
+    ['it sees more nodes than expected', surveyOf([notice('b'), notice('c')]), {}, 'with --initial-members'],
+    ['an address does not respond', surveyOf([notice('b')], [], ['c:1']), {}, 'no response from c:1'],
+    ['gossip shows a member elsewhere', surveyOf([notice('b')], [member('c', 'x')]), {}, 'cluster x (node c'],
+    ['gossip shows a former run of a peer', surveyOf([notice('b')], [member('b', 'x')]), {}, 'cluster x (node b'],
+    ['other nodes are bootstrapping', surveyOf([notice('b')], [notice('c', 'x', 'cd')]), {}, 'cluster x (node c'],
+  ])('waits if %s', (_, survey, settings, why) => {
+    expect(step('a', survey, settings)).toMatchObject(waiting(why));
   });
 
   test('takes its proposal back if it lost its directory after another node accepted', () => {
     const proposal = { clusterId: 'x', members: ['a', 'b'] };
-    expect(step('a', viewOf([notice('b', 'x', AB)]))).toEqual({ type: 'accept', proposal });
+    expect(step('a', surveyOf([notice('b', 'x', AB)]))).toEqual({ type: 'accept', proposal });
   });
 
   test('refuses if the nodes have different --join lists', () => {
-    expect(step('b', viewOf([notice('a', 'x', membersKey(['a', 'c']))]))).toMatchObject({
+    expect(step('b', surveyOf([notice('a', 'x', membersKey(['a', 'c']))]))).toMatchObject({
       type: 'refuse',
       why: expect.stringContaining('--join'),
     });
@@ -261,27 +276,27 @@ describe('a blank node', () => {
 
 describe('a node that has accepted a proposal', () => {
   const accepted = { clusterId: 'x', members: ['a', 'b'] };
-  const step = (view: BootstrapView, settings: Partial<BootstrapSettings> = {}): BootstrapStep =>
-    nextStep('b', { accepted, isFormed: false }, view, { ...SETTINGS, ...settings }, () => 'new');
+  const step = (survey: BootstrapSurvey, settings: Partial<BootstrapSettings> = {}): BootstrapStep =>
+    nextStep('b', { accepted, isFormed: false }, survey, { ...SETTINGS, ...settings }, () => 'new');
   const agreeing = notice('a', 'x', AB);
 
   test('refuses if two proposals conflict', () => {
-    expect(step(viewOf([notice('a', 'y', AB)]))).toMatchObject({ type: 'refuse' });
+    expect(step(surveyOf([notice('a', 'y', AB)]))).toMatchObject({ type: 'refuse' });
   });
 
   test('joins a cluster that appears in --join, although all have accepted', () => {
-    expect(step(viewOf([agreeing, member('c', 'y')]))).toEqual({ type: 'join', clusterId: 'y' });
+    expect(step(surveyOf([agreeing, member('c', 'y')]))).toEqual({ type: 'join', clusterId: 'y' });
   });
 
   test('does not complete the bootstrap while another cluster may exist', () => {
-    expect(step(viewOf([agreeing]))).toEqual({ type: 'form', proposal: accepted });
-    expect(step(viewOf([agreeing], [member('c', 'y')]))).toMatchObject(waiting('cluster y'));
-    expect(step(viewOf([agreeing], [], ['c:1']))).toMatchObject(waiting('c:1'));
-    expect(step(viewOf([agreeing]), { mayBootstrap: false })).toMatchObject(waiting('never'));
+    expect(step(surveyOf([agreeing]))).toEqual({ type: 'form', proposal: accepted });
+    expect(step(surveyOf([agreeing], [member('c', 'y')]))).toMatchObject(waiting('cluster y'));
+    expect(step(surveyOf([agreeing], [], ['c:1']))).toMatchObject(waiting('c:1'));
+    expect(step(surveyOf([agreeing]), { mayBootstrap: false })).toMatchObject(waiting('never'));
   });
 
   test('follows a member that has completed it', () => {
-    const view = viewOf([member('a', 'x')], [], ['c:1']);
-    expect(step(view, { mayBootstrap: false })).toEqual({ type: 'form', proposal: accepted });
+    const survey = surveyOf([member('a', 'x')], [], ['c:1']);
+    expect(step(survey, { mayBootstrap: false })).toEqual({ type: 'form', proposal: accepted });
   });
 });

@@ -18,9 +18,9 @@ const node = (id: string, incarnation: string, level = TOPOLOGY_LEVEL): NodeDesc
   stores: [],
 });
 
-const replace = (id: string, ticket: string, formerNumber: number): MetaCommand => ({
+const replace = (id: string, nonce: string, formerNumber: number): MetaCommand => ({
   type: 'replace-node',
-  node: node(id, `blank-${ticket}`),
+  node: node(id, `blank-${nonce}`),
   formerNumber,
 });
 

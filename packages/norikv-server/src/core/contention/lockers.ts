@@ -4,7 +4,7 @@ import type { PreparedPart } from '../../domain/txn/txn-table.js';
 const OVERDUE_MS = 1_000;
 
 /** What a leader knows about the prepared parts of its groups, beyond the applied state. */
-export class LockHolders {
+export class Lockers {
   /** The parts whose resolve is on its way through the log. */
   readonly releasing = new Set<PreparedPart>();
   readonly #runningAtMs = new WeakMap<PreparedPart, number>();

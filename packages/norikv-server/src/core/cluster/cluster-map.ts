@@ -12,7 +12,7 @@ const DEBOUNCE_MS = 50;
 
 const STATES = { alive: 'alive', suspect: 'suspect', unknown: 'suspect', dead: 'dead', left: 'left' } as const;
 
-export interface ClusterViewDependencies {
+export interface ClusterMapDependencies {
   readonly clock: Clock;
   readonly clusterId: string;
   readonly state: () => MetaState;
@@ -26,21 +26,21 @@ export interface ClusterViewDependencies {
 }
 
 /**
- * Builds the cluster view that clients route by: members and replicas from the meta state, liveness and addresses from
- * gossip, and leaders from Raft. The view is built on demand, at most once per revision.
+ * Builds the cluster map that clients route by: members and replicas from the meta state, liveness and addresses from
+ * gossip, and leaders from Raft. The map is built on demand, at most once per revision.
  */
-export class ClusterViewBuilder {
-  readonly #deps: ClusterViewDependencies;
+export class ClusterMapBuilder {
+  readonly #deps: ClusterMapDependencies;
   #revision = 1;
   #built: ClusterSnapshot | undefined;
   #timer: TimerHandle | undefined;
   #closed = false;
 
-  constructor(deps: ClusterViewDependencies) {
+  constructor(deps: ClusterMapDependencies) {
     this.#deps = deps;
   }
 
-  /** Reports that an input of the view may have changed. */
+  /** Reports that an input of the map may have changed. */
   changed(): void {
     if (this.#timer !== undefined || this.#closed) return;
     this.#timer = this.#deps.clock.setTimer(

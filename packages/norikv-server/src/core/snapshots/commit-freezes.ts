@@ -5,7 +5,7 @@ import { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { LogHistory } from '../../ports/log-history.js';
-import type { CutPosition, HoldReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
+import type { CutPosition, FreezeReport, ReleaseRequest } from '../../ports/snapshot-calls.js';
 import { type CutParticipant, PAUSE_MS_MAX } from '../cut/cut-participant.js';
 import { live } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
@@ -13,7 +13,7 @@ import { sleep } from '../time/waiting.js';
 import type { HeldCuts } from './held-cuts.js';
 import { type Override, PinnedState } from './pinned-state.js';
 
-/** A hold is followed by a rest that is so many times as long. */
+/** A freeze is followed by a rest that is so many times as long. */
 export const REST_FACTOR = 9;
 /** The timeout of each step of a cut. A member forgets an attempt that lasts twice as long. */
 export const STEP_MS_MAX = 2_500;
@@ -21,7 +21,7 @@ export const STEP_MS_MAX = 2_500;
 const DRAIN_MS_MAX = 700;
 const POLL_MS = 1;
 
-export interface CommitHoldsDependencies {
+export interface CommitFreezesDependencies {
   readonly store: Store;
   readonly history: LogHistory;
   readonly participant: CutParticipant;
@@ -44,12 +44,12 @@ interface Attempt {
   readonly groups: readonly GroupId[];
   /** By group: a time that a sole voter with a full disk could not commit. */
   readonly uncommittedMs: Map<GroupId, number>;
-  /** These end its hold and open the gate. */
+  /** These end its freeze and open the gate. */
   readonly undo: (() => void)[];
   isOver: boolean;
   /** Resolves with whether there was something to prepare. */
   prepared?: Promise<boolean>;
-  report?: Promise<HoldReport>;
+  report?: Promise<FreezeReport>;
   pin?: Pin;
 }
 
@@ -60,26 +60,26 @@ interface Attempt {
  *
  *  - A pin has everything that its groups have committed, and no range validation is undecided at that moment.
  *  - `release` confirms a group only if nothing was committed or validated since the pin, under the same leader. The
- *    hold only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
- *  - A hold ends after {@link PAUSE_MS_MAX}, and no coordinator can begin another before its rest is over.
+ *    freeze only makes that likely, so a late, lost or repeated step can fail an attempt but cannot make it wrong.
+ *  - A freeze ends after {@link PAUSE_MS_MAX}, and no coordinator can begin another before its rest is over.
  */
-export class CommitHolds {
-  readonly #deps: CommitHoldsDependencies;
+export class CommitFreezes {
+  readonly #deps: CommitFreezesDependencies;
   readonly #attempts = new Map<string, Attempt>();
   /** The cuts whose release waits for a read barrier. */
   readonly #confirming = new Set<string>();
-  readonly #heldSeconds: Counter;
-  #isHolding = false;
+  readonly #frozenSeconds: Counter;
+  #isFrozen = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: CommitHoldsDependencies) {
+  constructor(deps: CommitFreezesDependencies) {
     this.#deps = deps;
-    this.#heldSeconds = deps.meter.counter('kv_snapshot_hold_seconds_total', undefined, {
+    this.#frozenSeconds = deps.meter.counter('kv_snapshot_hold_seconds_total', undefined, {
       help: 'Time for which this node has held its commits in order to open snapshots.',
     });
   }
 
-  /** No hold begins earlier. */
+  /** No freeze begins earlier. */
   get restUntilMs(): number {
     return this.#restUntilMs;
   }
@@ -91,9 +91,9 @@ export class CommitHolds {
   }
 
   /** @throws NodeError */
-  hold(cut: string): Promise<HoldReport> {
+  freeze(cut: string): Promise<FreezeReport> {
     const attempt = this.#attemptOf(cut);
-    return (attempt.report ??= this.prepare(cut).then((hasPrepared) => this.#hold(attempt, hasPrepared)));
+    return (attempt.report ??= this.prepare(cut).then((hasPrepared) => this.#freeze(attempt, hasPrepared)));
   }
 
   #attemptOf(cut: string): Attempt {
@@ -136,7 +136,7 @@ export class CommitHolds {
     });
   }
 
-  async #hold(attempt: Attempt, hasPrepared: boolean): Promise<HoldReport> {
+  async #freeze(attempt: Attempt, hasPrepared: boolean): Promise<FreezeReport> {
     const { store, history, clock, groupCount } = this.#deps;
     if (attempt.isOver) throw attemptOver();
     // A new leader knows its commit index only once it has committed an entry of its own term.
@@ -149,7 +149,7 @@ export class CommitHolds {
       groups.every((group) => store.position(group)?.index === history.commitIndex(group));
     // The pin of a member that leads all groups is one instant by itself.
     if (groups.length < groupCount || !hasAppliedAll()) {
-      this.#holdCommits(attempt, groups);
+      this.#freezeCommits(attempt, groups);
       if (!hasAppliedAll()) await this.#until(attempt, clock.monotonic() + PAUSE_MS_MAX, hasAppliedAll);
     }
     if (attempt.isOver) throw attemptOver();
@@ -158,23 +158,23 @@ export class CommitHolds {
     return { ...this.#pin(attempt, groups.filter(isServed)), hasPrepared };
   }
 
-  #holdCommits(attempt: Attempt, groups: readonly GroupId[]): void {
+  #freezeCommits(attempt: Attempt, groups: readonly GroupId[]): void {
     const { history, clock } = this.#deps;
     const startMs = clock.monotonic();
-    if (this.#isHolding || startMs < this.#restUntilMs)
-      throw unavailable('The node has just held its commits for another snapshot.');
+    if (this.#isFrozen || startMs < this.#restUntilMs)
+      throw unavailable('The node has just frozen its commits for another snapshot.');
     const release = history.holdCommits(groups);
-    this.#isHolding = true;
+    this.#isFrozen = true;
     this.#undoWithin(attempt, PAUSE_MS_MAX, () => {
       release();
       const endMs = clock.monotonic();
-      this.#isHolding = false;
+      this.#isFrozen = false;
       this.#restUntilMs = endMs + REST_FACTOR * Math.min(PAUSE_MS_MAX, endMs - startMs);
-      this.#heldSeconds.inc((endMs - startMs) / 1000);
+      this.#frozenSeconds.inc((endMs - startMs) / 1000);
     });
   }
 
-  #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<HoldReport, 'hasPrepared'> {
+  #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<FreezeReport, 'hasPrepared'> {
     const { store } = this.#deps;
     const machines = groups.map((group) => store.settledMachine(group)!);
     const positions = machines.map(({ group, term, index, timeMs }) => ({
@@ -199,7 +199,7 @@ export class CommitHolds {
   }
 
   /** Returns the groups that it cannot confirm. If there are none, it keeps the pin. */
-  async release({ cut, positions, committed, tickets }: ReleaseRequest): Promise<GroupId[]> {
+  async release({ cut, positions, committed, handles }: ReleaseRequest): Promise<GroupId[]> {
     const { participant, held, groupCount } = this.#deps;
     if (positions.length === 0) {
       this.#end(cut)?.state.close();
@@ -210,7 +210,7 @@ export class CommitHolds {
     const pin = this.#attempts.get(cut)?.pin;
     if (pin === undefined) return positions.map(({ group }) => group);
     const unchanged = positions.filter((position) => this.#isUnchanged(pin, position, positions.length === groupCount));
-    // A lease counts only while all that is committed is applied, so it is tested before the hold ends.
+    // A lease counts only while all that is committed is applied, so it is tested before the freeze ends.
     const leading = participant.withoutNewerLeader(unchanged);
     this.#end(cut);
     this.#confirming.add(cut);
@@ -218,14 +218,14 @@ export class CommitHolds {
     const isWanted = this.#confirming.delete(cut) && !participant.isClosed;
     const unconfirmed = positions.filter((position) => !isWanted || !confirmed.has(position));
     if (unconfirmed.length > 0) pin.state.close();
-    else held.add(cut, settle(pin, positions, new Set(committed)), tickets);
+    else held.add(cut, settle(pin, positions, new Set(committed)), handles);
     return unconfirmed.map(({ group }) => group);
   }
 
-  #isUnchanged({ state, validations }: Pin, { group, index }: CutPosition, isOnlyHolder: boolean): boolean {
+  #isUnchanged({ state, validations }: Pin, { group, index }: CutPosition, isOnlyPinner: boolean): boolean {
     const { store, history } = this.#deps;
     if (state.positions.get(group)?.index !== index) return false;
-    if (isOnlyHolder) return true;
+    if (isOnlyPinner) return true;
     return history.commitIndex(group) === index && store.validations.entries === validations;
   }
 
@@ -241,10 +241,10 @@ export class CommitHolds {
     attempt.undo.push(once);
   }
 
-  async #until(attempt: Attempt, untilMs: number, holds: () => boolean): Promise<void> {
+  async #until(attempt: Attempt, untilMs: number, isMet: () => boolean): Promise<void> {
     const { clock } = this.#deps;
     await new Promise<void>((resolve) => clock.nextTurn(resolve));
-    while (!holds() && !attempt.isOver && clock.monotonic() < untilMs) await sleep(clock, POLL_MS);
+    while (!isMet() && !attempt.isOver && clock.monotonic() < untilMs) await sleep(clock, POLL_MS);
   }
 
   /** The caller takes over the pin. */

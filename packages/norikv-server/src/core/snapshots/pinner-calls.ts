@@ -8,58 +8,58 @@ import { sleep } from '../time/waiting.js';
 import { RENEW_MS } from './held-cuts.js';
 
 const CALL_MS_MAX = 4_000;
-/** A holder that cannot be reached is tried for so long, which covers a reconnection. */
+/** A pinner that cannot be reached is tried for so long, which covers a reconnection. */
 const RETRY_FOR_MS = 1_000;
 const RETRY_MS = 100;
 /** Of the time until a deadline. The rest lets the caller receive an error that names the cause. */
 export const DEADLINE_SHARE = 0.9;
 
-export interface HolderCallsDependencies {
+export interface PinnerCallsDependencies {
   readonly members: SnapshotMembers;
   readonly isMember: (memberId: string) => boolean;
   readonly router: Router;
   readonly clock: Clock;
 }
 
-export const holderOf = ({ holders, holderOfGroup }: SnapshotView, group: GroupId): string =>
-  holders[holderOfGroup[groupIndexOf(group)]!]!;
+export const pinnerOf = ({ pinners, pinnerOfGroup }: SnapshotView, group: GroupId): string =>
+  pinners[pinnerOfGroup[groupIndexOf(group)]!]!;
 
-/** The items by the holders of their groups. */
-export const byHolder = <T>(
+/** The items by the pinners of their groups. */
+export const byPinner = <T>(
   view: SnapshotView,
   items: Iterable<T>,
   groupOf: (item: T) => GroupId,
 ): Map<string, T[]> => {
   const grouped = new Map<string, T[]>();
   for (const item of items) {
-    const holder = holderOf(view, groupOf(item));
-    if (!grouped.has(holder)) grouped.set(holder, []);
-    grouped.get(holder)!.push(item);
+    const pinner = pinnerOf(view, groupOf(item));
+    if (!grouped.has(pinner)) grouped.set(pinner, []);
+    grouped.get(pinner)!.push(item);
   }
   return grouped;
 };
 
-/** Calls the holders of a snapshot, for the member that serves a read. */
-export class HolderCalls {
-  readonly #deps: HolderCallsDependencies;
-  /** The tickets that were renewed on all holders since `#renewedSinceMs`. */
+/** Calls the pinners of a snapshot, for the member that serves a read. */
+export class PinnerCalls {
+  readonly #deps: PinnerCallsDependencies;
+  /** The handles that were renewed on all pinners since `#renewedSinceMs`. */
   readonly #renewed = new Set<string>();
   #renewedSinceMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: HolderCallsDependencies) {
+  constructor(deps: PinnerCallsDependencies) {
     this.#deps = deps;
   }
 
-  /** @throws NodeError the holder's; `UNAVAILABLE` if it does not respond, `COMPACTED` if it has left the cluster */
+  /** @throws NodeError the pinner's; `UNAVAILABLE` if it does not respond, `COMPACTED` if it has left the cluster */
   async call<T>(
-    holder: string,
+    pinner: string,
     deadlineMs: number,
     ask: (member: SnapshotMember, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     const { members, isMember, clock } = this.#deps;
     const startMs = clock.monotonic();
     const untilMs = startMs + Math.min(CALL_MS_MAX, DEADLINE_SHARE * (deadlineMs - startMs));
-    if (!isMember(holder)) {
+    if (!isMember(pinner)) {
       const message =
         'The snapshot has ended: a node that held it has left the cluster. Open a new snapshot and read again.';
       throw new NodeError('COMPACTED', message);
@@ -67,12 +67,12 @@ export class HolderCalls {
     for (;;) {
       const timeoutMs = Math.max(1, Math.ceil(untilMs - clock.monotonic()));
       try {
-        return await ask(members(holder, timeoutMs), timeoutMs);
+        return await ask(members(pinner, timeoutMs), timeoutMs);
       } catch (cause) {
         if (asNodeError(cause).code !== 'UNAVAILABLE') throw cause;
         if (clock.monotonic() + RETRY_MS >= Math.min(untilMs, startMs + RETRY_FOR_MS)) {
           const message =
-            `Node ${holder} holds a part of the snapshot and does not respond. ` +
+            `Node ${pinner} holds a part of the snapshot and does not respond. ` +
             'If it has stopped, the snapshot is lost: open a new snapshot and read again.';
           throw new NodeError('UNAVAILABLE', message, { cause, retryAfterMs: RETRY_MS });
         }
@@ -86,47 +86,47 @@ export class HolderCalls {
    * @throws NodeError
    */
   async get(view: SnapshotView, keys: readonly Uint8Array[], deadlineMs: number): Promise<(StoredValue | undefined)[]> {
-    const { cut, ticket } = view;
+    const { cut, handle } = view;
     const found = new Array<StoredValue | undefined>(keys.length).fill(undefined);
-    const wanted = byHolder(view, keys.keys(), (at) => this.#deps.router.groupOf(keys[at]!));
+    const wanted = byPinner(view, keys.keys(), (at) => this.#deps.router.groupOf(keys[at]!));
     this.renewOthers(view, wanted);
-    const calls = Array.from(wanted, async ([holder, positions]) => {
-      const request = { cut, ticket, keys: positions.map((at) => keys[at]!) };
-      const { values } = await this.call(holder, deadlineMs, (member) => member.get(request));
+    const calls = Array.from(wanted, async ([pinner, positions]) => {
+      const request = { cut, handle, keys: positions.map((at) => keys[at]!) };
+      const { values } = await this.call(pinner, deadlineMs, (member) => member.get(request));
       for (const [at, value] of values.entries()) found[positions[at]!] = value;
     });
     await Promise.all(calls);
     return found;
   }
 
-  /** @throws NodeError unless the holders still have the snapshot */
-  async renew({ cut, ticket }: SnapshotView, holders: readonly string[], deadlineMs: number): Promise<void> {
+  /** @throws NodeError unless the pinners still have the snapshot */
+  async renew({ cut, handle }: SnapshotView, pinners: readonly string[], deadlineMs: number): Promise<void> {
     await Promise.all(
-      holders.map((id) => this.call(id, deadlineMs, (member) => member.get({ cut, ticket, keys: [] }))),
+      pinners.map((id) => this.call(id, deadlineMs, (member) => member.get({ cut, handle, keys: [] }))),
     );
   }
 
-  /** Now and then renews the snapshot, in the background, on the holders that a read does not need. */
+  /** Now and then renews the snapshot, in the background, on the pinners that a read does not need. */
   renewOthers(view: SnapshotView, needed: ReadonlyMap<string, unknown>): void {
-    if (needed.size === view.holders.length) return;
+    if (needed.size === view.pinners.length) return;
     const nowMs = this.#deps.clock.monotonic();
     if (nowMs - this.#renewedSinceMs >= RENEW_MS) {
       this.#renewed.clear();
       this.#renewedSinceMs = nowMs;
     }
-    const name = `${view.ticket.id} ${view.ticket.user}`;
+    const name = `${view.handle.id} ${view.handle.user}`;
     if (this.#renewed.has(name)) return;
     this.#renewed.add(name);
     this.renew(
       view,
-      view.holders.filter((id) => !needed.has(id)),
+      view.pinners.filter((id) => !needed.has(id)),
       Number.POSITIVE_INFINITY,
     ).catch(() => {});
   }
 
-  /** Does not wait: a holder that misses the call ends the snapshot as an abandoned one. */
-  close({ cut, ticket, holders }: SnapshotView, message: string): void {
-    for (const id of holders)
-      this.call(id, Number.POSITIVE_INFINITY, (member) => member.close({ cut, ticket, message })).catch(() => {});
+  /** Does not wait: a pinner that misses the call ends the snapshot as an abandoned one. */
+  close({ cut, handle, pinners }: SnapshotView, message: string): void {
+    for (const id of pinners)
+      this.call(id, Number.POSITIVE_INFINITY, (member) => member.close({ cut, handle, message })).catch(() => {});
   }
 }

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { test, vi } from 'vitest';
 import { WORLD_MUTANTS } from './mutants.js';
-import { seedsOf } from './profiles.js';
+import { PROFILES, placementOf, seedsOf } from './profiles.js';
 import { runSeeds, SEED_TIMEOUT_MS } from './run-seeds.js';
 
 const { env } = process;
@@ -18,11 +18,12 @@ const recorded: Record<string, number> = JSON.parse(readFileSync(SEEDS_FILE, 'ut
 // Each mutant runs in a thread of its own.
 vi.setConfig({ maxConcurrency: availableParallelism(), testTimeout: (SEEDS_MAX + 1) * SEED_TIMEOUT_MS });
 
-for (const { id, profile, what, patches } of WORLD_MUTANTS) {
+for (const { id, profile, placement = 'spread', what, patches } of WORLD_MUTANTS) {
   if (!SELECTED.includes('all') && !SELECTED.includes(id)) continue;
   test.concurrent(`${id}: ${what}`, async ({ expect }) => {
     const known = recorded[id];
-    const seeds = new Set([...(known === undefined ? [] : [known]), ...seedsOf([profile], 1, SEEDS_MAX)]);
+    const isSuitable = (seed: number): boolean => 'settings' in PROFILES[profile] || placementOf(seed) === placement;
+    const seeds = new Set([...(known === undefined ? [] : [known]), ...seedsOf([profile], 1, SEEDS_MAX, isSuitable)]);
     const results = await runSeeds({ patches, seeds: [...seeds], workers: Number(env.NORI_WORLD_WORKERS ?? 1) });
     const found = results.find(({ violation }) => violation !== undefined);
     expect(found, `survived ${results.length} seeds of ${profile}`).toBeDefined();

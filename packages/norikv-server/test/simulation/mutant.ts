@@ -1,11 +1,13 @@
 // The form of a mutant: patches of the server's or nori-raft's source text.
 import type { Patch } from '../../../nori-raft/test/mutants/build.js';
-import type { ProfileName } from './profiles.js';
+import type { Placement, ProfileName } from './profiles.js';
 
 export interface WorldMutant {
   readonly id: string;
   /** The profile whose seeds are searched. mutant-seeds.json records a seed that finds the mutant. */
   readonly profile: ProfileName;
+  /** Limits the search to the seeds with this `leader-placement`, unless the profile has only one. Default: `spread`. */
+  readonly placement?: Placement;
   /** The bug, as a sentence. */
   readonly what: string;
   readonly patches: readonly Patch[];
@@ -25,7 +27,7 @@ export interface DirectedTest {
 }
 
 /** A mutant that a directed test must find. It needs no seed, so changes to the simulation do not affect it. */
-export interface DirectedMutant extends Omit<WorldMutant, 'profile'> {
+export interface DirectedMutant extends Omit<WorldMutant, 'profile' | 'placement'> {
   readonly test: DirectedTest;
 }
 

@@ -37,10 +37,10 @@ const copies = IS_LONG ? seedsOf(undefined, firstSeedOf('slowLearner'), 7) : [];
 const scans = IS_LONG ? [firstSeedOf('scanWorkersGathered')] : [];
 const large = IS_LONG ? [firstSeedOf('thirtyNodes')] : [];
 const keyless = IS_LONG ? seedsOf(['keylessJoins'], 1, 2) : [];
-const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 17) : [];
-/** `workers` has spread leaders, so the other profile with workers takes the default. */
+const views = IS_LONG ? seedsOf(undefined, firstSeedOf('viewMixed'), 16) : [];
+/** The schedules need a leader for each group to reach their orders of events. */
 const seedOf = (name: ProfileName): number =>
-  name === 'impairedWorkers' ? seedsOf([name], 1, 3).find((seed) => placementOf(seed) === 'auto')! : firstSeedOf(name);
+  seedsOf([name], 1, 1, (seed) => name !== 'viewSchedules' || placementOf(seed) === 'spread')[0]!;
 const seeds = [
   ...new Set([...large, ...others.map(seedOf), ...placements, ...copies, ...scans, ...keyless, ...views, ...more]),
 ];

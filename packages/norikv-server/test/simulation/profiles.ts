@@ -83,8 +83,8 @@ export interface Profile {
   readonly upgrades?: boolean;
   /** Each process draws the size of its log history from these. Default: none, or various sizes with backups. */
   readonly historyBytes?: readonly number[];
-  /** A seed selects one of the three values of `leader-placement`. Default: see {@link placementOf}. */
-  readonly variesLeaders?: boolean;
+  /** The workload and the oracle of leader-placement.ts apply. */
+  readonly checksLeaders?: boolean;
   /** Runs with scaled-down size limits. */
   readonly scenario?: Scenario;
 }
@@ -184,7 +184,7 @@ const IMPAIRED = {
   faults: [['linkLost', 'linkLost', 'linkLost', 'diskSlowed', 'diskSlowed', 'hostClosed']],
   callers: { write: ['sdk'], transact: ['forwarded'], history: ['sdk'], follow: ['plain'] },
   spansGroups: true,
-  variesLeaders: true,
+  checksLeaders: true,
 } satisfies Profile;
 
 const BASIC = {
@@ -336,7 +336,7 @@ const BASIC = {
     restMs: 400,
     hasZones: true,
   },
-  leaders: { nodes: [3, 3, 3, 5], faults: [MIXED, MIXED], callers: EVERYTHING, variesLeaders: true },
+  leaders: { nodes: [3, 3, 3, 5], faults: [MIXED, MIXED], callers: EVERYTHING, checksLeaders: true },
   workers: {
     nodes: [3, 3, 4, 2],
     groups: 6,
@@ -427,7 +427,7 @@ const BASIC = {
     faults: [['consumerStalled'], ['sweepsLate']],
     callers: { write: ['forwarded'], follow: ['plain'] },
   },
-  txnLeaders: { ...TXNS, groups: 8, variesLeaders: true },
+  txnLeaders: { ...TXNS, groups: 8, checksLeaders: true },
   impaired: { ...IMPAIRED, nodes: [3, 3, 5] },
   impairedWorkers: { ...IMPAIRED, hasWorkers: true },
   txnLocks: LOCKS,
@@ -450,7 +450,7 @@ const BASIC = {
     groups: 6,
     faults: [['disksFilled']],
     spansGroups: true,
-    variesLeaders: true,
+    checksLeaders: true,
     ballastBytes: 1024 * 1024,
   },
 } satisfies Record<string, Profile>;
@@ -545,8 +545,8 @@ const VIEWS = {
   viewUpgrade: withViews(BASIC.txnUpgrade),
   viewRepairs: withViews({ ...BASIC.txnCorruption, faults: [CORRUPTIONS, [...WIPES, ...DURING_REPAIR]], restMs: 900 }),
   viewClocks: withViews({ ...BASIC.txnClocks, restMs: 400 }),
-  viewImpaired: withViews({ ...IMPAIRED, variesLeaders: false, restMs: 1200 }),
-  viewFullDisks: withViews({ ...BASIC.fullDisks, variesLeaders: false, restMs: 400 }),
+  viewImpaired: withViews({ ...IMPAIRED, checksLeaders: false, restMs: 1200 }),
+  viewFullDisks: withViews({ ...BASIC.fullDisks, checksLeaders: false, restMs: 400 }),
 } satisfies Record<string, Profile>;
 
 export const PROFILES = { ...BASIC, ...CROSS_GROUP, ...VIEWS, ...LARGE_COPIES, ...SCAN_WORKERS };
@@ -581,7 +581,7 @@ const TXN_ROTATION: readonly ProfileName[] = [
   ...(['txnLocks', 'txnLocksUpgrade', 'txnLag'] as const),
 ];
 
-/** The last seeds of each range select the profile of that rotation which varies the leaders' placement. */
+/** The last seeds of each range select the profile of that rotation which checks the leaders' placement. */
 const LEADER_SEEDS = 10_000;
 /** So many seeds before those select `workers`, or in a range with transactions the profiles that span groups. */
 const WORKER_SEEDS = 10_000;
@@ -601,8 +601,10 @@ const RESTORED_OFFSET = 70_000;
 const VIEWS_OFFSET = 50_000;
 /** In a range without transactions, the thousand seeds from this offset on select `thirtyNodes`. */
 const THIRTY_NODES_OFFSET = 65_000;
-/** Its length is odd, so that each profile alternates between spread and gathered leaders. */
-const VIEW_ROTATION = [...Object.keys(VIEWS), 'viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers'] as ProfileName[];
+const VIEW_ROTATION = [
+  ...Object.keys(VIEWS),
+  ...['viewMixed', 'viewMixed', 'viewSteps', 'viewWorkers', 'viewSteps'],
+] as readonly ProfileName[];
 
 export const profileOf = (seed: number): ProfileName => {
   const hasTransactions = Math.floor((seed - 1) / RANGE) % 2 === 1;
@@ -628,28 +630,31 @@ export const profileOf = (seed: number): ProfileName => {
     : ROTATION[(seed + ROTATION.length - 1) % ROTATION.length]!;
 };
 
+/** No rotation has a multiple of three profiles, so each of its places gets all values in turn. */
 const PLACEMENTS = ['spread', 'auto', 'gather'] as const;
-/** These alternate between `auto` and `spread`. The others have the spread leaders that their mutants' seeds need. */
-const WITH_AUTO: readonly ProfileName[] = [
-  ...(['largeValues', 'backupsAndMoves', 'corruptionAndWipes', 'txnShortHistory', 'txnUpgrade', 'txnClocks'] as const),
-  ...(['txnMoves', 'txnWipes', 'txnRecovery', 'crossMixed', 'crossWorkers'] as const),
-];
+export type Placement = (typeof PLACEMENTS)[number];
 
-/** The value of `leader-placement`, unless the profile's `settings` have one. */
-export const placementOf = (seed: number): (typeof PLACEMENTS)[number] => {
-  const name = profileOf(seed);
-  if (name in VIEWS) return seed % 2 === 0 ? 'spread' : 'gather';
-  if ('variesLeaders' in PROFILES[name]) return PLACEMENTS[seed % PLACEMENTS.length]!;
-  return WITH_AUTO.includes(name) && Math.floor((seed - 1) / ROTATION.length) % 2 === 0 ? 'auto' : 'spread';
+/** The value of `leader-placement`. */
+export const placementOf = (seed: number): Placement => {
+  const { settings }: Profile = PROFILES[profileOf(seed)];
+  return settings?.leaderPlacement ?? PLACEMENTS[seed % PLACEMENTS.length]!;
 };
 
-/** The first `count` seeds from `first` on that select one of `profiles`; undefined: any profile. */
-export const seedsOf = (profiles: readonly string[] | undefined, first: number, count: number): number[] => {
+/** Whether keys are flushed often, and read asynchronously through a tiny cache. No rotation has 11 profiles. */
+export const hasColdReads = (seed: number): boolean => seed % 11 < 4;
+
+/** The first `count` seeds from `first` on that select one of `profiles` (undefined: any) and pass the filter. */
+export const seedsOf = (
+  profiles: readonly string[] | undefined,
+  first: number,
+  count: number,
+  filter = (_seed: number): boolean => true,
+): number[] => {
   const unknown = profiles?.find((name) => !(name in PROFILES));
   if (unknown !== undefined) throw new Error(`Unknown profile ${unknown}. Use one of ${Object.keys(PROFILES)}.`);
   const seeds: number[] = [];
   for (let seed = first; seeds.length < count; seed++) {
-    if (profiles?.includes(profileOf(seed)) ?? true) seeds.push(seed);
+    if ((profiles?.includes(profileOf(seed)) ?? true) && filter(seed)) seeds.push(seed);
   }
   return seeds;
 };

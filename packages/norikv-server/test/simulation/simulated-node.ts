@@ -73,6 +73,8 @@ export interface SharedState {
   /** The initial members. */
   readonly founders: readonly string[];
   readonly leaderPlacement: NodeConfig['leaderPlacement'];
+  /** Tables are read asynchronously, and the block cache holds almost nothing. */
+  readonly hasColdReads: boolean;
   /** The number of Raft groups. */
   readonly groups: number;
   /** The current members. */
@@ -95,7 +97,7 @@ export const clientAddress = (nodeId: string): string => `${hostName(nodeId)}:${
 /** `join` lists the initial members for an initial member, and the current members for a later node. */
 const configOf = (
   node: SimulatedNode,
-  { founders, groups, nodeIds, profile, leaderPlacement }: SharedState,
+  { founders, groups, nodeIds, profile, leaderPlacement, hasColdReads }: SharedState,
 ): NodeConfig => {
   const { nodeId, host, zone, isFounder } = node;
   const others = nodeIds.filter((id) => id !== nodeId);
@@ -123,7 +125,7 @@ const configOf = (
     leaderPlacement,
     ...profile.settings,
     memtableBytes: profile.hasSmallTables ? 16 * KIB : 64 * KIB,
-    blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads ? 8 * KIB : 256 * KIB,
+    blockCacheBytes: profile.hasSmallTables ? 2 * KIB : profile.hasSlowReads || hasColdReads ? 8 * KIB : 256 * KIB,
     // Smaller than a memtable, so that premature log truncation loses data.
     logSegmentBytes: 16 * KIB,
     ballastBytes: profile.ballastBytes ?? 0,
@@ -271,9 +273,9 @@ export class SimulatedNode {
         ? new Promise((resolve) => clock.setTimer(this.#syncMs + this.#rng.next() * SYNC_MS_MAX, resolve))
         : undefined;
     };
-    const { profile } = this.#shared;
+    const { profile, hasColdReads } = this.#shared;
     // Asynchronous reads meet corruption in other code than synchronous ones.
-    const hasSlowReads = profile.hasSlowReads || (profile.hasSmallTables && this.#rng.chance(0.25));
+    const hasSlowReads = profile.hasSlowReads || hasColdReads || (profile.hasSmallTables && this.#rng.chance(0.25));
     if (hasSlowReads) {
       fs.onRead = (path) =>
         path.endsWith('.sst') || path.endsWith('.keys')

@@ -16,7 +16,7 @@ import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
 import { fillAndDeletePrefix } from './prefixes.js';
-import { type Job, PROFILES, type Profile, type ProfileName, placementOf } from './profiles.js';
+import { hasColdReads, type Job, PROFILES, type Profile, type ProfileName, placementOf } from './profiles.js';
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { startFromRestore } from './restored-cluster.js';
@@ -44,6 +44,9 @@ const REST_MS = 100;
 const FAULT_WINDOW = 3;
 /** The pause for scans, and for the callers of a slow-follower scenario. */
 const LONG_REST_MS = 500;
+/** The flushes of a run with cold reads, and the longest pause between two of them. */
+const COLD_FLUSHES = 16;
+const FLUSH_PAUSE_MS = 800;
 /** Callers that are created during a run are numbered from here. */
 const EXTRA_CALLERS_FROM = 100;
 /** After healing, every key must be readable and all replicas must agree within this time. */
@@ -149,6 +152,7 @@ export class Simulation {
       writes: [],
       founders,
       leaderPlacement: placementOf(plan.seed),
+      hasColdReads: hasColdReads(plan.seed),
       groups: this.groups,
       clocks: new ClockSpread(),
       observer: this.selfRepair ?? this.#keyFiles,
@@ -294,7 +298,7 @@ export class Simulation {
     this.#checkNodes();
     this.log('the cluster serves');
     const checkRestored = this.profile.startsFromRestore ? await startFromRestore(this, rng) : undefined;
-    if (this.profile.variesLeaders) await prepareLeaders(this, rng, forMs);
+    if (this.profile.checksLeaders) await prepareLeaders(this, rng, forMs);
     await Promise.all(this.callers.map((caller) => caller.connect()));
     if (callers.some(({ job }) => job === 'scan')) this.#fixed = await writeFixedKeys(this, rng);
     await this.selfRepair?.start();
@@ -306,6 +310,7 @@ export class Simulation {
     if (hasZones) await Promise.race([addZones(this, rng), workloads]);
     if (hasWorkers) await Promise.race([startWorkers(this, rng), workloads]);
     const faults = sequences.map((queue) => this.#injectFaults(queue));
+    if (this.shared.hasColdReads) this.background(this.#keepFlushing(rng.fork()));
     if (userChanges !== undefined) this.background(userChanges.run());
     if (this.transactions !== undefined) faults.push(this.transactions.upgrade());
     const backups = this.backups?.run();
@@ -340,7 +345,7 @@ export class Simulation {
     await checkContact(this);
     if (hasZones) await checkZones(this);
     if (hasWorkers) await checkWorkers(this);
-    if (this.profile.variesLeaders) await checkLeaders(this);
+    if (this.profile.checksLeaders) await checkLeaders(this);
     await this.transactions?.views?.checkReleased();
     await this.backups?.check();
   }
@@ -399,6 +404,15 @@ export class Simulation {
       await this.pause(afterMs);
       if (this.#isOver || this.clock.monotonic() > untilMs) return;
       await FAULTS[fault](this, new Rng(seed));
+    }
+  }
+
+  /** Few runs are long enough to fill a memtable, and only keys in tables can miss the cache. */
+  async #keepFlushing(rng: Rng): Promise<void> {
+    for (let flushes = 0; flushes < COLD_FLUSHES && !this.#isOver; flushes++) {
+      await this.pause(rng.next() * FLUSH_PAUSE_MS);
+      const node = rng.pick(this.nodes);
+      node.run(() => void node.flushTables());
     }
   }
 

@@ -33,12 +33,6 @@ export class SnapshotCluster extends VirtualCluster {
     for (let i = 0; ; i++) if (this.nodes.n1.parts.router.groupOf(utf8(prefix + i)) === group) return prefix + i;
   }
 
-  async moveLeader(group, to) {
-    const replicaOn = (id) => this.nodes[id].parts.opened.log.control(group).group;
-    if (this.leaderOf(group) !== to) replicaOn(this.leaderOf(group)).transferLeader(replicaOn(to).replicaId);
-    await this.until(() => this.leaderOf(group) === to, 10);
-  }
-
   writing = (writes, via = this.running[0]) => transact(this.nodes[via].forwarder, { writes });
   write = (writes, via?) => this.settle(Promise.all(writes.map((write) => this.writing([write], via))));
   set = (keys, value, via?) =>

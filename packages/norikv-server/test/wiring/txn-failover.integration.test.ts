@@ -36,12 +36,6 @@ const finalValues = async () => {
   return (await cluster.settle(Promise.all(keys.map(read)))).flatMap(valuesOf);
 };
 
-const moveLeader = async (group, to) => {
-  const replicaOn = (id) => opened(id).log.control(group).group;
-  if (leaderOf(group) !== to) replicaOn(leaderOf(group)).transferLeader(replicaOn(to).replicaId);
-  await cluster.until(() => leaderOf(group) === to, 10);
-};
-
 /** Kills a group's leader as it applies its next proposal, and returns its successor at the instant of the election. */
 const failOverAtNextApply = async (group) => {
   const id = leaderOf(group);
@@ -173,8 +167,8 @@ test('a transaction without writes starts over if its coordinator has lost and r
   const deliver = delayVote();
   const read = coordinate({ reads: keys });
   await pass(100);
-  await moveLeader(HOME, othersOf(coordinator)[0]);
-  await moveLeader(HOME, coordinator);
+  await cluster.moveLeader(HOME, othersOf(coordinator)[0]);
+  await cluster.moveLeader(HOME, coordinator);
   expect(await cluster.settle(incrementBoth())).toMatchObject({ ok: true });
   deliver();
   expect(valuesOf(await cluster.settle(read))).toEqual(['2', '2']);
@@ -184,7 +178,7 @@ test('a slow attempt keeps its locks, also under a new leader of the participant
   const deliver = delayVote();
   const result = incrementBoth();
   await pass(1000);
-  await moveLeader(PARTICIPANT, coordinator);
+  await cluster.moveLeader(PARTICIPANT, coordinator);
   await pass(1000);
   deliver();
   expect(await cluster.settle(result)).toMatchObject({ ok: true });
@@ -201,7 +195,7 @@ test('a home that is deposed during its read barrier gives no decision', async (
     await barrier(group);
   });
   const inquiry = callsOf(coordinator).inquire(HOME, [{ attempt, group: PARTICIPANT, index: 9 }]);
-  await moveLeader(HOME, othersOf(coordinator)[0]);
+  await cluster.moveLeader(HOME, othersOf(coordinator)[0]);
   await expect(cluster.settle(inquiry)).rejects.toThrow('has changed its leader');
 });
 
@@ -210,7 +204,7 @@ test('locks and commit records outlast lost calls and both leaders', async () =>
   for (const call of ['resolve', 'inquire']) vi.spyOn(LeaderCalls.prototype, call).mockRejectedValue(lost);
   expect(await cluster.settle(incrementBoth())).toMatchObject({ ok: true });
   await pass(25_000);
-  for (const group of [HOME, PARTICIPANT]) await moveLeader(group, othersOf(leaderOf(group))[0]);
+  for (const group of [HOME, PARTICIPANT]) await cluster.moveLeader(group, othersOf(leaderOf(group))[0]);
   expect([tableOf(PARTICIPANT).locks.size, tableOf(HOME).records.size]).toEqual([1, 1]);
   vi.restoreAllMocks();
   expect(await finalValues()).toEqual(['2', '2']);

@@ -72,12 +72,6 @@ const hold = (object, method, when) => {
   return release;
 };
 
-const moveLeader = async (group, to) => {
-  const replicaOn = (id) => partsOf(id).opened.log.control(group).group;
-  if (leaderOf(group) !== to) replicaOn(leaderOf(group)).transferLeader(replicaOn(to).replicaId);
-  await cluster.until(() => leaderOf(group) === to, 10);
-};
-
 const compact = async () => {
   for (const { value } of Lsm.open.mock.settledResults) {
     await cluster.settle(value.flush().then(() => value.compact()));
@@ -408,7 +402,7 @@ describe('on several nodes', () => {
     const other = running.find((id) => id !== via);
     await settle(partsOf(other).txnViews.calls.baseline());
     const view = await open();
-    await moveLeader(1, other);
+    await cluster.moveLeader(1, other);
     await expectConflicts(view, a);
     expect(await count(await open())).toBe(0);
   });
@@ -417,7 +411,7 @@ describe('on several nodes', () => {
     await start(3, 'spread');
     const view = await open();
     await write(putOf(a, '1'));
-    await moveLeader(1, leaderOf(2));
+    await cluster.moveLeader(1, leaderOf(2));
     expect(await get(view, keyIn(1))).toEqual([undefined]);
     await expectConflicts(view, a);
   });
@@ -452,7 +446,7 @@ describe('on several nodes', () => {
     cluster.wires.release();
     running = everyone;
     await cluster.until(() => onStateReplaced.mock.calls.flat().includes(1));
-    await moveLeader(1, lagging);
+    await cluster.moveLeader(1, lagging);
     via = lagging;
     const view = await open();
     expect(await get(view, a)).toEqual(['1']);
@@ -513,7 +507,7 @@ describe('on several nodes', () => {
     const members = partsOf(via).cluster.peers.membersOf(1);
     via = running.find((id) => !members.includes(id));
     expect(await count(await open())).toBe(0);
-    await moveLeader(1, members[2]);
+    await cluster.moveLeader(1, members[2]);
     expect(await count(await open())).toBe(0);
     kill(leaderOf(1));
     await cluster.until(() => GROUPS.every(leaderOf));

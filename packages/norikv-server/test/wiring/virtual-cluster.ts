@@ -7,6 +7,7 @@ import { TcpTransport } from 'nori-raft/tcp-transport';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { formatAddress } from '../../src/config/address.js';
 import type { NodeConfig } from '../../src/config/node-config.js';
+import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type InspectingHost, startNodeOn } from '../../src/node.js';
 import type { BackupSource } from '../../src/ports/backup.js';
 import type { ContentionSurvey } from '../../src/ports/contention.js';
@@ -34,6 +35,12 @@ export interface StartOptions {
   readonly config?: Partial<NodeConfig>;
 }
 
+/** Applies to every start of every node. */
+export interface ClusterOptions extends Partial<NodeConfig> {
+  /** With `async`, the default, a read that misses the block cache is suspended. */
+  readonly diskReads?: 'sync' | 'async';
+}
+
 /** One process of a node. */
 export interface VirtualNode {
   readonly disk: MemoryFileSystem;
@@ -48,6 +55,7 @@ export interface VirtualNode {
   watch?: ClusterWatch;
   contention?: ContentionSurvey;
   parts?: Readonly<StartedParts>;
+  readonly isRunning: boolean;
   /** Why the process has exited by itself. */
   failure?: Error & { readonly code?: string };
   /** Cuts the power. Returns what is left of the disk. */
@@ -70,9 +78,10 @@ export class VirtualCluster {
   readonly #initialMembers: readonly string[];
   readonly #groups: number;
   readonly #config: Partial<NodeConfig>;
+  readonly #diskReads: 'sync' | 'async';
 
-  /** @param config applies to every start of every node */
-  constructor(size: number, groups: number, config: Partial<NodeConfig> = {}) {
+  constructor(size: number, groups: number, { diskReads = 'async', ...config }: ClusterOptions = {}) {
+    this.#diskReads = diskReads;
     this.#config = config;
     this.wires = new Wires(this.clock, this.#rng.fork());
     this.net = new VirtualNet(this.wires, 1);
@@ -105,6 +114,9 @@ export class VirtualCluster {
       disk,
       logs: [],
       syncMs: 2,
+      get isRunning() {
+        return !clock.hasEnded;
+      },
       kill: () => {
         if (remains !== undefined) return remains;
         clock.end();
@@ -168,7 +180,7 @@ export class VirtualCluster {
         random: () => this.#rng.next(),
         randomBytes: (length) => this.#rng.bytes(length),
         executor: inlineExecutor(fs),
-        tableReads: { diskReads: 'sync' },
+        tableReads: { diskReads: this.#diskReads },
       },
     )
       .then((running) => running.failed)
@@ -233,6 +245,15 @@ export class VirtualCluster {
     });
     await this.until(() => isSettled, 10);
     return promise;
+  }
+
+  /** Transfers the leadership of a group to a node, and waits until that leads. */
+  async moveLeader(group: GroupId, to: string): Promise<void> {
+    const leads = ({ isRunning, parts }: VirtualNode): boolean => isRunning && !!parts?.opened?.store.leads(group);
+    const replicaOn = ({ parts }: VirtualNode) => parts!.opened!.log.control(group)!.group;
+    const [leader, target] = [Object.values(this.nodes).find(leads)!, this.nodes[to]!];
+    if (leader !== target) replicaOn(leader).transferLeader(replicaOn(target).replicaId);
+    await this.until(() => leads(target), 10);
   }
 
   /** Writes keys through a node. Their values are empty. */

@@ -41,6 +41,24 @@ export const DIRECTED_SNAPSHOT_MUTANTS: readonly DirectedMutant[] = [
     patch('core/snapshots/commit-freezes', ' && store.validations.entries === validations', ''),
   ),
   directed(
+    'snapshot-pins-in-validation',
+    snapshots('after its gate had reopened'),
+    'A late freeze pins between a range validation and its decision.',
+    patch('core/snapshots/commit-freezes', 'throw stillValidating();\n    return { ...', ';\n    return { ...'),
+  ),
+  directed(
+    'snapshot-with-an-expired-part',
+    snapshots('while it was still prepared'),
+    'A prepared write is shown after its expiry.',
+    patch('core/snapshots/commit-freezes', ' && ![...parts].some(writesDueKey)', ''),
+  ),
+  directed(
+    'snapshot-mirrors-compacted-keys',
+    snapshots('may have compacted'),
+    'A mirror pins replicas that may have dropped keys of the cut.',
+    patch('core/snapshots/mirrors', 'store.snapshots.droppedToMs(group) <= timeMs &&', ''),
+  ),
+  directed(
     'snapshot-without-overlay',
     snapshots('a prepared part is visible'),
     'Committed parts are left out.',

@@ -142,6 +142,14 @@ describe('the cut', () => {
     expect(await release()).toEqual([2]);
   });
 
+  test('does not pin during a validation that began after its gate had reopened', async () => {
+    await launch('spread');
+    const id = c.leaderOf(2);
+    await c.settle(c.memberOf(id).prepare({ cut: 'c' }));
+    await c.settle(c.storeOf(id).validations.enter());
+    await expect(freeze(id)).rejects.toThrow('still validating');
+  });
+
   test.each([
     ['spread', 0.1],
     ['gather', 0],
@@ -218,6 +226,18 @@ describe.each(['spread', 'gather'])('with %s leaders', (placement) => {
     }
   });
 
+  test('a committed write is absent if it has expired while it was still prepared', async () => {
+    await launch(placement);
+    const [key, home] = [c.keyIn(1), c.keyIn(3)];
+    const participant = c.storeOf(c.leaderOf(1));
+    dropProposals(participant, 'resolve');
+    await c.settle(c.writing([putOf(key, 'new', 200), putOf(home, 'new')]));
+    expect(await c.get(await c.open(), [key, home])).toEqual(['new', 'new']);
+    await c.pass(200);
+    expect(await c.get(await c.open(), [key, home])).toEqual([undefined, 'new']);
+    expect(participant.tableOf(1).hasLocks).toBe(true);
+  });
+
   test('a long scan moves to the local replicas, and still fails once the snapshot is closed', async () => {
     await launch(placement);
     const view = await c.open();
@@ -269,6 +289,21 @@ test('a long scan keeps the keys that an upgraded group removes before its first
   const deletion = { ...deleteOf(KEYS.at(-1)), value: utf8(''), ttlMs: 0, ifAbsent: false };
   await c.settle(write(c.nodes.n1.forwarder, [deletion, deletion]));
   for (const via of c.running) expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
+});
+
+test('a long scan stays on the pinners if the local replicas may have compacted expired keys', async () => {
+  await launch('gather');
+  await c.write(KEYS.map((key) => putOf(key, 'old', 2000)));
+  const view = await c.open();
+  const [via] = c.othersOf(c.leaderOf(1));
+  await c.pass(4000);
+  // Only the next sweep raises the horizon.
+  await c.write(GROUPS.map((group) => putOf(c.keyIn(group), 'x', 100)));
+  await c.pass(3000);
+  await c.settle(c.storeOf(via).storage.flush());
+  const asked = vi.spyOn(SnapshotScans.prototype, 'servePart');
+  expect(await c.scan(view, { limit: 2 }, via)).toEqual(OLD);
+  expect(asked.mock.calls.length).toBeGreaterThanOrEqual(KEYS.length / 2);
 });
 
 test("a snapshot survives the replacement and the removal of its pinner's replica", async () => {

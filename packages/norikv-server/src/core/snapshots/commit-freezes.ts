@@ -1,5 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { Counter, Meter } from 'nori-observe';
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type AttemptId, nameOf } from '../../domain/txn/step.js';
@@ -166,6 +167,7 @@ export class CommitFreezes {
     const release = history.holdCommits(groups);
     this.#isFrozen = true;
     this.#undoWithin(attempt, PAUSE_MS_MAX, () => {
+      globalThis.NORI_CHECKS && mustHold('only one freeze runs at a time', this.#isFrozen);
       release();
       const endMs = clock.monotonic();
       this.#isFrozen = false;
@@ -176,6 +178,7 @@ export class CommitFreezes {
 
   #pin(attempt: Attempt, groups: readonly GroupId[]): Omit<FreezeReport, 'hasPrepared'> {
     const { store } = this.#deps;
+    globalThis.NORI_CHECKS && mustHold('a running attempt pins once', !attempt.isOver && attempt.pin === undefined);
     const machines = groups.map((group) => store.settledMachine(group)!);
     const positions = machines.map(({ group, term, index, timeMs }) => ({
       group,
@@ -231,6 +234,7 @@ export class CommitFreezes {
 
   /** Calls `undo` once: at the end of the attempt, or after the timeout. */
   #undoWithin(attempt: Attempt, timeoutMs: number, undo: () => void): void {
+    globalThis.NORI_CHECKS && mustHold('an attempt that has ended delays nothing', !attempt.isOver);
     let isUndone = false;
     const once = (): void => {
       timer.cancel();
@@ -281,6 +285,8 @@ const settle = (
       }
     } else for (const key of part.keys) if (!state.lockedSinceMs.has(key)) state.lockedSinceMs.set(key, part.timeMs);
   }
+  globalThis.NORI_CHECKS &&
+    mustHold('one prepared part writes a key', new Set(overlay.map(({ key }) => key.join())).size === overlay.length);
   state.overlay = overlay;
   const own = new Set(positions.map(({ group }) => group));
   for (const group of state.positions.keys()) if (!own.has(group)) state.positions.delete(group);

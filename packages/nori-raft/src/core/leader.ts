@@ -141,6 +141,7 @@ function handleAppendResponse(r: Replica, pr: Progress, m: Message): DropReason 
 /** Ends one commit hold, and commits what a quorum has acknowledged meanwhile. */
 export function releaseCommits(r: Replica): void {
   if (r.commitHolds > 0) r.commitHolds--;
+  if (r.commitHolds === 0) r.commitDelayListeners = undefined;
   if (r.role === 'leader' && r.maybeCommit() && broadcastsCommits(r)) broadcastAppend(r);
 }
 

@@ -459,9 +459,13 @@ export class RaftCore {
     if (this.#r.role === 'leader') sendNewEntries(this.#r);
   }
 
-  /** Keeps a leader from advancing its commit index until {@link RaftCore.releaseCommits}. Holds may overlap. */
-  holdCommits(): void {
+  /**
+   * Keeps a leader from advancing its commit index until {@link RaftCore.releaseCommits}. Holds may overlap.
+   * @param onDelay called at most once, when the holds keep back an entry that a quorum has. It must not call the core
+   */
+  holdCommits(onDelay?: () => void): void {
     this.#r.commitHolds++;
+    if (onDelay !== undefined) this.#r.commitDelayListeners = [...(this.#r.commitDelayListeners ?? []), onDelay];
   }
 
   /** Ends one hold. There may be a Ready afterwards. */

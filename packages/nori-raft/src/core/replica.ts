@@ -79,6 +79,8 @@ export class Replica implements Membership {
   uncommittedBytes = 0;
   /** While there are any, the leader does not advance its commit index. */
   commitHolds = 0;
+  /** Called once, when a hold keeps an entry from being committed. */
+  commitDelayListeners: (() => void)[] | undefined;
   readonly rounds = new HeartbeatRounds();
 
   /** Reads waiting for the next Ready, which starts a round on the leader or forwards them on a follower. */
@@ -176,8 +178,12 @@ export class Replica implements Membership {
 
   /** Commits the quorum's match index if that entry is from this term. Returns whether the commit index advanced. */
   maybeCommit(): boolean {
-    if (this.commitHolds > 0) return false;
     const { voters, votersOutgoing } = this.config;
+    if (this.commitHolds > 0) {
+      const index = committedIndex(voters, votersOutgoing, this.#matchOf);
+      if (index > this.log.committed) for (const listener of this.commitDelayListeners?.splice(0) ?? []) listener();
+      return false;
+    }
     return this.log.maybeCommit(committedIndex(voters, votersOutgoing, this.#matchOf), this.term);
   }
 

@@ -268,9 +268,9 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     return this.applyControl.pause();
   }
 
-  holdCommits(): () => void {
+  holdCommits(onDelay?: () => void): () => void {
     let isHeld = true;
-    this.#core.holdCommits();
+    this.#core.holdCommits(() => isHeld && onDelay?.());
     return () => {
       if (!isHeld || this.failure !== undefined) return;
       isHeld = false;

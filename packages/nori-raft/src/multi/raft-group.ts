@@ -166,7 +166,8 @@ export interface RaftGroup<Result = unknown> {
   /**
    * Keeps this replica from committing entries as the leader, until the returned function is called. It still appends,
    * replicates, applies and serves reads. Holds may overlap, and do not wake a quiesced group.
+   * @param onDelay called at most once, when the hold keeps back an entry that a quorum has. It must not call the group
    */
-  holdCommits(): () => void;
+  holdCommits(onDelay?: () => void): () => void;
   status(): RaftStatus;
 }

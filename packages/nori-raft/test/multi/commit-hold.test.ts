@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { bytes, MultiCluster } from './cluster.js';
 
 test.each([1, 3])(
@@ -9,7 +9,10 @@ test.each([1, 3])(
     await c.run(3000);
     const group = c.leader(0).group(0);
     const { commitIndex } = group;
-    const [first, second] = [group.holdCommits(), group.holdCommits()];
+    const [onFirstDelay, onSecondDelay] = [vi.fn(), vi.fn()];
+    const [first, second] = [group.holdCommits(onFirstDelay), group.holdCommits(onSecondDelay)];
+    await c.run(500);
+    expect(onSecondDelay).not.toHaveBeenCalled();
     const proposal = group.propose(bytes('a'));
     first();
     first();
@@ -18,6 +21,7 @@ test.each([1, 3])(
     for (const node of c.nodes) {
       expect([node.group(0).history.last.index, node.group(0).commitIndex]).toEqual([commitIndex + 1, commitIndex]);
     }
+    expect([onFirstDelay.mock.calls.length, onSecondDelay.mock.calls.length]).toEqual([0, 1]);
     second();
     await c.settled(proposal);
     await c.run(500);

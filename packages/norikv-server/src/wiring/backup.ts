@@ -1,69 +1,35 @@
-// Assembles a node's side of backups: its holds, its part in cuts, the relay, and the time of the last backup.
-import type { Clock, FileSystem } from 'nori-io';
-import type { Meter } from 'nori-observe';
 import { relayedMember, serveRelay } from '../adapters/backup/peer-relay.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
-import type { BackupService } from '../core/backup/backup-service.js';
 import { LastBackup } from '../core/backup/last-backup.js';
 import { ReplicaHolds } from '../core/backup/replica-holds.js';
-import { CutCoordinator } from '../core/cut/cut-coordinator.js';
-import { CutParticipant } from '../core/cut/cut-participant.js';
+import type { CutCoordinator } from '../core/cut/cut-coordinator.js';
+import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { META_GROUP } from '../domain/cluster/groups.js';
-import type { ClusterTime } from '../ports/cluster-time.js';
-import type { Logger } from '../ports/logger.js';
+import type { BackupStatus } from '../ports/monitoring.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
-import type { UserDirectory } from '../ports/users.js';
-import type { ClusterRuntime } from './cluster.js';
-import type { OpenedStore } from './store.js';
+import type { JoinedNode } from './node-context.js';
+import type { Served } from './subsystems.js';
 
-export interface BackupDependencies {
-  readonly opened: OpenedStore;
-  readonly cluster: ClusterRuntime;
-  readonly users: UserDirectory;
-  readonly fs: FileSystem;
-  readonly lastBackupPath: string;
-  /** When the data directory was created. */
-  readonly createdAtMs: number;
-  readonly clock: Clock;
-  readonly time: ClusterTime;
-  /** The cluster's time, or the node's own while that is unknown. */
-  readonly nowMs: () => number;
-  readonly clientP99Ms: () => number;
-  readonly meter: Meter;
-  readonly logger: Logger;
-}
+/** The default of `maxBackupAgeMs`: a daily backup may take two hours. */
+const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
+const POLL_INTERVAL_MS = 60_000;
 
-export interface ServedBackups {
-  readonly lastBackup: LastBackup;
-  /** Snapshots share them. */
-  readonly cuts: { readonly coordinator: CutCoordinator; readonly participant: CutParticipant };
-  /** Ends all sessions and cuts. It must precede the store's close, which would wait for them. */
-  close(): Promise<void>;
-}
-
-/** Opens `service`, and serves the backup calls of other nodes. The node must know the meta state. */
-export const serveBackups = async (service: BackupService, deps: BackupDependencies): Promise<ServedBackups> => {
-  const { cluster, users, clock, time, nowMs, meter, logger } = deps;
-  const { store, log, history } = deps.opened;
+/** Opens the node's backup service, and serves the backup calls of other nodes. */
+export const serveBackups = async (
+  node: JoinedNode,
+  cuts: CutCoordinator,
+): Promise<Served<{ lastBackup: LastBackup }>> => {
+  const { config, cluster, dataDir, fs, backup: service, clock, nowMs, meter, logger } = node;
+  const { store, log, history } = node.opened;
   const { meta, peers } = cluster;
-  const file = new AtomicFile(deps.fs, deps.lastBackupPath);
-  const lastBackup = new LastBackup({ file, createdAtMs: deps.createdAtMs, clock, nowMs, meter, logger });
+  const file = new AtomicFile(fs, (await dataDir.store()).lastBackup);
+  const createdAtMs = dataDir.identity?.createdAtMs ?? nowMs();
+  const lastBackup = new LastBackup({ file, createdAtMs, clock, nowMs, meter, logger });
   await lastBackup.load();
   const holds = new ReplicaHolds({ store, log, history, clock, meter, logger });
-  const participant = new CutParticipant({ store, log, history, clock });
-  const cuts = new CutCoordinator({
-    participant,
-    peers,
-    calls: cluster.calls,
-    clock,
-    time,
-    users,
-    groupCount: () => meta.state.groups.length,
-    level: () => meta.state.level,
-  });
   service.open({
     clusterId: cluster.clusterId,
-    isEncrypted: deps.fs.encryption?.keys.current !== undefined,
+    isEncrypted: fs.encryption?.keys.current !== undefined,
     meta,
     peers,
     holds,
@@ -72,19 +38,31 @@ export const serveBackups = async (service: BackupService, deps: BackupDependenc
     lastBackup,
     metaConfig: () => log.control(META_GROUP)?.config,
     connected: () => cluster.calls?.reachable() ?? [],
-    clientP99Ms: deps.clientP99Ms,
+    clientP99Ms: () => node.monitor.clientP99Ms,
     relay: (nodeId) => relayedMember(cluster.calls, nodeId),
   });
   cluster.serve(PEER_METHOD.backupRelay, serveRelay(service.local));
-  cluster.serve(PEER_METHOD.backupCut, (body) => participant.handle(body));
+  // Learns of backups that completed before this node joined, or while it was unreachable.
+  const poller = new PeerPoller(clock, POLL_INTERVAL_MS, (_nodeId, report) => {
+    if (report?.backup?.timeMs !== undefined) lastBackup.merge(report.backup.timeMs);
+  });
+  const maxAgeMs = config.maxBackupAgeMs ?? MAX_BACKUP_AGE_MS;
+  const backup = (): BackupStatus => ({ timeMs: lastBackup.timeMs, ageMs: lastBackup.ageMs, maxAgeMs });
   return {
-    lastBackup,
-    cuts: { coordinator: cuts, participant },
-    close: async () => {
-      service.close();
-      participant.close();
-      holds.close();
-      await lastBackup.close();
+    part: { lastBackup },
+    sample: () => {
+      lastBackup.sample();
+      poller.poll(cluster.calls);
+      return { backup: backup() };
+    },
+    status: () => ({ lastBackupMs: lastBackup.timeMs }),
+    report: () => ({ backup: backup() }),
+    close: {
+      background: () => {
+        service.close();
+        holds.close();
+        return lastBackup.close();
+      },
     },
   };
 };

@@ -1,6 +1,5 @@
 import type { Clock } from 'nori-io';
 import type { Meter, MetricRegistry } from 'nori-observe';
-import type { Verdict } from '../adapters/requests/readiness.js';
 import { cacheMetrics, watchBudget } from '../adapters/telemetry/memory-monitor.js';
 import {
   type ProcessSample,
@@ -11,39 +10,30 @@ import {
 import { machineMemory } from '../config/machine-memory.js';
 import type { NodeConfig } from '../config/node-config.js';
 import { ClusterWatcher } from '../core/monitoring/cluster-watcher.js';
-import { type EncryptionMonitor, keylessConditions, NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
+import { NOT_ENCRYPTED } from '../core/monitoring/encryption-monitor.js';
 import { healthGauges } from '../core/monitoring/health-gauges.js';
 import { JoinMonitor } from '../core/monitoring/join-monitor.js';
 import { cutOffReason } from '../core/monitoring/network-checks.js';
 import type { NodeMonitor } from '../core/monitoring/node-monitor.js';
-import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { replicationHealth } from '../core/monitoring/replication.js';
 import { sampleRestart } from '../core/monitoring/restart-checks.js';
 import { shardBounds } from '../core/monitoring/stop-safety.js';
 import type { Router } from '../core/requests/router.js';
 import type { KvService } from '../core/service/kv-service.js';
-import type { SnapshotService } from '../core/snapshots/snapshot-service.js';
 import type { ClusterClock } from '../core/time/cluster-clock.js';
-import type { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
-import type { TxnViews } from '../core/views/txn-views.js';
 import { asGroupId, type GroupId, META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { workerNumberOf } from '../domain/cluster/hosts.js';
 import { hexToBytes } from '../domain/codec/hex.js';
 import type { ClusterSnapshot, NodeStatus } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
-import type { BackupStatus, NodeReport } from '../ports/monitoring.js';
+import type { NodeReport } from '../ports/monitoring.js';
 import type { RestartCheck } from '../ports/restart-check.js';
 import type { WorkerInfo, WorkerReport } from '../ports/workers.js';
-import type { ServedBackups } from './backup.js';
 import type { ClusterRuntime } from './cluster.js';
-import type { ServedIntegrity } from './integrity.js';
-import type { NodeSecurity } from './security.js';
-import type { OpenedStore } from './store.js';
-import type { ServedWatches } from './watch.js';
+import type { NodeListeners } from './node-host.js';
+import { isDiskFull, type OpenedStore } from './store.js';
+import type { Subsystems } from './subsystems.js';
 
-/** The default of `maxBackupAgeMs`: a daily backup may take two hours. */
-const MAX_BACKUP_AGE_MS = 26 * 3_600_000;
-const BACKUP_POLL_INTERVAL_MS = 60_000;
 /** Problems whose cause no other component logs. */
 const LOGGED_PROBLEMS: readonly string[] = [
   'DISK_STALLED',
@@ -54,21 +44,12 @@ const LOGGED_PROBLEMS: readonly string[] = [
   'RESTART_BLOCKED',
 ];
 
-/** The parts of a node that appear during its start. */
-export interface StartedParts {
-  /** Stays undefined with `tls=off`. */
-  security?: NodeSecurity | undefined;
-  /** Stays undefined without encryption keys. */
-  encryption?: EncryptionMonitor;
+/** The parts that most subsystems build on. They appear during the start. */
+export interface CoreParts {
+  listeners?: NodeListeners;
   cluster?: ClusterRuntime;
   opened?: OpenedStore;
-  backups?: ServedBackups;
-  snapshots?: SnapshotService;
-  integrity?: ServedIntegrity;
   router?: Router;
-  watches?: ServedWatches;
-  txns?: CrossGroupTxns;
-  txnViews?: TxnViews;
 }
 
 export interface NodeHealthDependencies {
@@ -76,16 +57,15 @@ export interface NodeHealthDependencies {
   readonly version: string;
   readonly clock: Clock;
   readonly time: ClusterClock;
-  /** The time of reports and history. */
+  /** The time of reports and history: the cluster's, or the node's own while that is unknown. */
   readonly nowMs: () => number;
   readonly meter: Meter;
   readonly registry: MetricRegistry;
   readonly logger: Logger;
   readonly monitor: NodeMonitor;
   readonly service: KvService;
-  /** Readiness as clients see it, which also covers a drain and access control. Undefined before the node listens. */
-  readonly readiness: () => Verdict | undefined;
-  readonly parts: Readonly<StartedParts>;
+  readonly parts: CoreParts;
+  readonly subsystems: Subsystems;
   readonly restartCheck: RestartCheck | undefined;
   /** Undefined unless the node has a supervisor. */
   readonly workers: () => readonly WorkerInfo[] | undefined;
@@ -99,8 +79,6 @@ export class NodeHealth {
   readonly #startedMs: number;
   readonly #exportHealth: ReturnType<typeof healthGauges>;
   readonly #exportCache: ReturnType<typeof cacheMetrics>;
-  /** Learns of backups that completed before this node joined, or while it was unreachable. */
-  readonly #backupPoller: PeerPoller;
   /** By code and start time. */
   #loggedProblems: readonly string[] = [];
   #checkBudget: ReturnType<typeof watchBudget> | undefined;
@@ -111,9 +89,6 @@ export class NodeHealth {
     this.#startedMs = clock.monotonic();
     this.#exportHealth = healthGauges(meter);
     this.#exportCache = cacheMetrics(meter);
-    this.#backupPoller = new PeerPoller(clock, BACKUP_POLL_INTERVAL_MS, (_nodeId, report) => {
-      if (report?.backup?.timeMs !== undefined) parts.backups?.lastBackup.merge(report.backup.timeMs);
-    });
     const { nodeId, peerAddr, gossipAddr, peerAdvertise } = config;
     this.join = new JoinMonitor({
       ...deps,
@@ -144,7 +119,7 @@ export class NodeHealth {
   /** Runs the health checks, and updates the gauges and the history. */
   sample(process: ProcessSample): void {
     const { clock, config, meter, monitor, registry, restartCheck, service, time } = this.#deps;
-    const { backups, cluster, integrity, opened, security } = this.#deps.parts;
+    const { cluster, opened, router } = this.#deps.parts;
     const atMs = this.#deps.nowMs();
     const measures = readHealthCounters(registry, service.writes, process.lateMs);
     cluster?.sample();
@@ -157,7 +132,6 @@ export class NodeHealth {
       this.#checkBudget?.(cache.pinnedBytes);
     }
     const clusterMap = this.clusterMap();
-    const isDiskFull = opened?.log.refusal !== undefined || (storage?.refusal !== undefined && storage.isFull);
     const input = {
       atMs,
       monotonicMs: clock.monotonic(),
@@ -169,30 +143,20 @@ export class NodeHealth {
       clock: time.status,
       fitness: cluster?.fitness,
       refusals: refusal === undefined ? [] : [refusal],
-      isDiskFull,
-      snapshots: this.#deps.parts.snapshots?.sweep(measures, isDiskFull),
+      isDiskFull: opened !== undefined && isDiskFull(opened),
       diskStalledMs: opened?.log.diskStalledMs ?? 0,
       cutOffFrom: cluster?.contact?.cutOffFrom ?? [],
       udpBlocked: cluster?.udpBlocked ?? [],
       isFenced: cluster?.fence.isActive ?? false,
       measures,
-      security: security?.sample(clusterMap, cluster?.calls),
-      encryption:
-        this.#deps.parts.encryption?.sample() ??
-        keylessConditions(config.nodeId, cluster?.meta.state.nodes.values() ?? []),
       restart: restartCheck && sampleRestart(restartCheck.report, meter),
-      integrity: integrity?.status(),
-      backup: this.#backupStatus(),
-      groupCount: this.#deps.parts.router?.groupCount,
+      groupCount: router?.groupCount,
       workers: this.#deps.workers(),
       connections: process.connections,
       cpu: process.cpu,
-      lockInDoubt: this.#deps.parts.txns?.lockInDoubt,
-      contention: this.#deps.parts.txns?.contention.sample(),
+      ...this.#deps.subsystems.gather('sample'),
     };
     this.#exportHealth(input);
-    backups?.lastBackup.sample();
-    this.#backupPoller.poll(cluster?.calls);
     monitor.sample(input, readTotals(registry, measures, process, atMs));
     this.#logProblems();
   }
@@ -208,19 +172,16 @@ export class NodeHealth {
 
   /** @param sinceMs older samples and events are omitted */
   report(sinceMs: number): NodeReport {
-    const { monitor, nowMs, parts, readiness, registry } = this.#deps;
-    const certificate = parts.security?.credentials.certificate;
+    const { monitor, nowMs, parts, registry, subsystems } = this.#deps;
     const status = this.status();
     const report = monitor.report(status, this.clusterMap(), nowMs(), sinceMs);
     return {
       ...report,
       votingShards: status.votingShards,
       unlinkedMembers: status.unlinkedMembers,
-      ...readiness(),
-      ...(parts.security === undefined ? {} : { security: parts.security.modes }),
-      ...(parts.integrity === undefined ? {} : { integrity: parts.integrity.status() }),
-      backup: this.#backupStatus(),
-      certificateExpiry: certificate && { nodeMs: certificate.expiresMs, caMs: certificate.caExpiresMs },
+      // Readiness as clients see it also covers a drain and access control.
+      ...parts.listeners?.readiness.verdict(),
+      ...subsystems.gather('report'),
       featureLevel: readFeatureLevel(registry),
       encryption: status.encryption,
     };
@@ -228,13 +189,13 @@ export class NodeHealth {
 
   /** What this worker tells its supervisor. */
   workerReport(): WorkerReport {
-    const { config, parts, readiness } = this.#deps;
+    const { config, parts } = this.#deps;
     const { cluster, opened } = parts;
     const { workers: _, ...status } = this.status();
     const isLed = ({ group }: { readonly group: GroupId }): boolean =>
       group !== META_GROUP && opened!.log.leaderOf(group)?.nodeId === config.nodeId;
     return {
-      status: { ...status, ...readiness() },
+      status: { ...status, ...parts.listeners?.readiness.verdict() },
       rpcAddress: this.clusterMap().stores.find(({ nodeId }) => nodeId === config.nodeId)?.address ?? '',
       gossipAddress: cluster?.gossipAddress ?? '',
       leads: [...(opened?.log.localReplicas() ?? [])].filter(isLed).length,
@@ -242,16 +203,9 @@ export class NodeHealth {
     };
   }
 
-  #backupStatus(): BackupStatus | undefined {
-    const { config, parts } = this.#deps;
-    if (parts.backups === undefined) return undefined;
-    const { timeMs, ageMs } = parts.backups.lastBackup;
-    return { timeMs, ageMs, maxAgeMs: config.maxBackupAgeMs ?? MAX_BACKUP_AGE_MS };
-  }
-
   status(): NodeStatus {
     const { clock, config, monitor, version } = this.#deps;
-    const { backups, cluster, opened, router } = this.#deps.parts;
+    const { cluster, opened, router } = this.#deps.parts;
     const reason = this.#whyNotReady();
     const workers = this.#deps.workers();
     return {
@@ -271,8 +225,8 @@ export class NodeHealth {
       activeGroups: [...(opened?.store.activeGroups() ?? [])].length,
       storage: opened?.store.storage.stats() ?? NO_STORAGE,
       log: opened?.log.stats() ?? { segments: 0, bytes: 0 },
-      lastBackupMs: backups?.lastBackup.timeMs,
-      encryption: this.#deps.parts.encryption?.status() ?? NOT_ENCRYPTED,
+      encryption: NOT_ENCRYPTED,
+      ...this.#deps.subsystems.gather('status'),
       ...(workers !== undefined && { worker: workerNumberOf(config.nodeId), workers }),
     };
   }

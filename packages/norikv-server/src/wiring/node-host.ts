@@ -10,6 +10,11 @@ import type { ProcessSample } from '../adapters/telemetry/monitoring-input.js';
 import type { Membership } from '../ports/membership.js';
 import type { ListenerDependencies, Listeners } from './listeners.js';
 
+export type NodeListeners = Pick<
+  Listeners,
+  'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'adopt' | 'drain' | 'close'
+>;
+
 /**
  * A node's sockets and process metrics: real ones in system-host.ts, simulated ones in tests. Files, clocks and
  * randomness are injected separately, through `NodeDependencies`.
@@ -22,9 +27,7 @@ export interface NodeHost {
   /** Set if `norikv start` runs the node in a single process. The node starts and closes it. */
   readonly restartWatcher?: RestartWatcher;
   /** Creates the client-facing listeners. */
-  ports(
-    deps: ListenerDependencies,
-  ): Pick<Listeners, 'rpcAddress' | 'httpAddress' | 'readiness' | 'listen' | 'adopt' | 'drain' | 'close'>;
+  ports(deps: ListenerDependencies): NodeListeners;
   /** How many more connections a listener accepts. Default: any number. */
   connectionRoom?(port: PortName): number;
   /** Keeps the tables within their share of the open files. Default: nori-lsm's own limits. */

@@ -12,6 +12,8 @@ import { hostOf } from '../domain/cluster/hosts.js';
 import type { ClusterSnapshot } from '../ports/kv.js';
 import type { Logger } from '../ports/logger.js';
 import type { PeerCalls } from '../ports/peer-calls.js';
+import type { NodeContext } from './node-context.js';
+import type { Served } from './subsystems.js';
 
 interface SecurityDependencies {
   readonly config: NodeConfig;
@@ -29,7 +31,7 @@ export class NodeSecurity {
   readonly #peerModes: PeerModes;
   #warnings: readonly string[] = [];
 
-  private constructor(deps: SecurityDependencies, modes: SecurityModes, credentials: CredentialsDirectory) {
+  constructor(deps: SecurityDependencies, modes: SecurityModes, credentials: CredentialsDirectory) {
     this.#deps = deps;
     this.modes = modes;
     this.credentials = credentials;
@@ -39,14 +41,6 @@ export class NodeSecurity {
       covers: (host) => coversHost(credentials.certificate.leaf, host),
     });
     this.#peerModes = new PeerModes(deps.clock);
-  }
-
-  /** Resolves with undefined for `tls=off`, without reading `certs-dir`. @throws ConfigError or CredentialsError */
-  static async open(deps: SecurityDependencies): Promise<NodeSecurity | undefined> {
-    const modes = securityModesOf(deps.config);
-    if (modes.tls === 'off') return undefined;
-    const credentials = await CredentialsDirectory.open({ ...deps, ...credentialNeedsOf(deps.config) });
-    return new NodeSecurity(deps, modes, credentials);
   }
 
   /** Logs new warnings, and returns the input of the health checks. Call every few seconds. */
@@ -89,3 +83,22 @@ export class NodeSecurity {
     ];
   }
 }
+
+/** With `tls=off` there is no part, and `certs-dir` is not read. @throws ConfigError or CredentialsError */
+export const serveSecurity = async (node: NodeContext): Promise<Served<NodeSecurity | undefined>> => {
+  const { config, clock, meter, logger } = node;
+  const deps = { config, clock, meter, logger };
+  const modes = securityModesOf(config);
+  if (modes.tls === 'off') return { part: undefined };
+  const credentials = await CredentialsDirectory.open({ ...deps, ...credentialNeedsOf(config) });
+  const security = new NodeSecurity(deps, modes, credentials);
+  return {
+    part: security,
+    sample: () => ({ security: security.sample(node.health.clusterMap(), node.parts.cluster?.calls) }),
+    report: () => {
+      const { expiresMs: nodeMs, caExpiresMs: caMs } = credentials.certificate;
+      return { security: modes, certificateExpiry: { nodeMs, caMs } };
+    },
+    close: { monitors: () => credentials.close() },
+  };
+};

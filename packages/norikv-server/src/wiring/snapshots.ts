@@ -1,42 +1,54 @@
 // Connects clients' snapshots to a node's store, its cuts and its peers.
+
+import type { TimerHandle } from 'nori-io';
 import { snapshotCaller, snapshotHandler, snapshotViewCodec } from '../adapters/peer/snapshot-calls.js';
 import { relayCaller } from '../adapters/peer/watch-relay.js';
-import type { NodeConfig } from '../config/node-config.js';
-import { SnapshotService, type SnapshotServiceDependencies } from '../core/snapshots/snapshot-service.js';
+import { readDiskSpace } from '../adapters/telemetry/monitoring-input.js';
+import type { SnapshotHealth } from '../core/monitoring/snapshot-checks.js';
+import { SnapshotService } from '../core/snapshots/snapshot-service.js';
 import { routedCalls } from '../core/watch/peer-routes.js';
+import { toHex } from '../domain/codec/hex.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
-import type { ServedBackups } from './backup.js';
-import type { ClusterRuntime } from './cluster.js';
-import type { OpenedStore } from './store.js';
+import type { Cuts } from './cuts.js';
+import type { JoinedNode } from './node-context.js';
+import { isDiskFull } from './store.js';
+import type { Served } from './subsystems.js';
 import { NO_PEERS } from './transactions.js';
 
 const PER_USER_DEFAULT = 256;
 const PINNED_BYTES_DEFAULT = 4096 * 1024 * 1024;
+/** How often idle snapshots and those that exceed a limit are ended. */
+const SWEEP_INTERVAL_MS = 2_000;
 
-export interface SnapshotParts
-  extends Pick<SnapshotServiceDependencies, 'router' | 'clock' | 'nowMs' | 'newId' | 'meter' | 'logger'> {
-  readonly config: NodeConfig;
-  readonly opened: OpenedStore;
-  readonly cluster: ClusterRuntime;
-  readonly cuts: ServedBackups['cuts'];
-}
-
-export const serveSnapshots = ({ config, opened, cluster, cuts, ...rest }: SnapshotParts): SnapshotService => {
+export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotService> => {
+  const { config, opened, cluster, router, clock, nowMs, meter, logger } = node;
   const { peers, meta, calls = NO_PEERS } = cluster;
   const service = new SnapshotService({
-    ...rest,
+    ...{ router, clock, nowMs, meter, logger },
     ...cuts,
     nodeId: peers.nodeId,
     store: opened.store,
     history: opened.history,
     peers,
-    remote: snapshotCaller(routedCalls(calls, relayCaller(calls), rest.clock)),
+    remote: snapshotCaller(routedCalls(calls, relayCaller(calls), clock)),
     isMember: (memberId) => meta.state.nodes.has(memberId) || calls.reachable().includes(memberId),
     leaderOf: (group) => opened.log.leaderOf(group)?.nodeId,
+    newId: () => toHex(node.randomBytes(12)),
     codec: snapshotViewCodec,
     perUserMax: config.maxSnapshotsPerUser ?? PER_USER_DEFAULT,
     pinnedBytesMax: config.maxPinnedBytes ?? PINNED_BYTES_DEFAULT,
   });
   cluster.serve(PEER_METHOD.snapshots, snapshotHandler(service.member));
-  return service;
+  let health: SnapshotHealth;
+  let timer: TimerHandle;
+  const sweep = (): void => {
+    health = service.sweep(readDiskSpace(node.registry), isDiskFull(opened));
+    timer = clock.setTimer(SWEEP_INTERVAL_MS, sweep, { unref: true });
+  };
+  sweep();
+  return {
+    part: service,
+    sample: () => ({ snapshots: health }),
+    close: { sampling: () => timer.cancel(), readers: () => service.stop() },
+  };
 };

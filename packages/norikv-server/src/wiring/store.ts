@@ -89,6 +89,10 @@ export interface OpenedStore {
   readonly report: ReplayReport;
 }
 
+/** Whether writes are being rejected for lack of disk space. */
+export const isDiskFull = ({ log, store: { storage } }: OpenedStore): boolean =>
+  log.refusal !== undefined || (storage.refusal !== undefined && storage.isFull);
+
 /** Opens the log first, because a damaged one must stop the start before anything else is touched. */
 export const openStore = async (
   settings: StoreSettings,

@@ -1,32 +1,25 @@
-// Connects a node's part in transactions over several Raft groups to its store and its peers.
-import type { Clock } from 'nori-io';
-import type { Meter } from 'nori-observe';
 import { txnCaller, txnHandler } from '../adapters/peer/txn-calls.js';
 import { txnViewCodec, viewCaller, viewHandler } from '../adapters/peer/view-calls.js';
 import { FailoverWatch } from '../core/forwarding/failover-watch.js';
 import { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
-import { TxnViews, type TxnViewsDependencies } from '../core/views/txn-views.js';
+import { TxnViews } from '../core/views/txn-views.js';
 import { NodeError } from '../domain/node-error.js';
-import type { KvOperations } from '../ports/kv.js';
 import { PEER_METHOD, type PeerCalls } from '../ports/peer-calls.js';
-import type { ClusterRuntime } from './cluster.js';
-import type { OpenedStore } from './store.js';
-
-export interface TransactionParts {
-  readonly opened: OpenedStore;
-  readonly cluster: ClusterRuntime;
-  /** Serves the reads that reveal a change of leader. */
-  readonly node: KvOperations;
-  readonly clock: Clock;
-  readonly meter: Meter;
-}
+import type { JoinedNode } from './node-context.js';
+import type { Served } from './subsystems.js';
 
 export const NO_PEERS: PeerCalls = {
   reachable: () => [],
   call: () => Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.')),
 };
 
-export const serveTransactions = ({ opened, cluster, node, clock, meter }: TransactionParts): CrossGroupTxns => {
+export const serveTransactions = ({
+  opened,
+  cluster,
+  service: node,
+  clock,
+  meter,
+}: JoinedNode): Served<CrossGroupTxns> => {
   const { peers } = cluster;
   const txns = new CrossGroupTxns({
     store: opened.store,
@@ -38,15 +31,19 @@ export const serveTransactions = ({ opened, cluster, node, clock, meter }: Trans
     remote: txnCaller(cluster.calls ?? NO_PEERS),
   });
   cluster.serve(PEER_METHOD.transactions, txnHandler(txns.calls));
-  return txns;
+  return {
+    part: txns,
+    sample: () => ({ lockInDoubt: txns.lockInDoubt, contention: txns.contention.sample() }),
+    close: { waiters: () => txns.close() },
+  };
 };
 
-export const serveTxnViews = (
-  parts: TransactionParts & Pick<TxnViewsDependencies, 'router' | 'forwarder' | 'txns' | 'randomBytes'>,
-): TxnViews => {
-  const { opened, cluster } = parts;
+export const serveTxnViews = (node: JoinedNode, txns: CrossGroupTxns): Served<TxnViews> => {
+  const { opened, cluster } = node;
   const views = new TxnViews({
-    ...parts,
+    ...node,
+    node: node.service,
+    txns,
     store: opened.store,
     peers: cluster.peers,
     codec: txnViewCodec,
@@ -54,5 +51,5 @@ export const serveTxnViews = (
     remote: viewCaller(cluster.calls ?? NO_PEERS),
   });
   cluster.serve(PEER_METHOD.transactionViews, viewHandler(views.calls));
-  return views;
+  return { part: views, close: { readers: () => views.close() } };
 };

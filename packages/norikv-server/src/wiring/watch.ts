@@ -1,9 +1,7 @@
 // Assembles both sides of watches: the watches that a node serves, and its replicas' part in those of all nodes.
 
 import type { Clock } from 'nori-io';
-import type { Meter } from 'nori-observe';
 import { relayCaller, relayHandler } from '../adapters/peer/watch-relay.js';
-import type { Router } from '../core/requests/router.js';
 import { ChangeServer } from '../core/watch/change-server.js';
 import { PeerRoutes } from '../core/watch/peer-routes.js';
 import { RelayedMeta } from '../core/watch/relayed-meta.js';
@@ -11,26 +9,10 @@ import { ReplicaClient } from '../core/watch/replica-client.js';
 import { WatchService } from '../core/watch/watch-service.js';
 import { levelOf, TIMED_CURSORS_LEVEL } from '../domain/cluster/features.js';
 import { hexToBytes } from '../domain/codec/hex.js';
-import type { KvOperations } from '../ports/kv.js';
 import { PEER_METHOD } from '../ports/peer-calls.js';
 import type { ClusterRuntime } from './cluster.js';
-import type { OpenedStore } from './store.js';
-
-export interface WatchDependencies {
-  readonly opened: OpenedStore;
-  readonly cluster: ClusterRuntime;
-  readonly router: Router;
-  readonly forwarder: KvOperations;
-  readonly clock: Clock;
-  readonly meter: Meter;
-}
-
-export interface ServedWatches {
-  /** Close it before the listeners drain, which would wait for its streams. */
-  readonly service: WatchService;
-  /** Close it after the leadership transfers, and before the store. */
-  readonly server: ChangeServer;
-}
+import type { JoinedNode } from './node-context.js';
+import type { Served } from './subsystems.js';
 
 /** Each batch of each watch asks, so the result is kept until the meta state changes. */
 const allMembersHave = ({ meta }: ClusterRuntime, level: number): (() => boolean) => {
@@ -58,15 +40,8 @@ const serveRelay = (cluster: ClusterRuntime, clock: Clock): { routes?: PeerRoute
   };
 };
 
-/** The node must know the meta state. */
-export const serveWatches = ({
-  opened,
-  cluster,
-  router,
-  forwarder,
-  clock,
-  meter,
-}: WatchDependencies): ServedWatches => {
+export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; server: ChangeServer }> => {
+  const { opened, cluster, router, forwarder, clock, meter } = node;
   const { store } = opened;
   const { routes, meta } = serveRelay(cluster, clock);
   const features = meta ?? cluster.features;
@@ -86,5 +61,5 @@ export const serveWatches = ({
     clock,
     meter,
   });
-  return { service, server };
+  return { part: { service, server }, close: { streams: () => service.close(), readers: () => server.close() } };
 };

@@ -11,7 +11,7 @@ import { expect } from 'vitest';
 import { loadConfig } from '../../src/config/load.js';
 import type { GroupId } from '../../src/domain/cluster/groups.js';
 import { type RunningNode, startNodeOn } from '../../src/node.js';
-import type { StartedParts } from '../../src/wiring/node-health.js';
+import type { StartedParts } from '../../src/wiring/services.js';
 import { systemHost } from '../../src/wiring/system-host.js';
 import { recordedLog } from '../adapters/support/certs-dir.js';
 

@@ -1,7 +1,7 @@
 // One link between two nodes is down for long, while all other links work.
 import type { Rng } from 'nori-testkit';
 import { PEER_METHOD } from '../../src/ports/peer-calls.js';
-import type { StartedParts } from '../../src/wiring/node-health.js';
+import type { StartedParts } from '../../src/wiring/services.js';
 import { expectUnreadyWithoutLeader } from './readiness.js';
 import type { Simulation } from './simulation.js';
 

@@ -211,7 +211,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'skewed-node-leads',
     'wrongClocks',
     'A node with a wrong clock keeps its leaderships.',
-    patch('node', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
+    patch('wiring/node-context', "setLeaderEligible(status.state !== 'skewed')", 'setLeaderEligible(true)'),
   ),
   mutant(
     'ready-while-behind',

@@ -20,7 +20,7 @@ import type { Departure, KvNode, KvOperations, ResultSink } from '../../src/port
 import { type Logger, silentLogger } from '../../src/ports/logger.js';
 import type { NodeUsers } from '../../src/ports/users.js';
 import { createAccess } from '../../src/wiring/listeners.js';
-import type { StartedParts } from '../../src/wiring/node-health.js';
+import type { StartedParts } from '../../src/wiring/services.js';
 import { KEY_A, KEY_B } from '../encryption-keys.js';
 import type { RecordedWrite } from './caller.js';
 import { type GossipEndpoints, startGossip } from './gossip.js';

@@ -15,7 +15,7 @@ import type { KvNode, KvOperations, ReadConsistency } from '../../src/ports/kv.j
 import { silentLogger } from '../../src/ports/logger.js';
 import type { ClusterWatch } from '../../src/ports/monitoring.js';
 import type { NodeUsers } from '../../src/ports/users.js';
-import type { StartedParts } from '../../src/wiring/node-health.js';
+import type { StartedParts } from '../../src/wiring/services.js';
 import { type GossipEndpoints, startGossip } from '../simulation/gossip.js';
 import { NodeClock } from '../simulation/node-clock.js';
 import { VirtualNet } from '../simulation/virtual-net.js';

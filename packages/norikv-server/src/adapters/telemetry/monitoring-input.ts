@@ -26,13 +26,17 @@ export const readHealthCounters = (
     syncSeconds: syncs.sum,
     stalls: sumOf(registry, 'lsm_stalls_total'),
     aheadSeconds: sumOf(registry, 'kv_shard_time_ahead_seconds'),
-    diskBytes: sumOf(registry, 'disk_used_bytes') + sumOf(registry, 'disk_free_bytes'),
-    diskFreeBytes: sumOf(registry, 'disk_free_bytes'),
+    ...readDiskSpace(registry),
     responses,
     writes: writes.slice(),
     lateMs,
   };
 };
+
+export const readDiskSpace = (registry: MetricRegistry): Pick<HealthCounters, 'diskBytes' | 'diskFreeBytes'> => ({
+  diskBytes: sumOf(registry, 'disk_used_bytes') + sumOf(registry, 'disk_free_bytes'),
+  diskFreeBytes: sumOf(registry, 'disk_free_bytes'),
+});
 
 /** Undefined until the node knows its cluster. */
 export const readFeatureLevel = (registry: MetricRegistry): ReportedLevel | undefined => {

@@ -8,7 +8,7 @@ import { NodeError } from '../../../src/domain/node-error.js';
 import { startNodeOn } from '../../../src/node.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import { testConfig } from '../../../src/testing/test-config.js';
-import type { StartedParts } from '../../../src/wiring/node-health.js';
+import type { StartedParts } from '../../../src/wiring/services.js';
 import { systemHost } from '../../../src/wiring/system-host.js';
 import { putOf, txnOf } from '../txns.js';
 

@@ -1,0 +1,68 @@
+// Opens a node's data directory, with its encryption keys.
+import { encryptedFileSystem, nodeFileSystem } from 'nori-io';
+import { findDataDir, openDataDir } from '../adapters/storage/data-dir.js';
+import { KeySurvey } from '../adapters/storage/key-survey.js';
+import { loadNodeKeys } from '../adapters/storage/node-keys.js';
+import { shown } from '../config/text.js';
+import { EncryptionMonitor, keylessConditions } from '../core/monitoring/encryption-monitor.js';
+import type { NodeContext, NodeDependencies, NodeWithFiles } from './node-context.js';
+import type { Served } from './subsystems.js';
+
+/** Checks and locks the directory. */
+export const openFiles = async (node: NodeContext, given: NodeDependencies): Promise<Served<NodeWithFiles>> => {
+  const { config, clock, logger } = node;
+  let fs = encryptedFileSystem(given.fs ?? nodeFileSystem, given.encryptionKeys);
+  const dir = await findDataDir(fs, config.dataDir);
+  const warn = (message: string): void => logger.warn({}, message);
+  if (dir !== config.dataDir) {
+    warn(`The data is in ${shown(dir)}. Stop the node and rename that directory to ${config.dataDir}`);
+  }
+  if (fs.encryption === undefined) {
+    const signal = given.signal ?? new AbortController().signal;
+    fs = encryptedFileSystem(fs, await loadNodeKeys(config, fs, dir, { signal, warn }));
+  }
+  const dataDir = await openDataDir({ fs, dir, nodeId: config.nodeId, nowMs: clock.now() });
+  return {
+    part: { ...node, fs, dir, dataDir },
+    close: {
+      directory: async ({ isGraceful }) => {
+        try {
+          if (isGraceful) await dataDir.assertNotLost();
+        } finally {
+          await dataDir.lock.release();
+        }
+      },
+    },
+  };
+};
+
+/** @returns the survey of the files' keys, which is not started yet. A node without keys has none. */
+export const monitorKeys = (node: NodeWithFiles): Served<KeySurvey | undefined> => {
+  const { config, fs, dir, dataDir, clock, meter, logger, parts } = node;
+  const help = '1 if the node encrypts the files that it writes, otherwise 0.';
+  meter.gauge('norikv_encryption_enabled', {}, { help }).set(Number(fs.encryption?.keys.current !== undefined));
+  if (fs.encryption === undefined) {
+    return {
+      part: undefined,
+      sample: () => ({ encryption: keylessConditions(config.nodeId, parts.cluster?.meta.state.nodes.values() ?? []) }),
+    };
+  }
+  const { currentId: currentKeyId, keys } = fs.encryption.keys;
+  logger.info({ currentKeyId, keyIds: keys.map(({ id }) => id) }, 'Loaded the encryption keys');
+  const survey = new KeySurvey({ fs, dir, dataDir, clock, logger });
+  const monitor = new EncryptionMonitor({
+    nodeId: config.nodeId,
+    clock,
+    meter,
+    currentKeyId,
+    usage: () => survey.usage(),
+    members: () => node.health.clusterMap().nodes,
+    calls: () => parts.cluster?.calls,
+  });
+  return {
+    part: survey,
+    sample: () => ({ encryption: monitor.sample() }),
+    status: () => ({ encryption: monitor.status() }),
+    close: { tasks: () => survey.close() },
+  };
+};

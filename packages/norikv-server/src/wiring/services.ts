@@ -1,0 +1,79 @@
+// Starts the subsystems that work on a node's store, and opens its service to requests.
+import { ForwardedRequestHandler } from '../core/forwarding/forwarded-request-handler.js';
+import { LockService } from '../core/locks/lock-service.js';
+import { encodeReport } from '../core/monitoring/cluster-watcher.js';
+import { serveReadIndexes } from '../core/scan/read-index-server.js';
+import { ScanPartServer } from '../core/scan/scan-part.js';
+import { PEER_METHOD } from '../ports/peer-calls.js';
+import { serveBackups } from './backup.js';
+import { serveCuts } from './cuts.js';
+import { serveIntegrity } from './integrity.js';
+import type { JoinedNode } from './node-context.js';
+import type { CoreParts } from './node-health.js';
+import { serveSnapshots } from './snapshots.js';
+import type { Served } from './subsystems.js';
+import { serveTransactions, serveTxnViews } from './transactions.js';
+import { serveWatches } from './watch.js';
+
+/** The parts of a node, which appear as its start proceeds. */
+export type StartedParts = CoreParts & Partial<Awaited<ReturnType<typeof startServices>>>;
+
+/** Serves the scans, the forwarded requests and the questions about health that other nodes send. */
+const servePeers = ({
+  cluster,
+  opened: { store },
+  router,
+  service,
+  health,
+  clock,
+  telemetry,
+  slow,
+}: JoinedNode): void => {
+  const parts = new ScanPartServer({ router, store, peers: cluster.peers, clock });
+  cluster.serve(PEER_METHOD.scanPart, (body) => parts.handle(body));
+  cluster.serve(PEER_METHOD.readIndexes, (body) => serveReadIndexes(body, { store, clock }));
+  const forwarded = new ForwardedRequestHandler(service, clock, telemetry.tracing, slow);
+  cluster.serve(PEER_METHOD.forward, (body) => forwarded.handle(body));
+  cluster.serve(PEER_METHOD.report, async (body) => {
+    const { sinceMs } = JSON.parse(new TextDecoder().decode(body)) as { readonly sinceMs: number };
+    return encodeReport(health.report(sinceMs));
+  });
+};
+
+const serveLocks = ({ cluster, opened: { store }, clock, meter }: JoinedNode): Served<LockService> => {
+  const { level } = cluster.storeDependencies();
+  const locks = new LockService({ store, clock, meter, features: cluster.features, level });
+  return { part: locks, close: { waiters: () => locks.close() } };
+};
+
+/** A new subsystem is added here. It returns its own `close` and `sample`. */
+export const startServices = async (node: JoinedNode) => {
+  const { subsystems, cluster, router, forwarder, randomBytes } = node;
+  const integrity = subsystems.add(await serveIntegrity(node));
+  const cuts = subsystems.add(serveCuts(node));
+  const backups = subsystems.add(await serveBackups(node, cuts.coordinator));
+  servePeers(node);
+  const watches = subsystems.add(serveWatches(node));
+  const locks = subsystems.add(serveLocks(node));
+  const txns = subsystems.add(serveTransactions(node));
+  const txnViews = subsystems.add(serveTxnViews(node, txns));
+  const snapshots = subsystems.add(serveSnapshots(node, cuts));
+  const { peers, features } = cluster;
+  node.service.open({
+    router,
+    store: node.opened.store,
+    peers,
+    features,
+    snapshots,
+    locks,
+    transactionViews: txnViews,
+    crossGroup: txns,
+    forwardTxn: (request) => forwarder.txn(request),
+    watch: (query) => watches.service.open(query),
+    decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
+    check: integrity.check,
+  });
+  forwarder.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes });
+  subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
+  return { integrity, backups, watches, txns, txnViews, snapshots };
+};

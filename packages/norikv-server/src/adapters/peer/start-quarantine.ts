@@ -2,16 +2,18 @@
 //
 // A leader's heartbeat names an index that this node has acknowledged, so a node with an outdated log exits.
 // By then it has cast no vote, acknowledged no entry and registered no start, and the real node can still return.
+
 import type { Clock, TimerHandle } from 'nori-io';
 import type { PeerTransport } from 'nori-raft';
 import type { PeerEvent } from 'nori-raft/tcp-transport';
+import { ELECTION_MS, TWO_HEARTBEATS_MS } from '../../domain/timing.js';
 
 /** Ticks are counted instead of time, so that frames are read between them even if the event loop stalls. */
 const TICK_MS = 100;
 /** Two Raft heartbeat intervals. */
-const TICKS_PER_PEER = 6;
+const TICKS_PER_PEER = TWO_HEARTBEATS_MS / TICK_MS;
 /** Limits the wait for further peers after the first one has connected. */
-const TICKS_MAX = 20;
+const TICKS_MAX = ELECTION_MS / TICK_MS;
 
 export interface StartQuarantineOptions {
   readonly clock: Clock;

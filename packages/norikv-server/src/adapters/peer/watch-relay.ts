@@ -1,13 +1,14 @@
 // Both sides of the `Relay` service (docs/formats/peer-call.md).
+
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { isReadCall, PEER_CALLS } from '../../domain/peer-calls/call-table.js';
+import { FAILOVER_MS } from '../../domain/timing.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import { type CallHandler, PEER_METHOD, type PeerCalls, type PeerMethod } from '../../ports/peer-calls.js';
 import type { PeerRelay } from '../../ports/peer-relay.js';
 import { protobufCaller, protobufHandler } from './protobuf-call.js';
 
 const STANDING_TIMEOUT_MS = 1_000;
-const ENABLE_TIMEOUT_MS = 3_000;
 
 export const relayCaller = (calls: PeerCalls): PeerRelay => {
   const call = protobufCaller(PEER_CALLS.relay, calls);
@@ -15,7 +16,7 @@ export const relayCaller = (calls: PeerCalls): PeerRelay => {
     call: async (via, request) => (await call(via, 'call', request, request.timeoutMs)).body,
     usersRevision: async (via) => (await call(via, 'getStanding', {}, STANDING_TIMEOUT_MS)).usersRevision,
     enableWatch: async (via, expiries) =>
-      (await call(via, 'enableWatch', { expiries }, ENABLE_TIMEOUT_MS)).refusal || undefined,
+      (await call(via, 'enableWatch', { expiries }, FAILOVER_MS)).refusal || undefined,
   };
 };
 

@@ -2,16 +2,18 @@
 //
 // A node starts out behind. It is caught up once all its replicas are fresh at the same time, and is behind again when
 // one of them falls much further back. The gap between the two thresholds keeps readiness from flapping.
+
 import type { RaftGroup } from 'nori-raft';
+import { ELECTION_MS, FAILOVER_MS, QUORUM_TIMEOUT_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 
 /** A replica with less staleness is fresh. An idle group stays fresh through its heartbeats. */
-const FRESH_MS = 2_000;
+const FRESH_MS = ELECTION_MS;
 /** A replica with more staleness makes a node that had caught up unready. */
-const FAR_BEHIND_MS = 5_000;
+const FAR_BEHIND_MS = SLOW_FAILOVER_MS;
 /** After an election or a pause of this process, a replica has this long to learn that it has missed nothing. */
-const GRACE_MS = 3_000;
+const GRACE_MS = FAILOVER_MS;
 /** How long a node that is behind waits for a group without a leader: its other replicas may be starting. */
-const LEADER_TIMEOUT_MS = 10_000;
+const LEADER_TIMEOUT_MS = QUORUM_TIMEOUT_MS;
 
 /** What the monitor reads of a replica. */
 export type MonitoredReplica = Pick<RaftGroup, 'groupId' | 'replicaId' | 'role' | 'leader' | 'stalenessMs' | 'status'> &

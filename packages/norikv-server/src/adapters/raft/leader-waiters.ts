@@ -1,8 +1,6 @@
 import type { Clock, TimerHandle } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
-
-/** Long enough for two elections. A group that has a quorum has a leader by then. */
-const TIMEOUT_MS = 4_000;
+import { LEADER_WAIT_MS } from '../../domain/timing.js';
 
 interface Waiting {
   readonly promise: Promise<void>;
@@ -27,7 +25,7 @@ export class LeaderWaiters {
     const promise = new Promise<void>((settle) => {
       resolve = settle;
     });
-    const timer = this.#clock.setTimer(TIMEOUT_MS, () => this.settle(group), { unref: true });
+    const timer = this.#clock.setTimer(LEADER_WAIT_MS, () => this.settle(group), { unref: true });
     this.#waiting.set(group, { promise, resolve, timer });
     return promise;
   }

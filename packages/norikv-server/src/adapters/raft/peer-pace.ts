@@ -11,6 +11,7 @@
 // A peer may also request a limit, when its disk is short of space for its log (copy-pace.ts).
 //
 // The floor is a share of the write rate before pacing began. Rates are bytes per second.
+import { ELECTION_MS } from '../../domain/timing.js';
 
 const MIB = 1024 * 1024;
 
@@ -34,7 +35,7 @@ const GAIN_MIN = 0.5;
 const FLOOR_RATE_MIN = MIB / 4;
 
 /** A peer that acknowledges nothing for this long is down or frozen, and slowing writes would not help it. */
-const SILENT_MS = 2_000;
+const SILENT_MS = ELECTION_MS;
 const STALLED_MS = 10_000;
 const STALLED_DEBT_BYTES = 16 * MIB;
 /** Pacing that has held no write for this long ends, so that the floor follows a later, higher load. */

@@ -2,12 +2,13 @@ import type { Clock } from 'nori-io';
 import { type ConfChange, RaftError, type RaftGroup } from 'nori-raft';
 import type { GroupConfig } from '../../domain/cluster/group-config.js';
 import { NodeError } from '../../domain/node-error.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 
 /** Entries that a replica may lack and still count as caught up. */
 const LAG_MAX = 64;
 /** A learner may instead lag by this time. On a long link, a busy group always has more entries in flight. */
-const ROUND_MS = 1_000;
+const ROUND_MS = ELECTION_TIMEOUT_MS;
 
 /** {@link GroupControl} for a group of nori-raft. */
 export class RaftGroupControl implements GroupControl {

@@ -5,6 +5,7 @@ import { votersOnly } from '../../domain/cluster/group-config.js';
 import { asGroupId, GROUP_COUNT_MAX, type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { dataOutdated } from '../../domain/startup-error.js';
+import { ELECTION_TIMEOUT_MS, FAILOVER_MS, HEARTBEAT_MS, QUORUM_TIMEOUT_MS } from '../../domain/timing.js';
 import type { ObservedReplica } from '../../ports/contact.js';
 import type { Standing } from '../../ports/leader-fitness.js';
 import type { LogHistory } from '../../ports/log-history.js';
@@ -34,20 +35,14 @@ import { RaftMachineAdapter } from './raft-machine-adapter.js';
 import { RaftRebuild } from './raft-rebuild.js';
 import { WritePacer } from './write-pacer.js';
 
-/**
- * Twice nori-raft's default. No group is quiesced under load, where fewer heartbeats raise throughput by about 10% with
- * 1,024 groups. A follower can learn of a commit this late, so `stale_ok` reads can be as stale. 900 ms gives another
- * 10% but slows failure detection.
- */
-const HEARTBEAT_MS = 300;
 /** Concurrent snapshots. The time for a small group is mostly overhead, and snapshot bytes have their own limit. */
 const SNAPSHOTS_MAX = 8;
 /** The largest entry: a request of the maximum size, after the other requests that share the entry. */
 const ENTRY_BYTES_MAX = 6 * 1024 * 1024;
 /** How often the lag of peers and of this node's own replicas is sampled. */
 const SAMPLE_INTERVAL_MS = 500;
-/** Leaders step down after 1 s already. The longer wait keeps one slow write from making the node unready. */
-const DISK_STALLED_MS = 3_000;
+/** Leaders step down earlier. The longer wait keeps one slow write from making the node unready. */
+const DISK_STALLED_MS = FAILOVER_MS;
 const PACING_FLOOR_PERCENT = 25;
 
 /** Why a node must not lead: its clock is skewed, its storage cannot write, or its disk is full. */
@@ -179,6 +174,8 @@ export class RaftLog implements ReplicatedLog {
       transport,
       random,
       heartbeatMs: HEARTBEAT_MS,
+      electionTimeoutMs: ELECTION_TIMEOUT_MS,
+      timeoutMs: QUORUM_TIMEOUT_MS,
       snapshotsMax: SNAPSHOTS_MAX,
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),

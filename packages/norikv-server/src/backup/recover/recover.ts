@@ -16,6 +16,7 @@ import { USERS_LEVEL } from '../../domain/cluster/features.js';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { asSentence } from '../../domain/punctuation.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { BackupSource, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
@@ -28,7 +29,7 @@ import { type ClusterSurvey, fencedOf, lostMembers, refuse, surveyCluster } from
 
 const ATTEMPTS_MAX = 5;
 /** About as long as an election takes. */
-const ATTEMPT_PAUSE_MS = 1_000;
+const ATTEMPT_PAUSE_MS = ELECTION_TIMEOUT_MS;
 const STILL_FENCED =
   'No backup was added, and the survivors may be fenced. Repeat the command, or run norikv recover --cancel.';
 

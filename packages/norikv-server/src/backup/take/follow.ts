@@ -1,4 +1,5 @@
 import { abortable, sleep } from '../../core/time/waiting.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Cut } from '../../ports/backup.js';
 import { BackupError, type BackupErrorCode } from '../backup-error.js';
 import type { Backup, PruneReport } from '../repository/backup.js';
@@ -11,7 +12,7 @@ const IDLE_BACKUP_MS = 60_000;
 const PRUNES_PER_HISTORY = 24;
 const PRUNE_INTERVAL_MIN_MS = 3_600_000;
 /** An election is over sooner, and is not worth a report. */
-const OUTAGE_MS = 5000;
+const OUTAGE_MS = SLOW_FAILOVER_MS;
 /** Failed attempts back off up to this, because each reads everything since the last backup again. */
 const RETRY_MAX_MS = 60_000;
 /** Sizes the snapshots of one cut if there is no throttle. */

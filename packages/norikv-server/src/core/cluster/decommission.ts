@@ -3,10 +3,9 @@ import { hostOf, type MemberId, mainWorkerOf } from '../../domain/cluster/hosts.
 import { successorNumber } from '../../domain/cluster/incarnation.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Departure } from '../../ports/kv.js';
 import type { MetaClient } from '../meta/meta-client.js';
-
-const DECOMMISSION_TIMEOUT_MS = 5_000;
 
 /**
  * Starts or cancels the decommission of a node.
@@ -21,7 +20,7 @@ export const decommission = async (
 ): Promise<Departure> => {
   const successor = successorNumber(known.nodes.get(nodeId)?.incarnation ?? '');
   const command = { type: 'decommission', id: nodeId, isLeaving, ...(successor > 0 && { successor }) } as const;
-  const { result, state } = await client.propose(command, DECOMMISSION_TIMEOUT_MS);
+  const { result, state } = await client.propose(command, SLOW_FAILOVER_MS);
   if (result.ok) return { replicas: shardsOn(state, nodeId), removed: false };
   if (isLeaving && result.code === 'NODE_REMOVED') return { replicas: 0, removed: true };
   throw new NodeError('INVALID_ARGUMENT', result.why);

@@ -1,13 +1,13 @@
 // The last step of a join: a node that has obtained its id (join-request.ts) and opened its log becomes a member.
+
 import type { MetaRefusal, MetaResult } from '../../domain/cluster/meta-state.js';
 import { StartupError, type StartupErrorCode } from '../../domain/startup-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { IdentityStore } from '../../ports/identity.js';
 import type { Logger } from '../../ports/logger.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import type { MetaGroup } from '../meta/meta-group.js';
 import type { ClusterDirectory } from './cluster-directory.js';
-
-const JOIN_TIMEOUT_MS = 5_000;
 
 const START_CODES: Readonly<Partial<Record<MetaRefusal, StartupErrorCode>>> = {
   NODE_REMOVED: 'NODE_REMOVED',
@@ -35,7 +35,7 @@ export const joinCluster = async (deps: JoinClusterDependencies, signal: AbortSi
     signal.throwIfAborted();
     try {
       const node = directory.describe(incarnation);
-      const { result, state } = await client.propose({ type: 'join', node }, JOIN_TIMEOUT_MS);
+      const { result, state } = await client.propose({ type: 'join', node }, SLOW_FAILOVER_MS);
       if (!result.ok) throw refusedStart(result);
       // In this order, so that a directory in the phase `joining` has no replicas and may apply again.
       await identityStore.saveIdentity({ clusterId, phase: 'formed' });

@@ -8,13 +8,13 @@ import { isSameNode } from '../../domain/cluster/meta-command.js';
 import type { MetaResult, MetaState } from '../../domain/cluster/meta-state.js';
 import { nextVoterChange } from '../../domain/cluster/meta-voters.js';
 import { PROTOCOL_VERSION } from '../../domain/cluster/node-descriptor.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { MetaClient } from '../meta/meta-client.js';
 import { type DowntimeDependencies, DowntimeTracker } from './downtime-tracker.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from './periodic-task.js';
 
 const INTERVAL_MS = 500;
-const PROPOSE_TIMEOUT_MS = 5_000;
 
 export interface MetaReconcilerDependencies extends PeriodicTaskDependencies, DowntimeDependencies {
   readonly client: MetaClient;
@@ -90,7 +90,7 @@ export class MetaReconciler extends PeriodicTask {
         : { zoned: { zones, layout: zonedLayout(initialMembers, groupCount, settings.replicationFactor, zoneOf) } };
     const first = { ...form, ...zoned };
     const commands = [first, ...(startsGathered ? initialGathering(first) : [])];
-    await Promise.all(commands.map((command) => client.propose(command, PROPOSE_TIMEOUT_MS)));
+    await Promise.all(commands.map((command) => client.propose(command, SLOW_FAILOVER_MS)));
   }
 
   /** Records this node's zone if it has changed. That waits until no member is too old or holds the level. */
@@ -101,7 +101,7 @@ export class MetaReconciler extends PeriodicTask {
     const zone = descriptor.zone ?? '';
     if (!this.#isConfirmed || state.zoneOf(id) === zone || state.supportedLevel < TOPOLOGY_LEVEL || isFenced?.())
       return;
-    await client.propose({ type: 'set-zone', id, zone }, PROPOSE_TIMEOUT_MS);
+    await client.propose({ type: 'set-zone', id, zone }, SLOW_FAILOVER_MS);
   }
 
   /** Registers this start, and later each change of its addresses. */
@@ -111,7 +111,7 @@ export class MetaReconciler extends PeriodicTask {
     const node = directory.describe(incarnation);
     const known = state().nodes.get(node.id);
     if (this.#isConfirmed && known !== undefined && isSameNode(known, node)) return;
-    const { result } = await client.propose({ type: 'register', node }, PROPOSE_TIMEOUT_MS);
+    const { result } = await client.propose({ type: 'register', node }, SLOW_FAILOVER_MS);
     this.#isConfirmed = result.ok;
     if (result.ok) onRegistered();
     else onRefused(result);

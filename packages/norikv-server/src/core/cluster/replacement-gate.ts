@@ -8,6 +8,7 @@ import {
   decodeAbsenceSurvey,
   encodeAbsenceSurvey,
 } from '../../domain/peer-calls/absence-survey.js';
+import { LEADER_CHECK_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
@@ -15,9 +16,8 @@ import { within } from '../time/waiting.js';
 
 /** How long a member must have been disconnected before it counts as lost. Longer than a restart takes. */
 export const ABSENCE_MIN_MS = 10_000;
-const BARRIER_TIMEOUT_MS = 1_500;
 /** Shorter than the timeout of the applicant's own call. */
-const SURVEY_TIMEOUT_MS = 2_500;
+const SURVEY_TIMEOUT_MS = LEADER_CHECK_MS + 1_000;
 
 /** The advice for an applicant that waits for a quorum. */
 export const QUORUM_ADVICE =
@@ -88,7 +88,7 @@ export class ReplacementGate {
     const barriers = groups
       .filter((group) => log.mayLead(group))
       .map((group) => log.readBarrier(group).then(() => confirmed.push(group)));
-    await within(this.#deps.clock, BARRIER_TIMEOUT_MS, Promise.allSettled(barriers));
+    await within(this.#deps.clock, LEADER_CHECK_MS, Promise.allSettled(barriers));
     return { absentMs: this.#absentMs(nodeId), confirmed, blank: groups.filter((group) => log.isBlank(group)) };
   }
 

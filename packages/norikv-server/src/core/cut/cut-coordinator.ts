@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { type CutStep, decodeLogEnds, encodeCutStep, type LogEnd } from '../../domain/peer-calls/cut-step.js';
+import { QUORUM_TIMEOUT_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Cut } from '../../ports/backup.js';
 import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -12,9 +13,9 @@ import { CONFIRM_MS_MAX, type CutParticipant, PAUSE_MS_MAX } from './cut-partici
 import { CutReports } from './cut-reports.js';
 
 /** No attempt begins later than this. It is long enough for two elections. */
-const CUT_TIMEOUT_MS = 5_000;
+const CUT_TIMEOUT_MS = SLOW_FAILOVER_MS;
 /** Starting fails when no further group has got a leader for this long. */
-const START_IDLE_MS = 15_000;
+const START_IDLE_MS = QUORUM_TIMEOUT_MS + SLOW_FAILOVER_MS;
 const CALL_TIMEOUT_MS = 1_000;
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 500;

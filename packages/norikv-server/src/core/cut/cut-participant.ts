@@ -2,6 +2,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import { type GroupId, groupIdAt, SHARD_COUNT } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
 import { type CutStep, decodeCutStep, encodeLogEnds, type LogEnd } from '../../domain/peer-calls/cut-step.js';
+import { ELECTION_MS } from '../../domain/timing.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { Store } from '../store/store.js';
@@ -10,7 +11,7 @@ import { sleep, within } from '../time/waiting.js';
 /** The longest that one attempt delays writes, even if its coordinator dies. */
 export const PAUSE_MS_MAX = 250;
 /** How long a node waits for its groups' quorums to confirm a cut. */
-export const CONFIRM_MS_MAX = 2_000;
+export const CONFIRM_MS_MAX = ELECTION_MS;
 const APPLIED_POLL_MS = 5;
 
 export interface CutParticipantDependencies {

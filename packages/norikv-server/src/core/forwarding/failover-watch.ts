@@ -3,16 +3,18 @@
 //
 // While a forwarded request is slow, the watch probes its group with a lease read. The local replica either serves the
 // read or names the leader. A node without a replica sends the probe to one of the other replicas.
+
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { LeaderHint } from '../../domain/node-error.js';
 import { decodeResults, encodeForwarded } from '../../domain/peer-calls/forwarded-operation.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { KvOperations } from '../../ports/kv.js';
 
 const PROBE_INTERVAL_MS = 100;
 /** A replica without a leader holds the probe until the election is over. */
-const PROBE_TIMEOUT_MS = 1_000;
+const PROBE_TIMEOUT_MS = ELECTION_TIMEOUT_MS;
 
 /** A forwarded request in flight. */
 export interface WatchedRequest {

@@ -10,6 +10,7 @@ import {
   replicaReport,
 } from '../../domain/peer-calls/check-step.js';
 import { asClause } from '../../domain/punctuation.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { CheckEvent, CheckProgress, CheckRequest, GroupCheck } from '../../ports/check.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
@@ -20,7 +21,7 @@ import { judge, mostCommon, type Reports } from './check-verdict.js';
 /** For each attempt after the first, how far after the latest applied time the replicas capture. */
 const MARGINS_MS = [50, 250, 1_000, 3_000];
 /** How long a node has to respond to a call, and to reach the time of the capture. */
-const TIMEOUT_MS = 5_000;
+const TIMEOUT_MS = SLOW_FAILOVER_MS;
 /** The same for a node that has missed it before, so that such a node does not delay every group by as much. */
 const SLOW_NODE_TIMEOUT_MS = 1_000;
 /** The check stops waiting for a rebuild that has made no progress for this long. The node keeps trying. */

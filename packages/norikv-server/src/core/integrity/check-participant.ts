@@ -10,6 +10,7 @@ import {
   replicaReport,
 } from '../../domain/peer-calls/check-step.js';
 import { asClause } from '../../domain/punctuation.js';
+import { ELECTION_MS } from '../../domain/timing.js';
 import type { RepairStatus } from '../../ports/integrity.js';
 import type { ReplicatedStateMachine } from '../../ports/replicated-log.js';
 import type { GroupStateMachine } from '../state-machine/group-state-machine.js';
@@ -23,7 +24,6 @@ import { ExpiringSessions } from './expiring-sessions.js';
 export const SESSION_IDLE_MS = 30_000;
 /** A check has one session at a time on a node. Each pins memtables and tables until it is hashed. */
 export const SESSIONS_MAX = 8;
-const COMMIT_TIMEOUT_MS = 2_000;
 
 /** What the check needs from the repair of this node's replicas. */
 export interface ReplicaRepairs {
@@ -165,7 +165,7 @@ export class CheckParticipant implements StoreListener {
     const { group, timeMs } = session;
     if (group === META_GROUP || session.isCommitting || !store.leads(group) || !store.hasReached(group, timeMs)) return;
     session.isCommitting = true;
-    store.writes.advanceTime(group, timeMs, clock.monotonic() + COMMIT_TIMEOUT_MS, () => {
+    store.writes.advanceTime(group, timeMs, clock.monotonic() + ELECTION_MS, () => {
       session.isCommitting = false;
     });
   }

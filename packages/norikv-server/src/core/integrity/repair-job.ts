@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { DamagedReplica } from '../../ports/integrity.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
@@ -19,7 +20,7 @@ const PROBE_INTERVAL_MAX_MS = 2_000;
 /** Applies after failed copies, each of which pauses the replica and loads the source. */
 const RETRY_MAX_MS = 30_000;
 /** How long a copy waits for the leadership transfer, and then for this node's last proposals. */
-const HANDOVER_MS = 1_000;
+const HANDOVER_MS = ELECTION_TIMEOUT_MS;
 const HANDOVER_POLL_MS = 20;
 
 export interface RepairJobDependencies {

@@ -9,14 +9,14 @@ import {
 } from '../../domain/cluster/features.js';
 import { levelRefusal, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { ELECTION_MS, FAILOVER_MS } from '../../domain/timing.js';
 import type { FeatureGate } from '../../ports/feature-gate.js';
 import { within } from '../time/waiting.js';
 import type { MetaClient, MetaResponse } from './meta-client.js';
 import type { MetaGroup } from './meta-group.js';
 
-const PROPOSE_TIMEOUT_MS = 3_000;
 /** How long the local replica of the meta group may take to apply the committed command. */
-const APPLY_TIMEOUT_MS = 2_000;
+const APPLY_TIMEOUT_MS = ELECTION_MS;
 const RETRY_AFTER_MS = 200;
 
 export interface LevelRaiserDependencies {
@@ -119,7 +119,7 @@ export class LevelRaiser implements FeatureGate {
 
   /** Members register just after they start to serve. */
   async #awaitSupport(): Promise<void> {
-    await this.#until(() => this.#refusal?.code !== 'UNAVAILABLE', PROPOSE_TIMEOUT_MS);
+    await this.#until(() => this.#refusal?.code !== 'UNAVAILABLE', FAILOVER_MS);
     const refusal = this.#refusal;
     if (refusal !== undefined) throw explained(TRANSACTIONS, refusal);
   }
@@ -130,7 +130,7 @@ export class LevelRaiser implements FeatureGate {
 
   #propose(feature: Feature): Promise<MetaResponse> {
     const command = { type: 'raise-level', level: feature.level } as const;
-    return this.#deps.client.propose(command, PROPOSE_TIMEOUT_MS).catch((cause: unknown) => {
+    return this.#deps.client.propose(command, FAILOVER_MS).catch((cause: unknown) => {
       throw explained(feature, asNodeError(cause));
     });
   }

@@ -16,13 +16,14 @@ import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { readText, writeText } from '../../domain/codec/byte-text.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { FAILOVER_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import { sleep } from '../time/waiting.js';
 import { MetaGroup, MetaProposal } from './meta-group.js';
 
-const CALL_TIMEOUT_MS = 3_000;
+const CALL_TIMEOUT_MS = FAILOVER_MS;
 const RETRY_DELAY_MS = 200;
 
 export interface MetaClientDependencies {

@@ -1,3 +1,4 @@
+import { FAILOVER_MS } from '../../domain/timing.js';
 import type { Problem } from '../../ports/monitoring.js';
 import { detectConditions } from './checks.js';
 import type { Condition } from './condition.js';
@@ -9,7 +10,7 @@ const WINDOW_MS = 10_000;
 /** The nominal sampling interval. Samples less than half of it apart are ignored. */
 const SAMPLE_INTERVAL_MS = 1000;
 /** How long a condition must last before it is reported. */
-const PENDING_MS = 3000;
+const PENDING_MS = FAILOVER_MS;
 /** How long a condition is still reported after it was last detected. */
 const RESOLVE_MS = 15_000;
 /** A node is flapping if it became unreachable this many times within `FLAPS_MS`. */

@@ -1,6 +1,7 @@
 import { asGroupId, type GroupId, groupIdAt, META_GROUP } from '../../domain/cluster/groups.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import type { MetaState } from '../../domain/cluster/meta-state.js';
+import { ELECTION_MS, ELECTION_TIMEOUT_MS, FAILOVER_MS } from '../../domain/timing.js';
 import type { ContactReport, ObservedReplica } from '../../ports/contact.js';
 import type { ClusterDirectory } from '../cluster/cluster-directory.js';
 import { PeriodicTask, type PeriodicTaskDependencies } from '../cluster/periodic-task.js';
@@ -9,11 +10,11 @@ import { ContactMap, type GroupContact, type PlacedGroup } from './contact-map.j
 /** Durations are counted in rounds, so that a node whose own event loop was blocked does not blame its peers. */
 const ROUND_MS = 500;
 /** A staler replica has missed several heartbeats. */
-const STALE_MS = 1_000;
+const STALE_MS = ELECTION_TIMEOUT_MS;
 /** A member that has had no link for this long is not expected to lead, or to name the leader. */
-const UNRESPONSIVE_ROUNDS = 6;
+const UNRESPONSIVE_ROUNDS = FAILOVER_MS / ROUND_MS;
 /** A replica without a leader is reported after this long, so that an ordinary election is not. */
-const LEADERLESS_ROUNDS = 4;
+const LEADERLESS_ROUNDS = ELECTION_MS / ROUND_MS;
 /** A peer's report is renewed, and dropped, at these ages. */
 const RENEW_ROUNDS = 2;
 const EXPIRE_ROUNDS = 6;

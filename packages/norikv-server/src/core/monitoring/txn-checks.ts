@@ -1,11 +1,12 @@
 // The health checks of transactions over several Raft groups. Every user can read their messages, so they name no key.
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Contention } from '../../ports/contention.js';
 import type { LockInDoubt } from '../../ports/txn-calls.js';
 import type { Condition } from './condition.js';
 import type { HealthInput } from './health-input.js';
 
 /** Longer than an election of the home, and the inquiry that follows it. */
-const STUCK_MS = 5_000;
+const STUCK_MS = SLOW_FAILOVER_MS;
 
 const keysLocked = ({ group, home, ageMs }: LockInDoubt): Condition => ({
   code: 'KEYS_LOCKED',

@@ -11,6 +11,7 @@ import {
   surplusReplicas,
 } from '../../domain/cluster/placement-plan.js';
 import { asNodeError } from '../../domain/node-error.js';
+import { FAILOVER_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import type { PeerLag, ReplicatedLog } from '../../ports/replicated-log.js';
 import { type DowntimeDependencies, DowntimeTracker } from '../cluster/downtime-tracker.js';
@@ -24,13 +25,12 @@ import type { LoadReporter } from './load-reporter.js';
 import { SlowNodes, type SlowNodesOptions } from './slow-nodes.js';
 
 const INTERVAL_MS = 500;
-const PROPOSE_TIMEOUT_MS = 5_000;
 /** The groups that may be moving at a time. The Raft log limits concurrent snapshots separately. */
 const CONCURRENT_MOVES_MAX = 64;
 /** The delay between two steps of a move. */
 const STEP_DELAY_MS = 20;
 /** A node that has been down this long is no longer expected to lead a group without a leader. */
-const UNRESPONSIVE_AFTER_MS = 3_000;
+const UNRESPONSIVE_AFTER_MS = FAILOVER_MS;
 /** A slow node may lose its connections briefly. After this long it counts as down instead of slow. */
 const DOWN_AFTER_MS = 10_000;
 /** After this many steps a move waits for the next run. */
@@ -351,7 +351,7 @@ export class PlacementReconciler extends PeriodicTask {
     if ([...voters, ...votersOutgoing, ...learners].includes(replicaId)) return;
     await this.#deps.client.propose(
       { type: 'remove-replica', groupIndex: groupIndexOf(group), replicaId },
-      PROPOSE_TIMEOUT_MS,
+      SLOW_FAILOVER_MS,
     );
   }
 
@@ -366,7 +366,7 @@ export class PlacementReconciler extends PeriodicTask {
     const votes = (id: string) => control.config.voters.includes(state.nodes.get(id)!.number);
     if (commands.some((command) => command.type === 'remove-node' && votes(command.id))) return false;
     logger.debug({ changes: commands.length }, 'Proposing placement changes');
-    await Promise.all(commands.map((command) => client.propose(command, PROPOSE_TIMEOUT_MS)));
+    await Promise.all(commands.map((command) => client.propose(command, SLOW_FAILOVER_MS)));
     return false;
   }
 }

@@ -6,11 +6,12 @@ import {
   type LeaderConsistency,
   type ReadIndex,
 } from '../../domain/peer-calls/read-indexes.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import { ReplicaCatchUp } from './replica-catch-up.js';
 import { BARRIER_MS_MAX, type PartContext } from './scan-part.js';
 
 /** How long a member is assumed to lead a group after it has reported its read index. Shorter than a failover. */
-const LEADER_KNOWN_MS = 1_000;
+const LEADER_KNOWN_MS = ELECTION_TIMEOUT_MS;
 /** How long a node of an older version is not asked again. */
 const UNSUPPORTED_MS = 5_000;
 

@@ -9,6 +9,7 @@ import {
   type PartRequest,
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
+import { LEADER_WAIT_MS } from '../../domain/timing.js';
 import type { ScanQuery } from '../../ports/kv.js';
 import { shareOf } from './part-limits.js';
 import type { ScanCoverage } from './scan-coverage.js';
@@ -17,7 +18,7 @@ import type { PartContext } from './scan-part.js';
 import { readPart } from './scan-part.js';
 
 /** Long enough for two elections. After that the caller is better off trying another node. */
-const GATHER_TIMEOUT_MS = 4_000;
+const GATHER_TIMEOUT_MS = LEADER_WAIT_MS;
 /**
  * How long a node may take for its part. It doubles after a slow failure: older versions cannot end a part among
  * deleted or expired keys, and need the time to pass all of them.

@@ -1,12 +1,14 @@
 // Decides which prepared transactions a page of a scan must wait for (docs/rules.md, 18).
+
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { keyText } from '../../domain/codec/byte-text.js';
 import type { ScanRange } from '../../domain/kv/read.js';
+import { LEADER_WAIT_MS } from '../../domain/timing.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Store } from '../store/store.js';
 
 /** A scan gives up as soon as one that waits for a group without a leader. */
-const WAIT_MS_MAX = 4_000;
+const WAIT_MS_MAX = LEADER_WAIT_MS;
 /** Most parts that meet no lock take less. */
 const LATE_PART_MS = 50;
 

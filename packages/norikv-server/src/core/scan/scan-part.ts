@@ -1,5 +1,6 @@
 // Reads this node's part of a page for a coordinator: the requested groups that it leads and may read now, and those
 // whose read index comes with the request and is applied here.
+
 import type { Clock } from 'nori-io';
 import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
@@ -11,6 +12,7 @@ import {
   type PartRequest,
   type PartResponse,
 } from '../../domain/peer-calls/scan-part.js';
+import { HEARTBEAT_ROUND_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
 import type { Router } from '../requests/router.js';
@@ -25,7 +27,7 @@ import { ScanSlicer } from './scan-slicer.js';
 /** The number of parts that a node reads at once. */
 const PARTS_MAX = 256;
 /** How long a part waits for a group's read barrier. After that it leaves the group out. */
-export const BARRIER_MS_MAX = 400;
+export const BARRIER_MS_MAX = HEARTBEAT_ROUND_MS;
 const RETRY_AFTER_MS = 50;
 
 /** What a scan needs to read the groups of this node. */

@@ -3,6 +3,7 @@ import type { Counter, Meter } from 'nori-observe';
 import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
+import { ELECTION_MS } from '../../domain/timing.js';
 import { type AttemptId, nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { LogHistory } from '../../ports/log-history.js';
@@ -17,7 +18,7 @@ import { type Override, PinnedState } from './pinned-state.js';
 /** A freeze is followed by a rest that is so many times as long. */
 export const REST_FACTOR = 9;
 /** The timeout of each step of a cut. A member forgets an attempt that lasts twice as long. */
-export const STEP_MS_MAX = 2_500;
+export const STEP_MS_MAX = ELECTION_MS + 500;
 /** How long a cut waits for range validations to end. */
 const DRAIN_MS_MAX = 700;
 const POLL_MS = 1;

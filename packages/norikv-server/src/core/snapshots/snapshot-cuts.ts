@@ -1,6 +1,7 @@
 import type { Clock } from 'nori-io';
 import { type GroupId, groupIdAt, groupIndexOf } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { ELECTION_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type {
   Claim,
@@ -20,7 +21,7 @@ import type { HeldCuts } from './held-cuts.js';
 /** Its leader takes the cuts of all snapshots. */
 export const COORDINATING_GROUP: GroupId = groupIdAt(0);
 /** For so long after a cut, the next one goes to the same leaders without locating them. */
-const LEADERS_KNOWN_MS = 2_000;
+const LEADERS_KNOWN_MS = ELECTION_MS;
 const OPENED_MAX = 1024;
 /** Short reads of snapshots all go to the leaders. Under writes, each caller therefore delays the next cut so long. */
 const PACE_MS = 1;

@@ -3,6 +3,7 @@ import { NO_VERSION } from '../../domain/kv/read.js';
 import type { TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import { keyBytes } from '../../domain/watch/key-ranges.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ScanPage, ScanQuery, TxnRequest } from '../../ports/kv.js';
@@ -31,7 +32,7 @@ import { COORDINATING_GROUP, SnapshotCuts } from './snapshot-cuts.js';
 import { SnapshotScans } from './snapshot-scans.js';
 
 /** Long enough for two elections. */
-const OPEN_MS_MAX = 5_000;
+const OPEN_MS_MAX = SLOW_FAILOVER_MS;
 /** How often a waiting caller checks whether the coordinator has been replaced. */
 const FAILOVER_POLL_MS = 250;
 const RETRY_MS_MIN = 10;

@@ -1,13 +1,14 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { DamagedReplica } from '../../ports/integrity.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 
 /** About the time of a leadership transfer. */
 const RETRY_AFTER_MS = 50;
 /** A node that still leads a group this long after its storage stalled has found no successor. */
-const HANDOVER_MS = 5_000;
+const HANDOVER_MS = SLOW_FAILOVER_MS;
 
 /** What is wrong with a local replica. */
 export interface Damage {

@@ -2,16 +2,17 @@ import type { Clock } from 'nori-io';
 import { META_GROUP } from '../../domain/cluster/groups.js';
 import { ByteReader } from '../../domain/codec/byte-reader.js';
 import { ByteWriter } from '../../domain/codec/byte-writer.js';
+import { FAILOVER_MS, LEADER_CHECK_MS } from '../../domain/timing.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
 import type { MetaGroup } from '../meta/meta-group.js';
 import { sleep, within } from '../time/waiting.js';
 
-const REFRESH_TIMEOUT_MS = 1_500;
+const REFRESH_TIMEOUT_MS = LEADER_CHECK_MS;
 /** The least time between the starts of two refreshes. Any client can cause one, with an unknown token. */
 const REFRESH_INTERVAL_MS = 100;
 /** How long a node waits to store a revision that an admin waits for. */
-const STORE_TIMEOUT_MS = 3_000;
+const STORE_TIMEOUT_MS = FAILOVER_MS;
 const CALL_MARGIN_MS = 1_000;
 
 export interface UserReplicaDependencies {

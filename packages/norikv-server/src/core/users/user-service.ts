@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import type { ErrorCodeName } from 'norikv-protocol';
 import type { MetaRefusal } from '../../domain/cluster/meta-state.js';
 import { NodeError } from '../../domain/node-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { StoredToken, UserChange, UserCommand } from '../../domain/users/user.js';
 import { UserTable } from '../../domain/users/user-table.js';
 import { commandProblem } from '../../domain/users/user-validation.js';
@@ -9,7 +10,6 @@ import type { NodeUsers, UserAdmin, UserDirectory, UserListing } from '../../por
 import type { MetaClient } from '../meta/meta-client.js';
 import { UserReplica, type UserReplicaDependencies } from './user-replica.js';
 
-const PROPOSE_TIMEOUT_MS = 5_000;
 const RETRY_AFTER_MS = 500;
 
 const ERROR_CODES: Partial<Record<MetaRefusal, ErrorCodeName>> = {
@@ -102,7 +102,7 @@ export class UserService implements NodeUsers, UserDirectory, UserAdmin {
     const after = before.apply(command);
     if (!(after instanceof UserTable)) throw refusalError(after);
     if (after !== before) {
-      const { result } = await this.#opened!.client.propose({ type: 'change-user', ...command }, PROPOSE_TIMEOUT_MS);
+      const { result } = await this.#opened!.client.propose({ type: 'change-user', ...command }, SLOW_FAILOVER_MS);
       if (!result.ok) throw refusalError(result);
     }
     return command.expectedRevision + 1;

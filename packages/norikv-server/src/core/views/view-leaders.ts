@@ -3,6 +3,7 @@ import { LIMITS } from 'norikv-protocol';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { Baseline } from '../../domain/txn/view.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
@@ -14,7 +15,7 @@ import type { LeaderCallsDependencies } from '../txn/leader-calls.js';
 /** How long views wait for a member, once. After that it is silent until it responds. */
 const SILENT_AFTER_MS = 500;
 /** A commit holds its locks meanwhile. */
-const VALIDATE_MS_MAX = 5_000;
+const VALIDATE_MS_MAX = SLOW_FAILOVER_MS;
 /** How often a slow validation checks whether its callee has been replaced as leader. */
 const FAILOVER_CHECK_MS = 250;
 const REROUTES_MAX = 2;

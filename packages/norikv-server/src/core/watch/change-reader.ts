@@ -3,6 +3,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { areDisjoint, exactly, exactTimeOf, positionOf, type TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError } from '../../domain/node-error.js';
 import type { ChangedEntry, GroupChanges, GroupRead, ReadRequest } from '../../domain/peer-calls/read-changes.js';
+import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { ChangeHistory, ChangeListener } from '../../ports/change-history.js';
 import type { LogHistory } from '../../ports/log-history.js';
 import { ScanAdmission } from '../scan/scan-admission.js';
@@ -15,7 +16,7 @@ import type { WatchGate } from './relayed-meta.js';
 /** Limits on what a caller may request. */
 const WAIT_MS_MAX = 10_000;
 const BYTES_MAX = 4 * 1024 * 1024;
-const BARRIER_TIMEOUT_MS = 1_000;
+const BARRIER_TIMEOUT_MS = ELECTION_TIMEOUT_MS;
 /** The log is read in slices of this size, each in its own event loop iteration. */
 const SLICE_BYTES = 128 * 1024;
 /** A request ends with the progress that it has made after so many slices, or after this time. */

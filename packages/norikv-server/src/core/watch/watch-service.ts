@@ -3,6 +3,7 @@ import type { Gauge, Meter } from 'nori-observe';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
+import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
 import type { Router } from '../requests/router.js';
@@ -24,7 +25,7 @@ const RANGE_OVERHEAD_BYTES = 128;
 const TICK_MS = 100;
 const TICKS_PER_SWEEP = 10;
 /** A node that is not ready for so many sweeps ends its watches. An election in the meta group takes less. */
-const UNREADY_SWEEPS_MAX = 3;
+const UNREADY_SWEEPS_MAX = FAILOVER_MS / (TICK_MS * TICKS_PER_SWEEP);
 const RETRY_AFTER_MS = 500;
 
 export interface WatchServiceDependencies {

@@ -3,6 +3,7 @@ import { describeGroups, type GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { sizeOfChanges } from '../../domain/peer-calls/read-changes.js';
+import { SLOW_FAILOVER_MS } from '../../domain/timing.js';
 import type { Change } from '../../domain/watch/change.js';
 import type { ChangeBatch, ChangeFeed } from '../../ports/change-feed.js';
 import type { Router } from '../requests/router.js';
@@ -17,7 +18,7 @@ const STALLED_MS = 1_000;
 /** A consumer that takes nothing of its initial state for this long no longer pins the logs. */
 const UNPIN_MS = 60_000;
 /** A watch without a cursor fails if it gets no further starting position for this long. */
-const START_TIMEOUT_MS = 5_000;
+const START_TIMEOUT_MS = SLOW_FAILOVER_MS;
 /** With more groups than this, the cursor is large, so batches that are not full are sent at this interval. */
 const COALESCE_GROUPS = 64;
 const COALESCE_MS = 50;

@@ -15,7 +15,7 @@ const CRASHES = /\.crash\(|\.kill\(|\bcrash(es)?\b.*(async|\{$)|power failure|lo
 /** Helpers that crash the disk. Those that use `kill` only to set up a disk or a cluster are left out. */
 const HELPERS = /(?<![.\w])(crash[A-Z]\w*|settled|restart|randomRun|runOutOfSpace|expectRecovery)\(/;
 /** Their helpers crash the disk. */
-const MODELS = /\/(crash|damage-fuzz|exactly-once-cluster|failing-sync|metamorphic|key-file-model|property)\./;
+const MODELS = /\/(crash|damage-fuzz|exactly-once-cluster|failing-sync|metamorphic|scan-index-model|property)\./;
 
 /** Parts of the names of tests that are left out. */
 const PLAINTEXT_ONLY: readonly string[] = [

@@ -177,7 +177,7 @@ export abstract class KeyedStore {
     return scanCursorSync((how) => this.openCursor(how), entryOf, withOwnBounds(options));
   }
 
-  /** As {@link scan}, but yields only the keys. It reads no values from tables that have a key file. */
+  /** As {@link scan}, but yields only the keys. It reads no values from tables that have a scan index. */
   keys(options: ScanOptions = {}): AsyncIterableIterator<Uint8Array> {
     this.#assertOpen();
     return scanCursor((how) => this.openKeyCursor(how), keyOf, this.#database.clock, withOwnBounds(options));

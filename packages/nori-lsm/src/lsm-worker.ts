@@ -7,9 +7,9 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { encryptedFileSystem, nodeFileSystem, systemClock, useZlibGate } from 'nori-io';
 import { codeOf, toLsmError } from './base/errors.js';
 import { runKeyDirectoryTask } from './task/key-directory-task.js';
-import { runKeyFileTask } from './task/key-file-task.js';
 import { taskClock } from './task/pacing.js';
 import { runTask } from './task/run-task.js';
+import { runScanIndexTask } from './task/scan-index-task.js';
 import type { TaskReply, TaskRequest, ThreadData } from './worker-executor.js';
 
 /** Enough to give the event loop priority. A thread that has a core to itself is not slowed down. */
@@ -19,7 +19,7 @@ const OPERATIONS = {
   flush: 'Cannot flush a memtable',
   compact: 'Cannot compact tables',
   export: 'Cannot export tables',
-  keys: 'Cannot build a key file',
+  keys: 'Cannot build a scan index',
   directory: 'Cannot build a key directory',
 };
 
@@ -46,7 +46,7 @@ const host = { clock: taskClock(systemClock) };
 const handle = async ({ id, task }: TaskRequest): Promise<TaskReply> => {
   try {
     const fs = encryptedFileSystem(nodeFileSystem, task.encryptionKeys);
-    if (task.kind === 'keys') return { id, result: await runKeyFileTask(fs, task, host) };
+    if (task.kind === 'keys') return { id, result: await runScanIndexTask(fs, task, host) };
     if (task.kind === 'directory') return { id, result: await runKeyDirectoryTask(fs, task, host) };
     return { id, result: await runTask(fs, task, host) };
   } catch (thrown) {

@@ -215,8 +215,8 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Builds the missing key files of the current tables now, instead of when scans want them. Tables with known damage
-   * get none. A read-only view only opens the existing files. Does nothing with `keyFiles: 'never'`.
+   * Builds the missing scan indexes of the current tables now, instead of when scans want them. Tables with known
+   * damage get none. A read-only view only opens the existing files. Does nothing with `keyFiles: 'never'`.
    * Also waits for the key directories that cursors have asked for.
    * @throws LsmError `LSM_NO_SPACE`, `LSM_IO_FAILED`, `LSM_CORRUPT_TABLE`; `LSM_CLOSED`, also if the database closes
    *   meanwhile
@@ -240,7 +240,8 @@ export class Lsm extends KeyedStore {
   }
 
   /**
-   * Reads and checks every table while the database is in use. An invalid key file is discarded, and is not a problem.
+   * Reads and checks every table while the database is in use. An invalid scan index is discarded, and is not a
+   * problem.
    * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile
    */
   async verify(): Promise<VerifyReport> {
@@ -251,7 +252,7 @@ export class Lsm extends KeyedStore {
 
   /**
    * Verifies the checksums of all tables once, and records what it finds in {@link damage}. It costs less than
-   * {@link verify}, because it decodes entries only to compare them with a key file. Tables that are compacted
+   * {@link verify}, because it decodes entries only to compare them with a scan index. Tables that are compacted
    * meanwhile are skipped.
    * @throws LsmError `LSM_CLOSED`, also if the database closes meanwhile; `LSM_IO_FAILED`; the reason of `signal`
    */

@@ -46,7 +46,7 @@ test('flushes and compacts in worker threads, and finds everything after reopeni
   await again.close();
 });
 
-test('writes and builds key files in worker threads', async () => {
+test('writes and builds scan indexes in worker threads', async () => {
   const db = await open();
   for (const bytes of [1, 1000]) await db.put('a', 'x'.repeat(bytes)).then(() => db.flush());
   expect(db.stats().keyFiles).toMatchObject({ tables: 1, built: 0 });

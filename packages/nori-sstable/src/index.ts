@@ -5,10 +5,10 @@ export { SSTABLE_ERROR_CODES, SSTableError, type SSTableErrorCode } from './erro
 export { FORMAT_VERSION, KEY_BYTES_MAX, VALUE_BYTES_MAX } from './format/constants.js';
 export { hashKey, KeyHash } from './format/key-hash.js';
 export type { KeyBlock } from './keys/key-block.js';
-export { KeyFile, type KeyFileOptions } from './keys/key-file.js';
-export { KEY_FILE_VERSION } from './keys/key-file-format.js';
+export { KeyFile, type KeyFileOptions } from './keys/scan-index.js';
+export { KEY_FILE_VERSION } from './keys/scan-index-format.js';
 export { ValueRead } from './keys/value-read.js';
-export { buildKeyFile } from './keys/write-key-file.js';
+export { buildKeyFile } from './keys/write-scan-index.js';
 export { type BlockDamage, isDeviceError } from './read/block-damage.js';
 export { type BlockFile, type BlockSource, READ_DEFERRED } from './read/block-source.js';
 export type { TableDumpItem } from './read/dump.js';

@@ -153,7 +153,7 @@ export class NoriClient extends BaseClient implements AsyncDisposable {
     throw new NoriError(first.code, message, { ...first.details, results }, { cause: first });
   }
 
-  /** Yields the current cluster view and then each newer one. Ends when the client closes. */
+  /** Yields the current cluster map and then each newer one. Ends when the client closes. */
   watchCluster(
     options: { readonly signal?: AbortSignal | undefined } = NO_OPTIONS,
   ): AsyncIterableIterator<ClusterView> {

@@ -41,11 +41,11 @@ export const tableName = (number: number): string => `${String(number).padStart(
 export const tableNumber = (name: string): number | undefined =>
   /^\d{6,15}\.sst$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
-/** File name of a table's key file. */
-export const keyFileName = (number: number): string => `${String(number).padStart(6, '0')}.keys`;
+/** File name of a table's scan index. */
+export const scanIndexName = (number: number): string => `${String(number).padStart(6, '0')}.keys`;
 
-/** The number in a key file's name; undefined for other files. */
-export const keyFileNumber = (name: string): number | undefined =>
+/** The number in a scan index's name; undefined for other files. */
+export const scanIndexNumber = (name: string): number | undefined =>
   /^\d{6,15}\.keys$/.test(name) ? Number.parseInt(name, 10) : undefined;
 
 /** File name of the key directory of the L0 run whose tables have this `largestSeq`. */

@@ -17,8 +17,8 @@ export interface TableSettings {
 /** The time up to which expired entries may be dropped: one for all keys, or one per 2-byte key prefix. */
 export type ExpiryHorizon = number | Float64Array;
 
-/** Which output tables get a key file. */
-export interface KeyFileSettings {
+/** Which output tables get a scan index. */
+export interface ScanIndexSettings {
   /** Only tables whose entries average at least this size. */
   readonly entryBytesMin: number;
   /** Also the tables after `splitKey`. */
@@ -37,8 +37,8 @@ export interface TaskSettings {
   readonly hasMappedKeys: boolean;
   /** A stored key after which a flush or compaction always ends its table. */
   readonly splitKey?: Uint8Array | undefined;
-  /** For flushes and compactions. Absent: no key files are written. */
-  readonly keyFiles?: KeyFileSettings | undefined;
+  /** For flushes and compactions. Absent: no scan indexes are written. */
+  readonly keyFiles?: ScanIndexSettings | undefined;
   /** Sequence numbers of the open snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly horizon: ExpiryHorizon;
@@ -151,7 +151,7 @@ export interface ExportTask extends TaskSettings {
 
 export type Task = FlushTask | CompactTask | ExportTask;
 
-/** Writes the key file of an existing table. See {@link TaskExecutor.buildKeyFile}. */
+/** Writes the scan index of an existing table. See {@link TaskExecutor.buildKeyFile}. */
 export interface KeyFileTask extends Pick<TaskSettings, 'dir' | 'cancel' | 'encryptionKeys'> {
   readonly kind: 'keys';
   readonly meta: TableMeta;
@@ -164,7 +164,7 @@ export interface KeyDirectoryTask extends Pick<TaskSettings, 'dir' | 'cancel' | 
   readonly kind: 'directory';
   /** The `largestSeq` of the run's tables. */
   readonly runSeq: number;
-  /** The numbers of those that have a key file, in key order. */
+  /** The numbers of those that have a scan index, in key order. */
   readonly tables: readonly number[];
   /** The leading bytes of a stored key that the directory's order ignores. */
   readonly prefixLength: number;
@@ -175,7 +175,7 @@ export interface TaskResult {
   readonly tables: readonly TableMeta[];
   readonly bytesRead: number;
   readonly bytesWritten: number;
-  /** The numbers of the tables that got a key file. Key files are not synced, nor counted in `bytesWritten`. */
+  /** The numbers of the tables that got a scan index. Scan indexes are not synced, nor counted in `bytesWritten`. */
   readonly keyFiles?: readonly number[];
   /** If an export stopped at `bytesMax`: the first key that it did not write, in the output encoding. */
   readonly next?: Uint8Array | undefined;
@@ -193,7 +193,7 @@ export interface TaskExecutor {
    * paused, and a flush runs concurrently with a compaction. A task that fails removes its output as far as possible.
    */
   run(task: Task): Promise<TaskResult>;
-  /** Without this method, the database builds key files in slices on its own thread. */
+  /** Without this method, the database builds scan indexes in slices on its own thread. */
   buildKeyFile?(task: KeyFileTask): Promise<TaskResult>;
   /** Without this method, the database builds key directories in slices on its own thread. */
   buildKeyDirectory?(task: KeyDirectoryTask): Promise<TaskResult>;

@@ -28,11 +28,11 @@ export type Durability = 'sync' | 'batch' | 'os' | 'none';
 export type DiskReadMode = 'auto' | 'sync' | 'async';
 
 /**
- * Which tables get a key file, from which keys-only and merged cursors read keys without values.
+ * Which tables get a scan index, from which keys-only and merged cursors read keys without values.
  * - `auto`: new tables whose entries average 256 bytes or more, except those after `splitKey`, and any table that such
  *   cursors read often. This is the default.
  * - `always`: every new table, and any other as soon as such a cursor reads it.
- * - `never`: none. Opening the database for writing deletes existing key files.
+ * - `never`: none. Opening the database for writing deletes existing scan indexes.
  */
 export type KeyFileMode = 'auto' | 'always' | 'never';
 
@@ -129,7 +129,7 @@ export interface LsmOptions {
    * itself belongs to the lower side. Default: none.
    */
   readonly splitKey?: Uint8Array;
-  /** Which tables get a key file. Default `auto`. */
+  /** Which tables get a scan index. Default `auto`. */
   readonly keyFiles?: KeyFileMode;
   /** Rate limit for compaction output. Not for flushes, or while writes are slowed. Default: unlimited. */
   readonly compactionBytesPerSecond?: number;
@@ -335,7 +335,7 @@ export type MergedCursorOptions = Omit<CursorOptions, 'expiringTablesOnly' | 'un
 
 /**
  * An iterator over the keys under several prefixes, ordered by key without its prefix, then by `prefixIndex`. It sees
- * the database as of the time it was opened, and is unpositioned until `first`. In tables that have a key file, it
+ * the database as of the time it was opened, and is unpositioned until `first`. In tables that have a scan index, it
  * reads only the values that are kept. Each seek of `first` counts towards `stepsMax`. Close it when done.
  */
 export interface MergedCursor
@@ -410,9 +410,9 @@ export interface KeyDirectoryStats {
   readonly discarded: number;
 }
 
-/** The key files in {@link LsmStats}. Those on disk are opened and counted shortly after the database has opened. */
+/** The scan indexes in {@link LsmStats}. Those on disk are opened and counted shortly after the database has opened. */
 export interface KeyFileStats {
-  /** Tables with a key file in use. */
+  /** Tables with a scan index in use. */
   readonly tables: number;
   /** Their disk space, in addition to `tableBytes`. */
   readonly bytes: number;
@@ -448,7 +448,7 @@ export interface LsmStats {
   readonly pendingCompactionBytes: number;
   /** Size of all tables divided by the size of the deepest level in use. */
   readonly spaceAmplification: number;
-  /** Memory beside the block cache: indexes and filters of open tables and key files, and key directories. */
+  /** Memory beside the block cache: indexes and filters of open tables and scan indexes, and key directories. */
   readonly pinnedBytes: number;
   readonly cache: { readonly hits: number; readonly misses: number; readonly bytes: number };
   /** Bytes of keys and values that callers wrote. */

@@ -47,7 +47,7 @@ export const dump: Command = {
       const keyspace = args.text('keyspace');
       const store = keyspace === undefined ? db : db.keyspace(keyspace);
       if (args.has('keys')) {
-        // In a read-only view, this only opens the key files that exist.
+        // In a read-only view, this only opens the scan indexes that exist.
         await db.buildKeyFiles();
         await print(store.keysSync(range), limit, isJson ? jsonKeyLine : (key) => `${show(key, encoding)}\n`);
       } else await print(entriesOf(store, range), limit, isJson ? jsonLine : textLine(encoding));

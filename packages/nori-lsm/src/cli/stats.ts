@@ -19,7 +19,7 @@ export const stats: Command = {
     const dir = args.positionals[0]!;
     const db = await openToRead(args.fs, dir);
     try {
-      // In a read-only view, this only opens the key files that exist.
+      // In a read-only view, this only opens the scan indexes that exist.
       await db.buildKeyFiles();
       const summary: Summary = {
         stats: db.stats(),
@@ -67,7 +67,7 @@ const asText = ({ stats: found, keyspaces, marks, logBytes, bytesByKey }: Summar
   const inMemory = found.memtableEntries === 0 ? '' : `, ${found.memtableEntries} entries not flushed yet`;
   const lines = [
     `tables: ${tables}, ${mib(found.tableBytes)}`,
-    `key files: ${found.keyFiles.tables}, ${mib(found.keyFiles.bytes)}`,
+    `scan indexes: ${found.keyFiles.tables}, ${mib(found.keyFiles.bytes)}`,
     logBytes === undefined ? 'log: none (wal: false)' : `log: ${mib(logBytes)}${inMemory}`,
     `space amplification: ${found.spaceAmplification.toFixed(2)}`,
     `compaction debt: ${mib(found.pendingCompactionBytes)}`,

@@ -2,7 +2,7 @@
 import type { FileSystem } from 'nori-io';
 import { toLsmError } from '../base/errors.js';
 import { type Examination, examine } from '../repair/examine.js';
-import { examineKeyFiles, type KeyFileFindings } from '../repair/examine-key-files.js';
+import { examineScanIndexes, type ScanIndexFindings } from '../repair/examine-scan-indexes.js';
 import { whileLocked } from '../repair.js';
 import type { Command } from './command.js';
 import { EXIT, problemLine } from './failure.js';
@@ -26,7 +26,7 @@ export const verify: Command = {
   },
 };
 
-type Findings = Examination & KeyFileFindings;
+type Findings = Examination & ScanIndexFindings;
 
 const examineLocked = async (fs: FileSystem, dir: string): Promise<Findings> => {
   const progress = new Progress();
@@ -35,7 +35,7 @@ const examineLocked = async (fs: FileSystem, dir: string): Promise<Findings> => 
   try {
     return await whileLocked(fs, dir, async () => {
       const found = await examine(fs, dir, show);
-      return { ...found, ...(await examineKeyFiles(fs, dir, found)) };
+      return { ...found, ...(await examineScanIndexes(fs, dir, found)) };
     });
   } catch (error) {
     throw toLsmError(error, `Cannot check ${dir}`);
@@ -65,7 +65,7 @@ const asText = (found: Findings): string => {
   if (counts.unlistedTables > 0)
     lines.push(`${counts.unlistedTables} orphan tables are not in the manifest; the next open deletes them`);
   for (const name of found.invalidKeyFiles) {
-    const kind = name.endsWith('.keys') ? 'key file' : 'key directory';
+    const kind = name.endsWith('.keys') ? 'scan index' : 'key directory';
     lines.push(`${kind} ${name} is invalid; no data is lost, and the database rebuilds it when scans need it`);
   }
   lines.push(found.problems.length === 0 ? 'sound' : `${found.problems.length} problems`);

@@ -446,7 +446,7 @@ const compactTask = (background: BackgroundContext, pick: Compaction, isDispensa
     kind: 'compact',
     ...settings,
     inputs,
-    keyFiles: background.keyFileSettings(tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0)),
+    keyFiles: background.scanIndexSettings(tables.reduce((sum, { meta }) => sum + meta.fileBytes, 0)),
     outputLevel: pick.outputLevel,
     firstNumber: versions.allocate(NUMBERS),
     numbers: NUMBERS,

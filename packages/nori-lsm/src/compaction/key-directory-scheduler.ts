@@ -41,7 +41,7 @@ class RunState {
  *
  * 1. Count the seeks of merged cursors in each run that has no usable directory. Once they have cost about as much as
  *    a build, queue the run.
- * 2. Load its file. If that is absent, invalid or does not list the run's key files, build it on the executor first.
+ * 2. Load its file. If that is absent, invalid or does not list the run's scan indexes, build it on the executor first.
  * 3. Drop the directory and its file when the run's last table has left L0.
  *
  * Invariants:
@@ -165,7 +165,7 @@ export class KeyDirectoryScheduler implements KeyDirectories {
   async #build(runSeq: number, inputs: readonly Table[], prefixLength: number): Promise<boolean> {
     const { options, cancel, clock } = this.#background;
     const { fs, dir, executor, openFiles } = options;
-    if ((await fs.freeBytes(dir)) < this.#background.keyFileHeadroom(entriesOf(inputs) * ROW_BYTES)) return false;
+    if ((await fs.freeBytes(dir)) < this.#background.scanIndexHeadroom(entriesOf(inputs) * ROW_BYTES)) return false;
     const tables = inputs.map(({ meta }) => meta.number);
     const task: KeyDirectoryTask = { kind: 'directory', dir, cancel, runSeq, tables, prefixLength };
     await (executor.buildKeyDirectory?.({ ...task, ...taskKeys(fs) }) ??

@@ -2,7 +2,7 @@ import type { Clock } from 'nori-io';
 import { callbackError, type LsmError, toLsmError } from '../base/errors.js';
 import { keyCodecOf, PLAIN_KEYS } from '../base/key-codec.js';
 import type { RangeTombstone } from '../base/range-tombstones.js';
-import type { ExpiryHorizon, KeyFileSettings, Task, TaskResult, TaskSettings } from '../base/task.js';
+import type { ExpiryHorizon, ScanIndexSettings, Task, TaskResult, TaskSettings } from '../base/task.js';
 import { taskKeys } from '../fs/encryption.js';
 import { isOutOfDescriptors } from '../fs/file-cache.js';
 import type { VersionSet } from '../manifest/version-set.js';
@@ -28,8 +28,8 @@ const WRITES_IDLE_MS = 1_000;
 /** Open file limit of a task. A merge usually reads fewer at once: one table per sorted run. */
 const TASK_FILES_MAX = 32;
 
-/** With smaller entries, a key file adds more than a tenth to its table. It is then built only if scans want it. */
-const KEY_FILE_ENTRY_BYTES_MIN = 256;
+/** With smaller entries, a scan index adds more than a tenth to its table. It is then built only if scans want it. */
+const SCAN_INDEX_ENTRY_BYTES_MIN = 256;
 
 /**
  * The state that flushes, compactions, ingestion and export share: dependencies, task settings and background errors.
@@ -154,19 +154,21 @@ export class BackgroundContext {
     };
   }
 
-  /** Which outputs of a flush or compaction of `inputBytes` get a key file. */
-  keyFileSettings(inputBytes: number): KeyFileSettings | undefined {
+  /** Which outputs of a flush or compaction of `inputBytes` get a scan index. */
+  scanIndexSettings(inputBytes: number): ScanIndexSettings | undefined {
     const { keyFiles } = this.options;
     if (keyFiles === 'never') return undefined;
     return {
-      entryBytesMin: keyFiles === 'always' ? 0 : KEY_FILE_ENTRY_BYTES_MIN,
+      entryBytesMin: keyFiles === 'always' ? 0 : SCAN_INDEX_ENTRY_BYTES_MIN,
       afterSplitKey: keyFiles === 'always',
-      freeBytesMin: this.keyFileHeadroom(inputBytes),
+      freeBytesMin: this.scanIndexHeadroom(inputBytes),
     };
   }
 
-  /** The free space below which key files for `tableBytes` of tables could take what those or the next flush need. */
-  keyFileHeadroom(tableBytes: number): number {
+  /**
+   * The free space below which scan indexes for `tableBytes` of tables could take what those or the next flush need.
+   */
+  scanIndexHeadroom(tableBytes: number): number {
     return 2 * (tableBytes + this.options.memtableBytes);
   }
 

@@ -3,7 +3,7 @@ import { LEVELS } from '../base/limits.js';
 import type { TaskResult } from '../base/task.js';
 import type { Version } from '../manifest/version.js';
 import type { Pin } from '../read/pins.js';
-import { KeyFileMetrics } from './key-file-metrics.js';
+import { ScanIndexMetrics } from './scan-index-metrics.js';
 
 interface FinishedCompaction {
   readonly kind: 'merge' | 'move' | 'drop';
@@ -29,7 +29,7 @@ export class LsmMetrics {
   readonly stalls: Counter;
   readonly stallSeconds: Histogram;
   readonly delaySeconds: Counter;
-  readonly keyFiles: KeyFileMetrics;
+  readonly keyFiles: ScanIndexMetrics;
   readonly #l0Runs: Gauge;
   readonly #tables: Gauge[];
   readonly #levelBytes: Gauge[];
@@ -50,7 +50,7 @@ export class LsmMetrics {
 
   constructor(meter: Meter) {
     this.meter = meter;
-    this.keyFiles = new KeyFileMetrics(meter);
+    this.keyFiles = new ScanIndexMetrics(meter);
     this.memtableBytes = meter.gauge('lsm_memtable_size_bytes', {}, { help: 'Bytes used in the active memtable.' });
     this.sealedMemtables = meter.gauge('lsm_sealed_memtables', {}, { help: 'Sealed memtables waiting to be flushed.' });
     this.damagedTables = meter.gauge(

@@ -7,8 +7,8 @@ import type { RangeTombstone } from '../base/range-tombstones.js';
 import type { LsmStats } from '../base/types.js';
 import { Compactor } from '../compaction/compactor.js';
 import { KeyDirectoryScheduler } from '../compaction/key-directory-scheduler.js';
-import { KeyFileScheduler } from '../compaction/key-file-scheduler.js';
 import { levelScores, levelTargets, pendingCompactionBytes, type TreeShape } from '../compaction/level-targets.js';
+import { ScanIndexScheduler } from '../compaction/scan-index-scheduler.js';
 import { BackgroundContext } from '../context/background.js';
 import type { LsmMetrics } from '../context/metrics.js';
 import type { ResolvedOptions } from '../context/options.js';
@@ -60,7 +60,7 @@ export class Engine {
   readonly background: BackgroundContext;
   readonly flusher: Flusher;
   readonly compactor: Compactor;
-  readonly keyFiles: KeyFileScheduler;
+  readonly keyFiles: ScanIndexScheduler;
   readonly keyDirectories: KeyDirectoryScheduler;
   readonly writeController: WriteController;
   readonly deletions: DeleteFlushTrigger;
@@ -95,7 +95,7 @@ export class Engine {
     this.background = new BackgroundContext(options, versions, this.#snapshots, metrics, this.#ranges);
     this.flusher = new Flusher(this.background, () => this.#dropFlushed());
     this.compactor = new Compactor(this.background);
-    this.keyFiles = new KeyFileScheduler(this.background);
+    this.keyFiles = new ScanIndexScheduler(this.background);
     this.keyDirectories = new KeyDirectoryScheduler(this.background, cache);
     this.reader = new Reader({
       state: this.#state,

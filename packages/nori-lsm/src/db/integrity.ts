@@ -8,7 +8,7 @@ import type { DamagedRange, DamagedTable, ScrubOptions } from '../base/types.js'
 import type { BackgroundContext } from '../context/background.js';
 import type { StoredDamage } from '../context/damage-tracker.js';
 import type { Table } from '../table/table.js';
-import { verifyKeyFile } from '../table/verify-key-file.js';
+import { verifyScanIndex } from '../table/verify-scan-index.js';
 
 /** See `KeyedStore.damage`. */
 export const damageIn = (report: readonly StoredDamage[], keys: KeyCodec): DamagedTable[] => {
@@ -27,13 +27,13 @@ export const damageIn = (report: readonly StoredDamage[], keys: KeyCodec): Damag
   });
 };
 
-/** The key file is compared in step with the table's scan, so it keeps that pace and reads from the page cache. */
+/** The scan index is compared in step with the table's scan, so it keeps that pace and reads from the page cache. */
 const scrubTable = async (
   { damage }: BackgroundContext,
   table: Table,
   afterRead: (bytes: number) => Promise<void>,
 ): Promise<void> => {
-  const comparison = verifyKeyFile(table);
+  const comparison = verifyScanIndex(table);
   let aheadBytes = 0;
   try {
     await damage.scan(table, async (bytes) => {

@@ -6,10 +6,11 @@ import { tableName } from '../base/table-meta.js';
 import type { VerifyReport } from '../base/types.js';
 import type { DamageTracker } from '../context/damage-tracker.js';
 import type { Version } from '../manifest/version.js';
-import { verifyKeyFile } from '../table/verify-key-file.js';
+import { verifyScanIndex } from '../table/verify-scan-index.js';
 
 /**
- * Verifies the tables of a version, which it retains meanwhile, and records their damage. Discards invalid key files.
+ * Verifies the tables of a version, which it retains meanwhile, and records their damage. Discards invalid scan
+ * indexes.
  * @throws the signal's reason, if it is aborted
  */
 export const verifyTree = async (
@@ -39,7 +40,7 @@ export const verifyTree = async (
           await damage.verifyFailed(table, problem);
           signal.throwIfAborted();
         }
-        for await (const _ of verifyKeyFile(table)) signal.throwIfAborted();
+        for await (const _ of verifyScanIndex(table)) signal.throwIfAborted();
         if (level > 0 && before !== undefined && compareKeys(before, table.smallestKey) >= 0) {
           const what = `Table ${file} overlaps its neighbour in level ${level}.`;
           problems.push(new LsmError('LSM_CORRUPT_MANIFEST', what, { file, offset: 0 }));

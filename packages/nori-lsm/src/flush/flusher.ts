@@ -246,7 +246,7 @@ export class Flusher {
       kind: 'flush',
       ...settings,
       ...(background.pace === undefined ? {} : { shares: background.pace.shares }),
-      keyFiles: background.keyFileSettings(memtable.entries.usedBytes),
+      keyFiles: background.scanIndexSettings(memtable.entries.usedBytes),
       arena: memtable.entries.memory,
       number: background.versions.allocate(flushTablesMax(settings)),
       isUrgent: background.isBehind || background.clock.monotonic() < background.flushesUrgentUntilMs,

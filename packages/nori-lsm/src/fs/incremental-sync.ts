@@ -3,10 +3,10 @@
 // failed sync fails the write that triggered it, and so the table.
 import { basename } from 'node:path';
 import type { File, FileSystem } from 'nori-io';
-import { keyFileNumber } from '../base/table-meta.js';
+import { scanIndexNumber } from '../base/table-meta.js';
 import { withOpening } from './with-opening.js';
 
-/** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. Key files are never synced. */
+/** Wraps `fs` so that files opened with `create` are synced every `stepBytes`. Scan indexes are never synced. */
 export const withIncrementalSync = (fs: FileSystem, stepBytes: number): FileSystem =>
   wrapCreated(fs, (file) => new IncrementallySyncedFile(file, stepBytes));
 
@@ -17,7 +17,7 @@ const wrapCreated = (fs: FileSystem, wrap: (file: File) => File): FileSystem =>
   withOpening(fs, {
     openSync: (path, mode) => {
       const file = fs.openSync(path, mode);
-      return mode === 'create' && keyFileNumber(basename(path)) === undefined ? wrap(file) : file;
+      return mode === 'create' && scanIndexNumber(basename(path)) === undefined ? wrap(file) : file;
     },
   });
 

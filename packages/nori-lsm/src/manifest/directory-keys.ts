@@ -1,6 +1,6 @@
 // Which encryption keys the files of a database directory need.
 import { bytesByKey, type FileSystem, fileKey, PLAINTEXT, requireKeys } from 'nori-io';
-import { keyDirectorySeq, keyFileNumber, tableName, tableNumber } from '../base/table-meta.js';
+import { keyDirectorySeq, scanIndexNumber, tableName, tableNumber } from '../base/table-meta.js';
 import { isIgnorable } from '../fs/foreign-files.js';
 import { LOG_DIR, manifestNumber } from './directory.js';
 import type { ManifestState } from './version-edit.js';
@@ -34,12 +34,14 @@ export const hasOldKey = async (fs: FileSystem, path: string): Promise<boolean> 
   return found !== undefined && found.keyId !== (fs.encryption?.keys.currentId ?? PLAINTEXT);
 };
 
-/** Deletes the key files and key directories of old keys, unless the rewrite of their table will. They are caches. */
+/**
+ * Deletes the scan indexes and key directories of old keys, unless the rewrite of their table will. They are caches.
+ */
 export const removeOldCaches = async (fs: FileSystem, dir: string): Promise<void> => {
   const keyOf = async (name: string): Promise<string | undefined> =>
     (await fileKey(fs, `${dir}/${name}`).catch(() => undefined))?.keyId;
   for (const name of await fs.readdir(dir)) {
-    const table = keyFileNumber(name);
+    const table = scanIndexNumber(name);
     if ((table ?? keyDirectorySeq(name)) === undefined) continue;
     const keyId = await keyOf(name);
     if (keyId === fs.encryption?.keys.currentId) continue;

@@ -3,8 +3,8 @@
 //   CURRENT          "nori-lsm <format version>\n" "MANIFEST-000001\n" "<CRC32C of those lines, 8 hex digits>\n"
 //   MANIFEST-000001  see manifest-records.ts
 //   000002.sst …     tables
-//   000002.keys …    key files, which are derived from tables
-//   004711.kdir …    key directories, which are derived from the key files of L0 runs
+//   000002.keys …    scan indexes, which are derived from tables
+//   004711.kdir …    key directories, which are derived from the scan indexes of L0 runs
 //   wal/             the write-ahead log
 //   LOCK             exists while the database is open
 //   lost/            files that a repair replaced or could not salvage
@@ -13,7 +13,7 @@
 // encrypted, so that versions without encryption can read its format, and refuse to open or repair the database.
 import { baseFileSystem, crc32c, type FileSystem } from 'nori-io';
 import { LsmError, RESTORE_FILE, withRemedy } from '../base/errors.js';
-import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
+import { keyDirectorySeq, scanIndexNumber, tableNumber } from '../base/table-meta.js';
 import { describeForeignStore, isIgnorable } from '../fs/foreign-files.js';
 import { FORMAT_VERSION } from './manifest-records.js';
 
@@ -75,7 +75,7 @@ export const inspectDirectory = async (fs: FileSystem, dir: string): Promise<Dir
   );
   if (others.length === 0) return { kind: 'empty', names };
   const isOurs = (name: string): boolean =>
-    (tableNumber(name) ?? keyFileNumber(name) ?? keyDirectorySeq(name) ?? manifestNumber(name)) !== undefined ||
+    (tableNumber(name) ?? scanIndexNumber(name) ?? keyDirectorySeq(name) ?? manifestNumber(name)) !== undefined ||
     name === LOST_DIR;
   if (others.every(isOurs)) {
     const file = `${dir}/${CURRENT}`;

@@ -5,8 +5,8 @@ import type { BlockCache, SSTableReader } from 'nori-sstable';
 import { LsmError, toLsmError } from '../base/errors.js';
 import { FragmentedRangeTombstones, type RangeTombstone } from '../base/range-tombstones.js';
 import { type TableMeta, tableName } from '../base/table-meta.js';
-import { KeyFileSet } from '../table/key-file-set.js';
 import { openTable } from '../table/open-table.js';
+import { ScanIndexSet } from '../table/scan-index-set.js';
 import { Table } from '../table/table.js';
 import type { Manifest } from './manifest.js';
 import { sortLevel, Version } from './version.js';
@@ -32,7 +32,7 @@ export interface VersionSetOptions {
  *
  * Flushes, compactions, ingestions and keyspace changes all go through `install`:
  *
- * 1. Open and validate the added tables and their key files.
+ * 1. Open and validate the added tables and their scan indexes.
  * 2. Sync the directory, so that their names are durable.
  * 3. Append the edit to the manifest and sync it.
  * 4. In one synchronous step, switch to the new version, range tombstones, marks and `flushedSeq`.
@@ -46,7 +46,7 @@ export interface VersionSetOptions {
  */
 export class VersionSet {
   readonly manifest: Manifest;
-  readonly keyFiles: KeyFileSet;
+  readonly keyFiles: ScanIndexSet;
   /** Called when damage is found in an open table, or turns out to be gone. */
   onDamageChange: () => void = () => {};
   readonly #options: VersionSetOptions;
@@ -62,7 +62,7 @@ export class VersionSet {
   private constructor(manifest: Manifest, options: VersionSetOptions) {
     this.manifest = manifest;
     this.#options = options;
-    this.keyFiles = new KeyFileSet(options.fs, options.dir, options.readOnly ?? false);
+    this.keyFiles = new ScanIndexSet(options.fs, options.dir, options.readOnly ?? false);
     this.#nextNumber = manifest.state.nextNumber;
   }
 
@@ -157,7 +157,7 @@ export class VersionSet {
         ...(await Promise.all(some.map(async ({ level, meta }) => ({ level, table: await this.#openNewTable(meta) })))),
       );
     }
-    // Key files open during the sync, so that they add little to a flush. A table that is held is merely moved.
+    // Scan indexes open during the sync, so that they add little to a flush. A table that is held is merely moved.
     const keyFiles = added
       .filter(({ table }) => !table.isHeld && this.keyFiles.canOpen(table))
       .map(({ table }) => this.keyFiles.open(table));
@@ -236,8 +236,8 @@ export class VersionSet {
     const table = new Table(meta, await this.#openReader(meta), {
       unused: (unused) => this.#releaseTable(unused),
       damageChanged: () => this.onDamageChange(),
-      keyFileWanted: (sought, seeks) => this.keyFiles.listener?.wanted(sought, seeks),
-      keyFileFailed: (failed) => this.keyFiles.discard(failed),
+      scanIndexWanted: (sought, seeks) => this.keyFiles.listener?.wanted(sought, seeks),
+      scanIndexFailed: (failed) => this.keyFiles.discard(failed),
     });
     this.#open.set(meta.number, table);
     return table;

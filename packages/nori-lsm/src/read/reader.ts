@@ -91,7 +91,7 @@ export interface ReaderDependencies {
  * The key is absent if that entry is a tombstone, is covered by a newer range tombstone, or has expired.
  *
  * A cursor merges the same sources (`MergingIterator`) and applies the same rules (`DbCursor`). `DbMergedCursor` does
- * so for several prefixes at once, and reads key files instead of tables where it can.
+ * so for several prefixes at once, and reads scan indexes instead of tables where it can.
  *
  * Invariants:
  * - For any key, a source that is searched earlier holds newer entries than one that is searched later.

@@ -15,7 +15,7 @@
 
 import { type DirectoryLock, type LockHolder, syncParents } from 'nori-io';
 import { codeOf, LsmError } from '../base/errors.js';
-import { keyDirectorySeq, keyFileNumber, tableNumber } from '../base/table-meta.js';
+import { keyDirectorySeq, scanIndexNumber, tableNumber } from '../base/table-meta.js';
 import type { ResolvedOptions } from '../context/options.js';
 import { type DirectoryState, inspectDirectory, LOCK_FILE, LOG_DIR, manifestNumber } from '../manifest/directory.js';
 import { removeOldCaches, requireDatabaseKeys } from '../manifest/directory-keys.js';
@@ -86,7 +86,7 @@ const inspectWanted = async ({ fs, dir, createIfMissing, errorIfExists }: Resolv
   return seen;
 };
 
-/** The derived files on disk: key files by table number, and key directories by their run's sequence number. */
+/** The derived files on disk: scan indexes by table number, and key directories by their run's sequence number. */
 interface DerivedFiles {
   readonly keyFiles: number[];
   readonly keyDirectories: number[];
@@ -94,8 +94,8 @@ interface DerivedFiles {
 
 /**
  * Deletes tables that the manifest does not list: outputs of interrupted tasks, and obsolete inputs. If the manifest
- * could not be rewritten for lack of space, tries that again afterwards. Also deletes key files without a listed table,
- * and key directories without a run, which versions that do not know them leave behind.
+ * could not be rewritten for lack of space, tries that again afterwards. Also deletes scan indexes without a listed
+ * table, and key directories without a run, which versions that do not know them leave behind.
  */
 export const removeOrphans = async (options: ResolvedOptions, manifest: Manifest): Promise<DerivedFiles> => {
   if (options.fs.encryption) await removeOldCaches(options.fs, options.dir);
@@ -112,7 +112,7 @@ const removeUnlisted = async ({ fs, dir, keyFiles }: ResolvedOptions, manifest: 
   const runSeqs = new Set(Array.from(levels[0]!.values(), ({ largestSeq }) => largestSeq));
   const kept: DerivedFiles = { keyFiles: [], keyDirectories: [] };
   for (const name of await fs.readdir(dir)) {
-    const owner = keyFileNumber(name);
+    const owner = scanIndexNumber(name);
     const runSeq = keyDirectorySeq(name);
     if (keyFiles !== 'never' && owner !== undefined && isListed(owner)) kept.keyFiles.push(owner);
     else if (keyFiles !== 'never' && runSeq !== undefined && runSeqs.has(runSeq)) kept.keyDirectories.push(runSeq);

@@ -23,7 +23,7 @@ import { checkLogContinuity, checkManifestNotStale, LogReplay } from './replay.j
  * 2. Open every table that the manifest lists (`VersionSet.open`).
  * 3. Replay the WAL records above `flushedSeq` into memtables (replay.ts).
  * 4. Check that the WAL continues where the tables end, and that the manifest is not stale.
- * 5. Delete orphan tables, key files and key directories. The other key files are opened in the background.
+ * 5. Delete orphan tables, scan indexes and key directories. The other scan indexes are opened in the background.
  * 6. Enable flushes and compactions.
  *
  * Invariants:

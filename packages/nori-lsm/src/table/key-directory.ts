@@ -63,7 +63,7 @@ export const encodeKeyDirectory = (contents: KeyDirectoryContents): Uint8Array =
  * Lists the entries of one L0 run in the order of their keys without a prefix, so that a merged cursor seeks once in
  * the run instead of once for each prefix.
  *
- * - A row refers to one entry of a key file. Rows are ordered by key, then by prefix, then newest first.
+ * - A row refers to one entry of a scan index. Rows are ordered by key, then by prefix, then newest first.
  * - A segment is the part of one key block that has one prefix.
  * - An anchor is the key of every 16th row. A seek searches these first, and so needs only a few key blocks.
  *
@@ -128,7 +128,7 @@ export class KeyDirectory {
     this.#anchors = bytes.subarray(anchorsAt, end);
   }
 
-  /** The position of a table in the directory. -1 unless the directory was built from its present key file. */
+  /** The position of a table in the directory. -1 unless the directory was built from its present scan index. */
   indexOf({ meta, keyFile }: Table): number {
     const words = this.#tables;
     for (let at = 0; at < words.length; at += TABLE_WORDS) {

@@ -5,8 +5,8 @@ import { LsmError } from '../base/errors.js';
 import type { InternalIterator } from '../base/internal-iterator.js';
 import { keyspaceOf } from '../base/key-codec.js';
 import { KIND_PUT, KIND_TOMBSTONE } from '../base/limits.js';
-import { keyFileName, metaOf, type TableMeta, tableName } from '../base/table-meta.js';
-import type { KeyFileSettings, TableSettings } from '../base/task.js';
+import { metaOf, scanIndexName, type TableMeta, tableName } from '../base/table-meta.js';
+import type { ScanIndexSettings, TableSettings } from '../base/task.js';
 
 const NO_VALUE = new Uint8Array(0);
 const CUT_FROM = 0.8;
@@ -32,7 +32,7 @@ export interface OutputSettings {
   readonly splitBytesMin?: number;
   /** A table of any size ends after this key. */
   readonly splitKey?: Uint8Array | undefined;
-  readonly keyFiles?: KeyFileSettings | undefined;
+  readonly keyFiles?: ScanIndexSettings | undefined;
 }
 
 /**
@@ -46,7 +46,7 @@ export interface OutputSettings {
  * `splitKey`.
  */
 export class OutputWriter {
-  /** The numbers of the finished tables that got a key file. */
+  /** The numbers of the finished tables that got a scan index. */
   readonly keyFiles: number[] = [];
   readonly #fs: FileSystem;
   readonly #settings: OutputSettings;
@@ -132,7 +132,7 @@ export class OutputWriter {
   /** Removes what was written, as far as possible. */
   async abandon(): Promise<void> {
     await this.#writer?.abandon().catch(() => {});
-    const names = [...this.keyFiles.map(keyFileName), ...this.#done.map(({ number }) => tableName(number))];
+    const names = [...this.keyFiles.map(scanIndexName), ...this.#done.map(({ number }) => tableName(number))];
     for (const name of names) await this.#fs.unlink(`${this.#settings.dir}/${name}`).catch(() => {});
   }
 
@@ -152,18 +152,18 @@ export class OutputWriter {
       path,
       level,
       ...(this.#keyspaces.get(this.#keyspace) ?? tables),
-      ...this.#keyFileOption(firstNumber + this.#used),
+      ...this.#scanIndexOption(firstNumber + this.#used),
     });
     this.#used++;
     this.#cutsPassed = 0;
     return this.#writer;
   }
 
-  #keyFileOption(number: number): Pick<SSTableWriterOptions, 'keyFile'> {
+  #scanIndexOption(number: number): Pick<SSTableWriterOptions, 'keyFile'> {
     const { dir, keyFiles, splitKey } = this.#settings;
     const isAfterSplitKey = splitKey !== undefined && this.#splitKey.isAtEnd;
     if (keyFiles === undefined || (isAfterSplitKey && !keyFiles.afterSplitKey)) return {};
-    return { keyFile: { path: `${dir}/${keyFileName(number)}`, entryBytesMin: keyFiles.entryBytesMin } };
+    return { keyFile: { path: `${dir}/${scanIndexName(number)}`, entryBytesMin: keyFiles.entryBytesMin } };
   }
 
   #finishTable(): void {

@@ -22,8 +22,8 @@ interface TableEvents {
   /** The last reference was released. */
   unused(table: Table): void;
   damageChanged(): void;
-  keyFileWanted(table: Table, seeks: number): void;
-  keyFileFailed(table: Table): void;
+  scanIndexWanted(table: Table, seeks: number): void;
+  scanIndexFailed(table: Table): void;
 }
 
 /** Damage outside the table's blocks. */
@@ -54,7 +54,7 @@ export class Table implements IterableTable {
   #references = 0;
   /** Undefined until `Lsm.sampleExpiries` samples the table. */
   expirySample: ExpirySample | undefined;
-  /** Set by `KeyFileSet`. It can appear or be closed while a cursor reads the table. */
+  /** Set by `ScanIndexSet`. It can appear or be closed while a cursor reads the table. */
   keyFile: KeyFile | undefined;
 
   /** @param reader the open table, or the error from opening it */
@@ -152,14 +152,14 @@ export class Table implements IterableTable {
     return this.reader.cursor({ ...options, skipDamage });
   }
 
-  /** Records that a cursor read the table for lack of a key file. 64 entries of an iteration count as one seek. */
-  noteKeyFileWanted(seeks: number): void {
-    this.#events.keyFileWanted(this, seeks);
+  /** Records that a cursor read the table for lack of a scan index. 64 entries of an iteration count as one seek. */
+  noteScanIndexWanted(seeks: number): void {
+    this.#events.scanIndexWanted(this, seeks);
   }
 
-  /** Stops using a key file that proved invalid or unreadable, unless it has been replaced already. */
-  discardKeyFile(keyFile: KeyFile): void {
-    if (keyFile === this.keyFile && this.isHeld) this.#events.keyFileFailed(this);
+  /** Stops using a scan index that proved invalid or unreadable, unless it has been replaced already. */
+  discardScanIndex(keyFile: KeyFile): void {
+    if (keyFile === this.keyFile && this.isHeld) this.#events.scanIndexFailed(this);
   }
 
   /** The range of all its keys. */
@@ -220,7 +220,7 @@ export class Table implements IterableTable {
     if (--this.#references === 0) this.#events.unused(this);
   }
 
-  /** Closes the table and its key file, if they are open. */
+  /** Closes the table and its scan index, if they are open. */
   async close(): Promise<void> {
     if (this.keyFile !== undefined) await this.keyFile.close().catch(() => {});
     if (!(this.#reader instanceof Error)) await this.#reader.close();

@@ -1,9 +1,9 @@
-// Builds the key directory of an L0 run from its key files, on the current thread.
+// Builds the key directory of an L0 run from its scan indexes, on the current thread.
 import type { FileSystem } from 'nori-io';
 import { type KeyBlock, KeyFile, SSTableReader } from 'nori-sstable';
 import { compareKeys, prefixEnd } from '../base/bytes.js';
 import { invalid, LsmError } from '../base/errors.js';
-import { keyDirectoryName, keyFileName, tableName } from '../base/table-meta.js';
+import { keyDirectoryName, scanIndexName, tableName } from '../base/table-meta.js';
 import type { KeyDirectoryTask, TaskResult } from '../base/task.js';
 import {
   ENTRY_BITS,
@@ -142,7 +142,7 @@ export const runKeyDirectoryTask = async (
     const table = SSTableReader.openSync({ fs, path: `${dir}/${tableName(number)}` });
     let keyFile: KeyFile | undefined;
     try {
-      keyFile = await KeyFile.open({ fs, path: `${dir}/${keyFileName(number)}`, table });
+      keyFile = await KeyFile.open({ fs, path: `${dir}/${scanIndexName(number)}`, table });
       builder.tables.push({ number, checksum: keyFile.checksum });
       bytesRead += keyFile.fileBytes;
       for (let n = 0; n < keyFile.blockCount; n++) {

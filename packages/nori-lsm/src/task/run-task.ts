@@ -15,7 +15,7 @@ import type {
   ExpiryHorizon,
   ExportTask,
   FlushTask,
-  KeyFileSettings,
+  ScanIndexSettings,
   Task,
   TaskResult,
 } from '../base/task.js';
@@ -65,8 +65,11 @@ const withSyncPolicy = (fs: FileSystem, task: Task): FileSystem => {
   return task.syncStepBytes === undefined ? fs : withIncrementalSync(fs, task.syncStepBytes);
 };
 
-/** The task's key file settings, unless the disk is nearly full. */
-const affordableKeyFiles = async (fs: FileSystem, { dir, keyFiles }: Task): Promise<KeyFileSettings | undefined> =>
+/** The task's scan index settings, unless the disk is nearly full. */
+const affordableScanIndexes = async (
+  fs: FileSystem,
+  { dir, keyFiles }: Task,
+): Promise<ScanIndexSettings | undefined> =>
   keyFiles !== undefined && (await fs.freeBytes(dir).catch(() => 0)) >= keyFiles.freeBytesMin ? keyFiles : undefined;
 
 const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promise<TaskResult> => {
@@ -81,7 +84,7 @@ const runFlush = async (fs: FileSystem, task: FlushTask, host: TaskHost): Promis
     splitKey: task.splitKey,
     tableBytes: Infinity,
     boundaries,
-    keyFiles: await affordableKeyFiles(fs, task),
+    keyFiles: await affordableScanIndexes(fs, task),
   };
   const output = new OutputWriter(fs, settings);
   // Older tables may hold any key, so a flush keeps its tombstones.
@@ -125,7 +128,7 @@ const runCompaction = async (
   bytesRead: number,
 ): Promise<TaskResult> => {
   const deeper = new KeyRanges(task.deeper);
-  const keyFiles = await affordableKeyFiles(fs, task);
+  const keyFiles = await affordableScanIndexes(fs, task);
   const output = new OutputWriter(fs, { ...outputSettings(task), ...task, level: task.outputLevel, keyFiles });
   const tables = await writeMerged(output, merge, task, (source) => !deeper.mayHold(keyOf(source)), host);
   return { tables, bytesRead, bytesWritten: sumBytes(tables), keyFiles: output.keyFiles };

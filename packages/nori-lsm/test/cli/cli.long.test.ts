@@ -291,12 +291,12 @@ test('verify passes an intact database and reports every corruption', async () =
   expect(problems).toContainEqual(expect.objectContaining({ code: 'LSM_CORRUPT_TABLE', file: first, offset: 0 }));
 });
 
-test('stats counts key files, and verify names an invalid one without failing', async () => {
-  const dir = join(root, 'key-files');
+test('stats counts scan indexes, and verify names an invalid one without failing', async () => {
+  const dir = join(root, 'scan-indexes');
   const db = await Lsm.open({ dir, keyFiles: 'always' });
   for (const key of ['a', 'b']) await db.put(key, key).then(() => db.flush());
   await db.close();
-  expect((await run(['stats', dir])).out).toContain('key files: 2, ');
+  expect((await run(['stats', dir])).out).toContain('scan indexes: 2, ');
   await writeFile(join(dir, '000001.keys'), '');
   const { code, out } = await run(['verify', dir, '--json']);
   expect([code, JSON.parse(out)]).toMatchObject([0, { sound: true, keyFiles: 2, invalidKeyFiles: ['000001.keys'] }]);

@@ -4,7 +4,7 @@ import { Lsm } from '../../src/index.js';
 import { idle } from '../damage-support.js';
 
 test.each(['always', 'never'])(
-  'detects later writes through flushes and compactions (key files: %s)',
+  'detects later writes through flushes and compactions (scan indexes: %s)',
   async (keyFiles) => {
     await using db = await Lsm.open({ dir: '/db', fs: new MemoryFileSystem(), keyFiles });
     using _older = db.snapshot();

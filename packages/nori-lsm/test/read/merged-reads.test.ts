@@ -125,7 +125,7 @@ test('a damaged data block fails only the cursors that need it, and is recorded'
     );
   const expected = await others();
   flipBit(fs, (await tablesIn(fs))[0]!, 5000);
-  // The first attempt uses the key file. The second knows of the damage, and uses the table.
+  // The first attempt uses the scan index. The second knows of the damage, and uses the table.
   for (let attempt = 0; attempt < 2; attempt++) {
     await expect(drain(db.mergedCursor(prefixes))).rejects.toMatchObject({ code: 'LSM_CORRUPT_TABLE' });
     expect(db.damage()).toHaveLength(1);
@@ -133,7 +133,7 @@ test('a damaged data block fails only the cursors that need it, and is recorded'
   expect(await others()).toEqual(expected);
 });
 
-test.each(['always', 'never'] as const)('seeks past a deleted range (key files: %s)', async (keyFiles) => {
+test.each(['always', 'never'] as const)('seeks past a deleted range (scan indexes: %s)', async (keyFiles) => {
   const { db, prefixes } = await open({}, { keyFiles });
   for (const prefix of prefixes) await db.deleteRange({ gt: joined(prefix, keyAt(0)), lt: joined(prefix, keyAt(999)) });
   for (const reverse of [false, true]) {

@@ -1,17 +1,17 @@
-// When key directories are built, used and deleted. key-file-model.integration.test.ts has the random scans.
+// When key directories are built, used and deleted. scan-index-model.integration.test.ts has the random scans.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { Lsm, type LsmOptions, type MergedCursorOptions } from '../../src/index.js';
 import { examine } from '../../src/repair/examine.js';
-import { examineKeyFiles } from '../../src/repair/examine-key-files.js';
+import { examineScanIndexes } from '../../src/repair/examine-scan-indexes.js';
 import { repair } from '../../src/repair.js';
 import { KeyDirectory } from '../../src/table/key-directory.js';
 import { flipBit } from '../damage-support.js';
-import { damageKeyFile, KEY_FILE_FAULTS, readKeyFiles } from '../key-file-model/faults.js';
 import { DIR, HeldReads, idle, keyAt, tablesIn } from '../read/held-reads.js';
 import { drain, expectedRows, joined, provideDirectories } from '../read/merged-support.js';
+import { damageScanIndex, readScanIndexes, SCAN_INDEX_FAULTS } from '../scan-index-model/faults.js';
 import { JumpingClock, withSeed } from '../support.js';
 
 const PREFIXES = Array.from({ length: 8 }, (_, group) => Uint8Array.of(0, group));
@@ -33,7 +33,7 @@ const writeRun = async (db: Lsm, length: number, keyOf = spread): Promise<void> 
   await db.flush();
 };
 
-const filesIn = (fs: MemoryFileSystem, dir = DIR) => readKeyFiles(fs, dir, '.kdir');
+const filesIn = (fs: MemoryFileSystem, dir = DIR) => readScanIndexes(fs, dir, '.kdir');
 
 /** One run with its directory. */
 const prepared = async (keys = 100, keyOf = spread, options: Partial<LsmOptions> = {}) => {
@@ -144,7 +144,7 @@ test('a cursor passes many rows of another prefix', async () => {
   await checkScans(db, { gte: keyAt(30) }, PREFIXES.slice(1));
 });
 
-test('a table that had no key file at the build is not overlooked', async () => {
+test('a table that had no scan index at the build is not overlooked', async () => {
   const fs = new MemoryFileSystem();
   const db = await open(fs, { splitKey: PREFIXES[6]! });
   fs.inject({ on: 'write', path: '2.keys', times: Infinity, code: 'IO_NO_SPACE' });
@@ -170,7 +170,7 @@ test('a directory serves what compactions leave of its run, and is deleted with 
 test('key blocks that wait for the disk are read together, and a corrupt one loses nothing', async () => {
   const { db, fs } = await prepared(4608, spread, { diskReads: 'async', concurrentReadsMax: 100 });
   const range = { gte: keyAt(2000), lt: keyAt(2100), asyncReads: true };
-  const [path, { length }] = [...(await readKeyFiles(fs, DIR))][0]!;
+  const [path, { length }] = [...(await readScanIndexes(fs, DIR))][0]!;
   const held = new HeldReads(fs);
   const cursor = db.mergedCursor(PREFIXES, range);
   cursor.first();
@@ -189,12 +189,12 @@ test('a cursor fails on known damage, although the directory could list the keys
   expect(() => stepsToFirst(db)).toThrow('damaged');
 });
 
-test.each([undefined, ...KEY_FILE_FAULTS])('a restart reuses only an intact file (fault: %s)', async (fault) => {
+test.each([undefined, ...SCAN_INDEX_FAULTS])('a restart reuses only an intact file (fault: %s)', async (fault) => {
   const { db, fs, path, bytes } = await prepared();
   // It has the same name, table number and size.
   const other = await prepared(100, (i) => spread(i + 3));
   await db.close();
-  if (fault !== undefined) await damageKeyFile(fs, path, fault, [other.bytes], new Rng(1));
+  if (fault !== undefined) await damageScanIndex(fs, path, fault, [other.bytes], new Rng(1));
   const again = await open(fs);
   await provideDirectories(again, PREFIXES);
   await checkScans(again);
@@ -208,7 +208,7 @@ test('no damaged file is accepted', async () => {
   const rng = new Rng(seed);
   await withSeed(seed, async () => {
     for (let left = roundsFromEnv(200, 5000); left > 0; left--) {
-      const isChanged = await damageKeyFile(fs, path, rng.pick(KEY_FILE_FAULTS.slice(1)), [rng.bytes(60)], rng);
+      const isChanged = await damageScanIndex(fs, path, rng.pick(SCAN_INDEX_FAULTS.slice(1)), [rng.bytes(60)], rng);
       expect((await KeyDirectory.read(fs, path)) === undefined).toBe(isChanged);
       const file = fs.openSync(path, 'write');
       file.writeSync(bytes, 0);
@@ -259,7 +259,7 @@ test('offline, a corrupt file is named, and does not hinder a repair', async () 
   await db.close();
   flipBit(fs, path, 200);
   const found = await examine(fs, DIR, undefined);
-  expect([found.problems, (await examineKeyFiles(fs, DIR, found)).invalidKeyFiles]).toEqual([[], ['000100.kdir']]);
+  expect([found.problems, (await examineScanIndexes(fs, DIR, found)).invalidKeyFiles]).toEqual([[], ['000100.kdir']]);
   await fs.unlink(`${DIR}/CURRENT`);
   await expect(open(fs)).rejects.toMatchObject({ code: 'LSM_CORRUPT_MANIFEST' });
   await repair({ dir: DIR, fs });

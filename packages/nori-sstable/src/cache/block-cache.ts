@@ -58,7 +58,7 @@ export interface BlockCacheStats {
   readonly blocks: number;
   /** Cache memory, including overhead. Never exceeds `bytesMax`. */
   readonly bytes: number;
-  /** The part of `bytes` that holds blocks of key files. */
+  /** The part of `bytes` that holds blocks of scan indexes. */
   readonly keyBytes: number;
   /** The current limit. See `totalBytesMax` of the constructor. */
   readonly bytesMax: number;
@@ -82,7 +82,7 @@ export interface BlockCacheStats {
  * 3. Eviction (CLOCK). The front unit is removed and its referenced members are requeued. At most half of a slab's
  *    blocks, rounded up, are copied forward, so eviction makes progress.
  *
- * Blocks of key files are always admitted, and take up to half of the cache. Data blocks never evict them.
+ * Blocks of scan indexes are always admitted, and take up to half of the cache. Data blocks never evict them.
  *
  * Invariants:
  * - Cache memory never exceeds `bytesMax`, which falls as open tables pin more of `totalBytesMax`.
@@ -151,7 +151,7 @@ export class BlockCache {
     this.#resize();
   }
 
-  /** Drops the blocks of a closed key file. @internal */
+  /** Drops the blocks of a closed scan index. @internal */
   removeKeyBlocks(slots: KeyBlockSlots): void {
     for (const block of slots) if (block !== undefined) this.#keys.remove(block);
     this.#resize();
@@ -180,8 +180,8 @@ export class BlockCache {
   }
 
   /**
-   * As `admits`, for a block that a scan has read through a key file. It needs a second miss even while there is room,
-   * because filling a large cache with blocks that are not read again costs many garbage collections.
+   * As `admits`, for a block that a scan has read through a scan index. It needs a second miss even while there is
+   * room, because filling a large cache with blocks that are not read again costs many garbage collections.
    * @internal
    */
   admitsScanned(slots: SlotArray<Cacheable>, slot: number, bytes: number): boolean {

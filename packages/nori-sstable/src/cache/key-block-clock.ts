@@ -3,7 +3,7 @@ import type { KeyBlock } from '../keys/key-block.js';
 /** Approximate size of a key block's JavaScript objects. */
 const OVERHEAD_BYTES = 512;
 
-/** The cached blocks of one key file, by block number. */
+/** The cached blocks of one scan index, by block number. */
 export type KeyBlockSlots = (KeyBlock | undefined)[];
 
 interface Member {

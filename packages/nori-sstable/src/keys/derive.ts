@@ -1,19 +1,19 @@
-// Computes the key file of an existing table.
+// Computes the scan index of an existing table.
 import { copyBytes } from '../copy.js';
 import { KEY_BYTES_MAX } from '../format/constants.js';
 import { corruptBlock, DataBlock, EntryView, parseEntry } from '../format/data-block.js';
 import type { IndexBlock } from '../format/index-block.js';
 import { lengthOfBlocks, storedBytes, type TableFile } from '../read/table-file.js';
 import { fingerprintOf } from './fingerprint.js';
-import { KeyFileEncoder } from './key-file-format.js';
 import type { ReadSteps } from './read-steps.js';
+import { ScanIndexEncoder } from './scan-index-format.js';
 
 const READ_BYTES = 256 * 1024;
 
-/** Reads the whole table, bypassing the cache, and returns the contents of its key file. */
-export function* deriveKeyFile(table: TableFile): ReadSteps<Uint8Array> {
+/** Reads the whole table, bypassing the cache, and returns the contents of its scan index. */
+export function* deriveScanIndex(table: TableFile): ReadSteps<Uint8Array> {
   const fingerprint = yield* fingerprintOf(table);
-  const encoder = new KeyFileEncoder();
+  const encoder = new ScanIndexEncoder();
   const key = new Uint8Array(KEY_BYTES_MAX);
   const block = new DataBlock();
   const partStarts: number[] = [];
@@ -44,7 +44,7 @@ function* readPart(table: TableFile, p: number): ReadSteps<IndexBlock> {
 
 const parsed = new EntryView();
 
-function addEntries(encoder: KeyFileEncoder, block: DataBlock, blockNumber: number, key: Uint8Array): void {
+function addEntries(encoder: ScanIndexEncoder, block: DataBlock, blockNumber: number, key: Uint8Array): void {
   const { entry } = encoder;
   let keyLength = 0;
   for (let at = block.start; at < block.entriesEnd; at = parsed.end) {

@@ -1,4 +1,4 @@
-// Identifies the table of a key file. A name and a size do not: a restore can give both to another table.
+// Identifies the table of a scan index. A name and a size do not: a restore can give both to another table.
 import { writeU32LE, writeU64LE } from 'nori-io';
 import { SSTableError } from '../errors.js';
 import { hashKey, KeyHash } from '../format/key-hash.js';
@@ -26,7 +26,7 @@ export function encodeFingerprint(fileBytes: number, { index, properties, filter
 export function* fingerprintOf(table: TableFile): ReadSteps<Uint8Array> {
   const { properties, checksums } = table.metadata;
   if (checksums === undefined) {
-    throw new SSTableError('SSTABLE_INVALID_OPTION', 'A table that was opened with layout cannot have a key file');
+    throw new SSTableError('SSTABLE_INVALID_OPTION', 'A table that was opened with layout cannot have a scan index');
   }
   const bytes = encodeFingerprint(properties.fileBytes, checksums);
   if (properties.extra.has(DATA_DIGEST)) return bytes;

@@ -23,7 +23,7 @@ const ENTRIES_MIN = 16;
 /** A block ends early only after this many similar keys. */
 const CLUSTER_ENTRIES = 32;
 
-/** What a key file records about an entry, besides its key. */
+/** What a scan index records about an entry, besides its key. */
 export interface KeyEntry {
   seq: number;
   kind: number;

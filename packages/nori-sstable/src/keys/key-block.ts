@@ -1,4 +1,4 @@
-// The blocks of a key file. docs/formats/key-file.md describes the layout.
+// The blocks of a scan index. docs/formats/scan-index.md describes the layout.
 //
 //   count: u16 | common length: u16 | 7 column descriptors | common prefix | words | columns | suffixes
 import { compareRanges } from '../compare.js';

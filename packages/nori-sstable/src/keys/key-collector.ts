@@ -1,8 +1,8 @@
 import { crc32c, type FileSystem, writeU32LE } from 'nori-io';
 import type { MetadataChecksums } from '../read/table-metadata.js';
 import { DATA_DIGEST, encodeFingerprint } from './fingerprint.js';
-import { KeyFileEncoder } from './key-file-format.js';
-import { writeKeyFile, writeKeyFileSync } from './write-key-file.js';
+import { ScanIndexEncoder } from './scan-index-format.js';
+import { writeScanIndex, writeScanIndexSync } from './write-scan-index.js';
 
 /** From this many entries on, a table whose entries are far too small stops collecting keys. */
 const SAMPLE_ENTRIES = 4096;
@@ -10,10 +10,10 @@ const SAMPLE_ENTRIES = 4096;
 const COLLECTED_BYTES_MAX = 512 * 1024 * 1024;
 const COLUMN_BYTES = 16;
 
-/** The part of an `SSTableWriter` that writes the table's key file. Its failures never fail the table. */
+/** The part of an `SSTableWriter` that writes the table's scan index. Its failures never fail the table. */
 export class KeyCollector {
-  /** Undefined once it is clear that the table gets no key file. */
-  encoder: KeyFileEncoder | undefined = new KeyFileEncoder();
+  /** Undefined once it is clear that the table gets no scan index. */
+  encoder: ScanIndexEncoder | undefined = new ScanIndexEncoder();
   writtenBytes = 0;
   readonly #fs: FileSystem;
   readonly #path: string;
@@ -37,7 +37,7 @@ export class KeyCollector {
     if (isHopeless || keyBytes + entries * COLUMN_BYTES > COLLECTED_BYTES_MAX) this.encoder = undefined;
   }
 
-  /** Adds the digest to the table's properties, also for a key file that is built later. */
+  /** Adds the digest to the table's properties, also for a scan index that is built later. */
   withDigest(properties: ReadonlyMap<string, Uint8Array>): ReadonlyMap<string, Uint8Array> {
     const digest = new Uint8Array(4);
     writeU32LE(digest, 0, this.#digest);
@@ -52,7 +52,7 @@ export class KeyCollector {
   async write(): Promise<void> {
     if (this.#contents === undefined) return;
     try {
-      await writeKeyFile(this.#fs, this.#path, this.#contents);
+      await writeScanIndex(this.#fs, this.#path, this.#contents);
       this.writtenBytes = this.#contents.length;
     } catch {
       await this.#remove();
@@ -62,7 +62,7 @@ export class KeyCollector {
   writeSync(): void {
     if (this.#contents === undefined) return;
     try {
-      writeKeyFileSync(this.#fs, this.#path, this.#contents);
+      writeScanIndexSync(this.#fs, this.#path, this.#contents);
       this.writtenBytes = this.#contents.length;
     } catch {
       void this.#remove();

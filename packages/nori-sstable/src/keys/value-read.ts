@@ -5,8 +5,8 @@ import { isDeviceError } from '../read/block-damage.js';
 import { BLOCKING_SOURCE, type BlockSource } from '../read/block-source.js';
 import { pooledMemory, sharedMemory } from '../shared-memory.js';
 import type { KeyBlock } from './key-block.js';
-import type { KeyFile } from './key-file.js';
-import { invalidKeyFile } from './key-file-format.js';
+import type { KeyFile } from './scan-index.js';
+import { invalidScanIndex } from './scan-index-format.js';
 
 /** A read is not extended beyond about this size. */
 const READ_BYTES_MAX = 64 * 1024;
@@ -27,7 +27,7 @@ interface WantedValue {
   next: WantedValue | undefined;
 }
 
-/** Fetches the values of key file entries that lie in adjacent data blocks, with at most one read of those blocks. */
+/** Fetches the values of scan index entries that lie in adjacent data blocks, with at most one read of those blocks. */
 export class ValueRead {
   readonly keyFile: KeyFile;
   /** About how many bytes of blocks it covers. */
@@ -55,7 +55,7 @@ export class ValueRead {
   }
 
   /**
-   * Adds a value of the same key file. Entries must be added in ascending or in descending order.
+   * Adds a value of the same scan index. Entries must be added in ascending or in descending order.
    * @returns false if the value needs another read
    */
   add(keys: KeyBlock, entry: number, slot: number): boolean {
@@ -79,7 +79,7 @@ export class ValueRead {
    * Stores the values in `values`, as read-only views that stay valid. Repeat it if `source` throws `READ_DEFERRED`.
    * @param fillCache whether blocks that are read repeatedly enter the cache
    * @throws SSTableError `SSTABLE_CORRUPT_*` for the table; `SSTABLE_INVALID_KEY_FILE` if the table has another entry
-   *   than the key file describes; IoError
+   *   than the scan index describes; IoError
    */
   run(values: (Uint8Array | undefined)[], fillCache = true, source: BlockSource = BLOCKING_SOURCE): void {
     this.#isStarted = true;
@@ -128,7 +128,7 @@ export class ValueRead {
   }
 
   #mismatch(): Error {
-    return invalidKeyFile(this.keyFile.path, 0, 'an entry does not match its table');
+    return invalidScanIndex(this.keyFile.path, 0, 'an entry does not match its table');
   }
 }
 

@@ -129,7 +129,7 @@ export class SSTableReader {
     return new SSTableReader(new TableFile(file, metadata, options), options.fs);
   }
 
-  /** For its key file. @internal */
+  /** For its scan index. @internal */
   get file(): TableFile {
     return this.#table;
   }

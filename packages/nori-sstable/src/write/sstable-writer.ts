@@ -52,7 +52,7 @@ export class SSTableWriter {
   readonly #isSync: boolean;
   readonly #index: IndexBuilder;
   readonly #filter: BloomFilterBuilder | undefined;
-  readonly #keyFile: KeyCollector | undefined;
+  readonly #scanIndex: KeyCollector | undefined;
   readonly #hash = new KeyHash();
   #isFileClosed = false;
   #state: 'open' | 'finishing' | 'finished' | 'abandoned' = 'open';
@@ -89,7 +89,7 @@ export class SSTableWriter {
     this.#index = new IndexBuilder(settings.indexPartitionBytes);
     if (settings.bloomBitsPerKey > 0) this.#filter = new BloomFilterBuilder(settings.bloomBitsPerKey);
     const { fs, keyFile } = options;
-    this.#keyFile = keyFile && new KeyCollector(fs, keyFile.path, keyFile.entryBytesMin ?? 0);
+    this.#scanIndex = keyFile && new KeyCollector(fs, keyFile.path, keyFile.entryBytesMin ?? 0);
   }
 
   /**
@@ -174,7 +174,7 @@ export class SSTableWriter {
     }
     if (this.#blockEntries === 0) this.#blockStart = this.#output.length;
     if (isRestart) this.#addRestart();
-    if (this.#keyFile?.encoder !== undefined) this.#collectKey(key, seq, kind, expiresAtMs, valueLength);
+    if (this.#scanIndex?.encoder !== undefined) this.#collectKey(key, seq, kind, expiresAtMs, valueLength);
 
     const output = this.#output;
     output.reserve(ENTRY_HEADER_BYTES_MAX + keyLength + valueLength);
@@ -197,7 +197,7 @@ export class SSTableWriter {
   }
 
   #collectKey(key: Uint8Array, seq: number, kind: EntryKind, expiresAtMs: number, valueLength: number): void {
-    const encoder = this.#keyFile!.encoder!;
+    const encoder = this.#scanIndex!.encoder!;
     const { entry } = encoder;
     entry.seq = seq;
     entry.kind = kind;
@@ -226,9 +226,9 @@ export class SSTableWriter {
     return this.#entries;
   }
 
-  /** Size of the key file that `finish` has written; 0 if it wrote none. */
+  /** Size of the scan index that `finish` has written; 0 if it wrote none. */
   get keyFileBytes(): number {
-    return this.#keyFile?.writtenBytes ?? 0;
+    return this.#scanIndex?.writtenBytes ?? 0;
   }
 
   /** Approximate file size if the table were finished now. */
@@ -261,7 +261,7 @@ export class SSTableWriter {
     this.#isFileClosed = true;
     await this.#file.close();
     this.#state = 'finished';
-    if (this.#keyFile) await this.#keyFile.write();
+    if (this.#scanIndex) await this.#scanIndex.write();
     return properties;
   }
 
@@ -281,7 +281,7 @@ export class SSTableWriter {
     this.#isFileClosed = true;
     this.#file.closeSync();
     this.#state = 'finished';
-    this.#keyFile?.writeSync();
+    this.#scanIndex?.writeSync();
     return properties;
   }
 
@@ -356,7 +356,7 @@ export class SSTableWriter {
     output.length += 4;
     const handle = this.#writeTrailer(this.#blockStart, this.#compressBlock());
     this.#index.add(separatorKey, separatorLength, separatorSeq, handle.offset, handle.size);
-    this.#keyFile?.endDataBlock(output.buffer, output.length, this.#entries, this.#keyBytes, this.#valueBytes);
+    this.#scanIndex?.endDataBlock(output.buffer, output.length, this.#entries, this.#keyBytes, this.#valueBytes);
     this.#blockEntries = 0;
     this.#restartCount = 0;
     output.flushIfFull();
@@ -423,7 +423,7 @@ export class SSTableWriter {
       restartInterval: this.#settings.restartInterval,
       bloomBitsPerKey: this.#settings.bloomBitsPerKey,
       compression: this.#settings.codec.name,
-      extra: this.#keyFile?.withDigest(this.#settings.extra) ?? this.#settings.extra,
+      extra: this.#scanIndex?.withDigest(this.#settings.extra) ?? this.#settings.extra,
     };
     const propertiesHandle = this.#writeBlock(encodeProperties(properties));
     const handles = { index, properties: propertiesHandle, filter, hasTwoLevelIndex };
@@ -432,7 +432,7 @@ export class SSTableWriter {
     output.reserve(footer.length);
     output.buffer.set(footer, output.length);
     output.length += footer.length;
-    this.#keyFile?.endTable(
+    this.#scanIndex?.endTable(
       output.position,
       checksumsOf(handles, output.buffer, output.fileOffset),
       this.#index.partStarts,

@@ -42,8 +42,8 @@ export interface SSTableWriterOptions {
   /** User properties. A name is 1 to 255 bytes of UTF-8 and must not begin with `nori.`. */
   readonly properties?: Iterable<readonly [name: string, value: Uint8Array]>;
   /**
-   * Also writes a key file at `path`, if key and value average at least `entryBytesMin` (default 0). A failure to write
-   * it does not fail the table; see `SSTableWriter.keyFileBytes`.
+   * Also writes a scan index at `path`, if key and value average at least `entryBytesMin` (default 0). A failure to
+   * write it does not fail the table; see `SSTableWriter.keyFileBytes`.
    */
   readonly keyFile?: { readonly path: string; readonly entryBytesMin?: number } | undefined;
 }

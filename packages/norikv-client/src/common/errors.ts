@@ -17,7 +17,7 @@ export interface Attempt {
   readonly address: string;
   /** -1 if the operation is not limited to one shard. */
   readonly shard: number;
-  /** The epoch of the cluster view that routed the attempt. */
+  /** The epoch of the cluster map that routed the attempt. */
   readonly epoch: number;
   /** Unix time in milliseconds. */
   readonly startedMs: number;

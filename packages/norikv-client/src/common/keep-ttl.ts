@@ -7,7 +7,7 @@ import { formatVersion } from './version.js';
 
 /**
  * Rethrows the error of a transaction with such a put. A node of protocol revision 1 has no code for an unknown kind of
- * write. Its message can no longer change, and unlike a cluster view it comes from the very node that refused.
+ * write. Its message can no longer change, and unlike a cluster map it comes from the very node that refused.
  */
 export const explainOldNode = (error: NoriError): never => {
   if (error.code !== 'INVALID_ARGUMENT' || !/writes\[\d+\]\.kind is 5:/.test(error.message)) throw error;

@@ -55,7 +55,7 @@ interface Replicas {
 }
 
 /**
- * The client's routing table: the newest cluster view, and the leader and replicas for each shard.
+ * The client's routing table: the newest cluster map, and the leader and replicas for each shard.
  *
  * Every connection watches the view, and a higher epoch replaces a lower one. Leaders also change within an epoch, and
  * nodes learn of that at different times. So views and `NOT_LEADER` hints are merged per shard by Raft term, which

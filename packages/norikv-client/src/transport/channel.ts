@@ -58,7 +58,7 @@ export interface ChannelListener {
   /** @throws NoriError to reject the node */
   onView(channel: Channel, view: ViewMessage): void;
   onReady(channel: Channel): void;
-  /** Whether the cluster view lists this address. */
+  /** Whether the cluster map lists this address. */
   isAdvertised(address: string): boolean;
   /** A node at an address that is not in the view has reported its node ID. */
   onIdentified(channel: Channel): void;

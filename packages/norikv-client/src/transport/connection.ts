@@ -140,7 +140,7 @@ export class Connection {
     }
   }
 
-  /** Fetches the ID that the cluster view has for this node or worker. Resolves to an empty string on failure. */
+  /** Fetches the ID that the cluster map has for this node or worker. Resolves to an empty string on failure. */
   async fetchNodeId(): Promise<string> {
     try {
       const { nodeId, worker } = await createClient(Admin, this.#transport).status(

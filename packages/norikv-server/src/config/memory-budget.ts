@@ -2,7 +2,7 @@
 //
 //   budget = runtime + 3 memtables + block cache with its overhead + pinned indexes and filters
 //
-// Key files need no part of their own: their blocks are in the block cache, and their indexes count as pinned.
+// Scan indexes need no part of their own: their blocks are in the block cache, and their own indexes are pinned.
 // The runtime's part is measured, not enforced: see docs/operations/sizing.md.
 import type { MachineMemory } from './machine-memory.js';
 import { MEMORY_SIZE_BYTES_MIN, type MemorySize } from './memory-size.js';
@@ -40,7 +40,7 @@ const CACHE_COST = 1.25;
 
 /** Without a limit, other processes use the page cache too. A node counts on this share, or on its budget if larger. */
 const OWN_MACHINE_SHARE = 1 / 2;
-/** The tables' share of the page cache. The rest is for the log, key files and the output of compactions. */
+/** The tables' share of the page cache. The rest is for the log, scan indexes and the output of compactions. */
 const TABLES_SHARE = 3 / 4;
 
 /** The sizes that follow from a budget. */

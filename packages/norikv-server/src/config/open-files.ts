@@ -16,7 +16,7 @@ const TABLES = { min: 8, share: 1 / 4 };
 const CONNECTIONS_WANTED = CONNECTIONS_MAX.rpc + CONNECTIONS_MAX.http + FILES_PER_PEER * MEMBERS_MAX;
 
 export interface OpenFilesPlan {
-  /** The open SSTables and key files. Undefined if there is room for nori-lsm's default, which is up to half. */
+  /** The open SSTables and scan indexes. Undefined if there is room for nori-lsm's default, which is up to half. */
   readonly tables: number | undefined;
   /** For each of the peer port and the gossip port: connections that have not identified themselves. */
   readonly handshakes: number;

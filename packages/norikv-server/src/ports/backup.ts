@@ -84,8 +84,8 @@ export interface NodeSurvey {
   readonly isEncrypted?: boolean;
 }
 
-/** Asks a replica to retain what a backup is going to read. Replaces the session's earlier hold on the group. */
-export interface HoldRequest {
+/** Asks a replica to retain what a backup is going to read. Replaces the session's earlier reservation on the group. */
+export interface ReservationRequest {
   readonly group: GroupId;
   /** Retain the log after this committed position. Undefined: open a snapshot, and retain the log after that. */
   readonly after: LogPosition | undefined;
@@ -93,7 +93,7 @@ export interface HoldRequest {
   readonly time?: TimeRange | undefined;
 }
 
-export type HoldResult =
+export type ReservationResult =
   /** `checksum` is the CRC-32C of the data of the entry at `after`, if the log still has that entry. */
   | {
       readonly kind: 'log';
@@ -129,34 +129,34 @@ export interface LogRange {
 export type LogSlice =
   /** Consecutive, from the start of the range. Empty if earlier ranges have used up the response. */
   | { readonly kind: 'entries'; readonly entries: readonly LogEntry[] }
-  /** As in {@link HoldResult}. The node waits about a second before it reports `behind`. */
+  /** As in {@link ReservationResult}. The node waits about a second before it reports `behind`. */
   | { readonly kind: 'refused'; readonly reason: 'compacted' | 'behind' | 'diverged' | 'no-replica' };
 
-/** A node drops the holds of a session that has made no call for this long. */
+/** A node drops the reservations of a session that has made no call for this long. */
 export const SESSION_IDLE_MS = 60_000;
 
 /**
  * Read access to one node's replicas. A session is a random string that the caller chooses; it exists on a node while
- * it has holds there. Every method is safe to retry, and fails with a `NodeError`.
+ * it has reservations there. Every method is safe to retry, and fails with a `NodeError`.
  */
 export interface ReplicaAccess {
   /** One result per request. The snapshots of one call are opened together. */
-  hold(session: string, requests: readonly HoldRequest[]): Promise<readonly HoldResult[]>;
+  reserve(session: string, requests: readonly ReservationRequest[]): Promise<readonly ReservationResult[]>;
   /**
    * One slice per range, with about `bytesMax` of data in total, but at least one entry. Also releases the session's
-   * hold on the entries before each range's `afterIndex`.
+   * reservation on the entries before each range's `afterIndex`.
    */
   readLogs(session: string, ranges: readonly LogRange[], bytesMax: number): Promise<readonly LogSlice[]>;
   /**
    * Up to `bytesMax` of the snapshot at `position` (docs/formats/group-snapshot.md), or no bytes at its end. The bytes
-   * before `offset` cannot be read again. Undefined: the session does not hold that snapshot, as after a restart.
+   * before `offset` cannot be read again. Undefined: the session has not reserved that snapshot, as after a restart.
    */
   readSnapshot(session: string, read: SnapshotRead): Promise<Uint8Array | undefined>;
   /** Closes the snapshots of these groups. Their logs stay retained. */
   closeSnapshots(session: string, groups: readonly GroupId[]): Promise<void>;
   /** Keeps the session from expiring. */
   renew(session: string): Promise<void>;
-  /** Drops all holds of the session. */
+  /** Drops all reservations of the session. */
   release(session: string): Promise<void>;
 }
 

@@ -76,9 +76,9 @@ export interface CacheStats {
   readonly hits: number;
   readonly misses: number;
   readonly bytes: number;
-  /** The part of `bytes` that holds blocks of key files. */
+  /** The part of `bytes` that holds blocks of scan indexes. */
   readonly keyBytes: number;
-  /** Indexes and filters of all tables and key files, which stay in memory. */
+  /** Indexes and filters of all tables and scan indexes, which stay in memory. */
   readonly pinnedBytes: number;
 }
 

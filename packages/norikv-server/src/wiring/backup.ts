@@ -1,7 +1,7 @@
 import { relayedMember, serveRelay } from '../adapters/backup/peer-relay.js';
 import { AtomicFile } from '../adapters/storage/atomic-file.js';
 import { LastBackup } from '../core/backup/last-backup.js';
-import { ReplicaHolds } from '../core/backup/replica-holds.js';
+import { ReplicaReservations } from '../core/backup/replica-reservations.js';
 import type { CutCoordinator } from '../core/cut/cut-coordinator.js';
 import { PeerPoller } from '../core/monitoring/peer-poller.js';
 import { META_GROUP } from '../domain/cluster/groups.js';
@@ -26,13 +26,13 @@ export const serveBackups = async (
   const createdAtMs = dataDir.identity?.createdAtMs ?? nowMs();
   const lastBackup = new LastBackup({ file, createdAtMs, clock, nowMs, meter, logger });
   await lastBackup.load();
-  const holds = new ReplicaHolds({ store, log, history, clock, meter, logger });
+  const reservations = new ReplicaReservations({ store, log, history, clock, meter, logger });
   service.open({
     clusterId: cluster.clusterId,
     isEncrypted: fs.encryption?.keys.current !== undefined,
     meta,
     peers,
-    holds,
+    reservations,
     cuts,
     fence: cluster.fence,
     lastBackup,
@@ -60,7 +60,7 @@ export const serveBackups = async (
     close: {
       background: () => {
         service.close();
-        holds.close();
+        reservations.close();
         return lastBackup.close();
       },
     },

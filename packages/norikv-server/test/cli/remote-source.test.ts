@@ -65,7 +65,7 @@ const layoutFailure = (session: SessionOptions) =>
   withBackupSource(session, (source) => source.layout()).then(() => undefined, describeFailure);
 
 const readSnapshot = async (node: BackupNode, session: string): Promise<Uint8Array[]> => {
-  const [held] = await node.hold(session, [{ group: GROUP, after: undefined }]);
+  const [held] = await node.reserve(session, [{ group: GROUP, after: undefined }]);
   if (held?.kind !== 'snapshot') throw new Error(`No snapshot: ${JSON.stringify(held)}`);
   const chunks: Uint8Array[] = [];
   for (let offset = 0; ; offset += chunks.at(-1)!.length) {
@@ -137,7 +137,7 @@ test('reads the same large entries and snapshots directly and through a relay', 
     const [direct, relayed] = [source.node('n1'), source.node('n3')];
     const before = await cut();
     for (const node of [direct, relayed]) {
-      const hold = () => node.hold('log', [{ group: GROUP, after: before }]);
+      const hold = () => node.reserve('log', [{ group: GROUP, after: before }]);
       await expect.poll(hold, WAIT).toMatchObject([{ kind: 'log' }]);
     }
     const large = randomBytes(MIB);
@@ -161,14 +161,14 @@ test('reads the same large entries and snapshots directly and through a relay', 
     await relayed.closeSnapshots('snapshot', [GROUP]);
     const read = { group: GROUP, position: after, offset: 0, bytesMax: MIB };
     expect(await relayed.readSnapshot('snapshot', read)).toBeUndefined();
-    expect(await relayed.hold('log', [{ group: asGroupId(2), after }])).toEqual([
+    expect(await relayed.reserve('log', [{ group: asGroupId(2), after }])).toEqual([
       { kind: 'refused', reason: 'no-replica' },
     ]);
     await Promise.all([direct.release('log'), relayed.release('log'), relayed.release('snapshot')]);
   });
 });
 
-test('logs the start, the holds and the fence for the audit, but no reads', SLOW, () =>
+test('logs the start, the reservations and the fence for the audit, but no reads', SLOW, () =>
   through(['n1'], async (source) => {
     audit.length = 0;
     await source.startGroups();

@@ -1,4 +1,4 @@
-// The files of a golden data directory that hold no user data: key files, time anchors, and the records of the last
+// The files of a golden data directory that hold no user data: scan indexes, time anchors, and the records of the last
 // backup and check. A node serves even if it cannot read them, so only its metrics and its log show that it could.
 import { until } from 'nori-testkit';
 import { expect } from 'vitest';
@@ -25,7 +25,7 @@ export const writeSideFiles = async (node) => {
   return recordedTimes(node);
 };
 
-/** Call it after a scan, which opens the key files. */
+/** Call it after a scan, which opens the scan indexes. */
 export const checkSideFiles = async (node, [backedUpAt, checkedAt]) => {
   // The stored time of a check may be up to a minute old.
   expect(await recordedTimes(node)).toEqual([backedUpAt, expect.toSatisfy((at) => Math.abs(checkedAt - at) <= 60)]);

@@ -9,11 +9,17 @@ const MANY_SEEDS = 100;
 const REQUIRED = {
   keyFiles: {
     common: [
-      ...(['key file deleted', 'key file stale', 'key file flipped', 'key file zeroed', 'key file truncated'] as const),
-      ...(['key file torn', 'key block used', 'key file discarded', 'key file built'] as const),
+      ...([
+        'scan index deleted',
+        'scan index stale',
+        'scan index flipped',
+        'scan index zeroed',
+        'scan index truncated',
+      ] as const),
+      ...(['scan index torn', 'key block used', 'scan index discarded', 'scan index built'] as const),
       ...(['exact entries checked', 'exact keys checked', 'exact count checked', 'prefix deleted'] as const),
     ],
-    rare: ['key file damaged while down', 'entries in the history', 'keys in the history', 'count in the history'],
+    rare: ['scan index damaged while down', 'entries in the history', 'keys in the history', 'count in the history'],
   },
   scanPeers: {
     common: ['part by an older peer', 'exact entries checked', 'exact count checked', 'prefix deleted'],

@@ -375,7 +375,7 @@ export const WORLD_MUTANTS: readonly WorldMutant[] = [
     'recovery',
     'A recovery omits the entries that a survivor has not applied, although a lost leader has acknowledged them.',
     patch(
-      'core/backup/replica-holds',
+      'core/backup/replica-reservations',
       '        last,\n',
       'last: applied === undefined ? last : { term: applied.term, index: applied.index },',
     ),

@@ -65,8 +65,8 @@ export interface Profile {
   readonly repairsItself?: boolean;
   /** A few kilobytes fill several levels of tables, which have several blocks. The block cache holds almost nothing. */
   readonly hasSmallTables?: boolean;
-  /** Every table gets a key file, and the oracle of key-files.ts applies. Needs `hasSmallTables`. */
-  readonly checksKeyFiles?: boolean;
+  /** Every table gets a scan index, and the oracle of scan-indexes.ts applies. Needs `hasSmallTables`. */
+  readonly checksScanIndexes?: boolean;
   /** The share of seeds in which nodes cannot cache their tables, or ignore their peers' requests for keys only. */
   readonly variesScanPeers?: number;
   /** The nodes are in three zones, from the bootstrap on or after a restart. */
@@ -218,10 +218,10 @@ const BASIC = {
   keyFiles: {
     faults: [['keyFilesDamaged'], ['keyFilesTorn'], ['keyFilesDamaged', 'slowReads', 'paused', 'killed']],
     callers: SCANNERS,
-    // A node that returns may install snapshots, whose tables come without key files.
+    // A node that returns may install snapshots, whose tables come without scan indexes.
     replaceAfterMs: 0,
     hasSmallTables: true,
-    checksKeyFiles: true,
+    checksScanIndexes: true,
   },
   scanPeers: {
     nodes: [3, 3, 3, 5],

@@ -1,4 +1,4 @@
-// Mistakes that scans and key files could make.
+// Mistakes that scans and scan indexes could make.
 import { type DirectedMutant, directed, lsm, mutant, patch, testsOf, type WorldMutant } from './mutant.js';
 
 export const SCAN_MUTANTS: readonly WorldMutant[] = [
@@ -59,23 +59,32 @@ export const SCAN_MUTANTS: readonly WorldMutant[] = [
     'bad-key-file-hides-its-table',
     'keyFiles',
     'A scan that meets a bad key block passes over the table instead of reading it.',
-    lsm('read/merged/merge-source', 'table.discardKeyFile(keyFile);', 'table.discardKeyFile(keyFile); return false;'),
+    lsm(
+      'read/merged/merge-source',
+      'table.discardScanIndex(keyFile);',
+      'table.discardScanIndex(keyFile); return false;',
+    ),
   ),
   mutant(
     'bad-key-file-is-damage',
     'keyFiles',
-    'A bad key file marks its table as damaged.',
+    'A bad scan index marks its table as damaged.',
     lsm(
-      'table/key-file-set',
+      'table/scan-index-set',
       'this.listener?.discarded(table);',
-      "table.setFileProblem({ error: new Error('bad key file'), losesKeys: true });",
+      "table.setFileProblem({ error: new Error('bad scan index'), losesKeys: true });",
     ),
   ),
-  mutant('key-file-of-another-table', 'keyFiles', 'A key file is used without checking that it belongs to its table.', {
-    file: '../nori-sstable/src/keys/key-file-format.ts',
-    find: "throw invalid('it belongs to another table');",
-    replace: '',
-  }),
+  mutant(
+    'scan-index-of-another-table',
+    'keyFiles',
+    'A scan index is used without checking that it belongs to its table.',
+    {
+      file: '../nori-sstable/src/keys/scan-index-format.ts',
+      find: "throw invalid('it belongs to another table');",
+      replace: '',
+    },
+  ),
 ];
 
 const scans = testsOf('core/scan/scan-cluster');

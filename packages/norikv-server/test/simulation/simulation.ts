@@ -11,7 +11,6 @@ import { Caller, type CallerKind, type HistoryOperation } from './caller.js';
 import type { Coverage, CoveredEvent } from './coverage.js';
 import { brief, type EventLog, keyViolation, lineAt, logKeyHistory } from './event-log.js';
 import { FAULTS } from './faults.js';
-import { KeyFileOracle } from './key-files.js';
 import { checkLeaders, prepareLeaders } from './leader-placement.js';
 import { ClockSpread } from './node-clock.js';
 import type { Plan, PlannedFault } from './plan.js';
@@ -20,6 +19,7 @@ import { hasColdReads, type Job, PROFILES, type Profile, type ProfileName, place
 import { checkContact } from './readiness.js';
 import { loseQuorumAndRecover } from './recovery.js';
 import { startFromRestore } from './restored-cluster.js';
+import { ScanIndexOracle } from './scan-indexes.js';
 import { varyScanPeers } from './scan-peers.js';
 import { scanDuringBatch, scanFixedKeys, scanLiveKeys, writeFixedKeys } from './scans.js';
 import { SelfRepair } from './self-repair.js';
@@ -83,7 +83,8 @@ const divideSizes = (divisor: number): void => {
  * 3. Heal: release the links, and resume or restart every node.
  * 4. Read every key, wait for the replicas to converge, and check the history for linearizability. Check the
  *    transactions and watches, if the profile has any.
- * 5. Check that the cluster has repaired itself, has its key files and spans its zones, if the profile asks for that.
+ * 5. Check that the cluster has repaired itself, has its scan indexes and spans its zones, if the profile asks for
+ *    that.
  * 6. Check the backups, if the profile takes any. One that loses its quorum is recovered instead of step 4.
  *
  * All randomness comes from the plan's seeds. Adding, removing or reordering a draw changes what every seed does.
@@ -108,7 +109,7 @@ export class Simulation {
   /** Undefined unless the profile has transactions. */
   readonly transactions: Transactions | undefined;
   readonly coverage: Coverage = {};
-  readonly #keyFiles: KeyFileOracle | undefined;
+  readonly #scanIndexes: ScanIndexOracle | undefined;
   readonly #plan: Plan;
   readonly #net: VirtualNet;
   readonly #log: EventLog;
@@ -135,7 +136,7 @@ export class Simulation {
     useSmallTables(this.profile);
     this.rng = new Rng(plan.seed);
     this.selfRepair = this.profile.repairsItself ? new SelfRepair(this, this.rng.fork()) : undefined;
-    this.#keyFiles = this.profile.checksKeyFiles ? new KeyFileOracle(this) : undefined;
+    this.#scanIndexes = this.profile.checksScanIndexes ? new ScanIndexOracle(this) : undefined;
     this.wires = new Wires(this.clock, this.rng.fork());
     this.#net = new VirtualNet(this.wires, sizeDivisor);
     this.#log = log;
@@ -155,7 +156,7 @@ export class Simulation {
       hasColdReads: hasColdReads(plan.seed),
       groups: this.groups,
       clocks: new ClockSpread(),
-      observer: this.selfRepair ?? this.#keyFiles,
+      observer: this.selfRepair ?? this.#scanIndexes,
       get nodeIds() {
         return sim.nodes.map(({ nodeId }) => nodeId);
       },
@@ -341,7 +342,7 @@ export class Simulation {
     await userChanges?.check();
     this.#checkHistory();
     await this.selfRepair?.check();
-    await this.#keyFiles?.check();
+    await this.#scanIndexes?.check();
     await checkContact(this);
     if (hasZones) await checkZones(this);
     if (hasWorkers) await checkWorkers(this);

@@ -22,7 +22,7 @@ export const TABLE_OPTIONS_PATCH: Patch = {
 };
 
 /** Applies to the trees that are opened from now on. */
-export const useSmallTables = ({ hasSmallTables, checksKeyFiles }: Profile): void => {
-  const options: Partial<LsmOptions> = { ...SMALL_TABLES, keyFiles: checksKeyFiles ? 'always' : 'auto' };
+export const useSmallTables = ({ hasSmallTables, checksScanIndexes }: Profile): void => {
+  const options: Partial<LsmOptions> = { ...SMALL_TABLES, keyFiles: checksScanIndexes ? 'always' : 'auto' };
   Object.assign(globalThis, { NORI_TABLE_OPTIONS: hasSmallTables ? options : undefined });
 };

@@ -98,7 +98,8 @@ const withoutTimes = (source: BackupSource): BackupSource =>
   overriding(source, {
     node: (id) =>
       overriding(source.node(id), {
-        hold: async (...call) => (await source.node(id).hold(...call)).map((each) => ({ ...each, timeMs: undefined })),
+        reserve: async (...call) =>
+          (await source.node(id).reserve(...call)).map((each) => ({ ...each, timeMs: undefined })),
       }),
   });
 

@@ -6,7 +6,7 @@ import { DirectorySource, type DirectoryView } from './directory-source.js';
 import type { MergeSettings } from './merge-source.js';
 import type { PrefixRange } from './prefix-range.js';
 
-/** A seek in a key directory costs about as much as this many in key files. */
+/** A seek in a key directory costs about as much as this many in scan indexes. */
 export const SEEKS_PER_DIRECTORY = 3;
 /** A cursor with a smaller share of a directory's prefixes would mostly skip rows. */
 const PREFIX_SHARE_MIN = 1 / 8;
@@ -48,8 +48,8 @@ export class DirectoryChooser {
     const { prefixLength } = this.#lowest;
     const view = this.#directories.viewOf(run);
     if (view === undefined || view.unlisted.some((table) => this.#mayRead(table))) {
-      const hasKeyFiles = run.tables.every((table) => table.keyFile !== undefined || !this.#mayRead(table));
-      if (hasKeyFiles) this.#directories.wanted(run, prefixLength, this.#ranges.size);
+      const hasScanIndexes = run.tables.every((table) => table.keyFile !== undefined || !this.#mayRead(table));
+      if (hasScanIndexes) this.#directories.wanted(run, prefixLength, this.#ranges.size);
       return undefined;
     }
     const { directory } = view;

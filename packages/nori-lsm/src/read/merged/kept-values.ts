@@ -30,7 +30,7 @@ export class KeptValues {
   // The value of the cursor's current entry: `#entry` of `#block` or of `#memtable`, or else `#value`.
   #lane: EntrySource['lane'] | undefined;
   #table: Table | undefined;
-  #keyFile: KeyFile | undefined;
+  #scanIndex: KeyFile | undefined;
   #block: KeyBlock | undefined;
   #memtable: BTree | undefined;
   #entry = 0;
@@ -49,7 +49,7 @@ export class KeptValues {
     if (block !== undefined) {
       this.#lane = source.lane;
       this.#table = source.table;
-      this.#keyFile = source.keyFile;
+      this.#scanIndex = source.keyFile;
       this.#entry = source.entry;
     } else if (iterator instanceof MemtableIterator) {
       this.#memtable = iterator.entries;
@@ -71,7 +71,7 @@ export class KeptValues {
     const entry = this.#entry;
     if (block !== undefined) {
       const lane = this.#lane!;
-      const keyFile = this.#keyFile!;
+      const keyFile = this.#scanIndex!;
       if (lane.lastRead?.keyFile === keyFile && lane.lastRead.add(block, entry, slot)) return slot;
       lane.lastRead = new ValueRead(keyFile, block, entry, slot);
       this.#reads.push({ read: lane.lastRead, table: this.#table! });
@@ -130,7 +130,7 @@ export class KeptValues {
     } catch (error) {
       if (error === READ_DEFERRED) return false;
       // The keys that this cursor has returned may be wrong too, so it fails. The next one reads the table.
-      if (codeOf(error) === 'SSTABLE_INVALID_KEY_FILE') table.discardKeyFile(read.keyFile);
+      if (codeOf(error) === 'SSTABLE_INVALID_KEY_FILE') table.discardScanIndex(read.keyFile);
       this.#loader?.clear();
       throw error;
     }

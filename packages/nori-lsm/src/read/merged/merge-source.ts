@@ -18,7 +18,7 @@ import { TableIterator } from '../../table/table-iterator.js';
 import type { PrefixRange } from './prefix-range.js';
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
-/** Stepping through this many entries of a table counts as one seek towards building its key file. */
+/** Stepping through this many entries of a table counts as one seek towards building its scan index. */
 const STEPS_PER_SEEK = 64;
 
 /** What the sources of one cursor share. */
@@ -35,10 +35,10 @@ export type EntrySource = Omit<MergeSource, 'lastRead'>;
 
 /**
  * The entries of one memtable or sorted run within one {@link PrefixRange}, in one direction. A scan creates hundreds,
- * so a source owns no buffers: in a table with a key file, it is a position in a key block. Other tables, and those
+ * so a source owns no buffers: in a table with a scan index, it is a position in a key block. Other tables, and those
  * with known damage, get a `TableIterator`.
  *
- * If a key file fails between two blocks, the source continues in the table at its current key. It then repeats
+ * If a scan index fails between two blocks, the source continues in the table at its current key. It then repeats
  * versions of that key, which the cursor ignores.
  */
 export class MergeSource {
@@ -154,10 +154,10 @@ export class MergeSource {
     const { keyFile } = this;
     if (keyFile !== undefined) {
       try {
-        return this.#mustSeek ? this.#seekInKeyFile(keyFile) : this.#leaveBlock(keyFile);
+        return this.#mustSeek ? this.#seekInScanIndex(keyFile) : this.#leaveBlock(keyFile);
       } catch (error) {
         if (error === READ_DEFERRED) throw error;
-        table.discardKeyFile(keyFile);
+        table.discardScanIndex(keyFile);
         this.keyFile = this.block = undefined;
         if (!this.#mustSeek) this.skipTo(direction > 0 ? this.key.slice(0) : keyAfter(this.key.slice(0)));
       }
@@ -166,11 +166,11 @@ export class MergeSource {
       this.iterator = new TableIterator([table], how, dispensableFor(tombstones, seq, this.range));
       this.#steps = 0;
     }
-    if (this.#steps++ % STEPS_PER_SEEK === 0 && !table.isDamaged) table.noteKeyFileWanted(1);
+    if (this.#steps++ % STEPS_PER_SEEK === 0 && !table.isDamaged) table.noteScanIndexWanted(1);
     return this.#moveIterator();
   }
 
-  #seekInKeyFile(keyFile: KeyFile): boolean {
+  #seekInScanIndex(keyFile: KeyFile): boolean {
     const { direction, how } = this.#settings;
     const target = this.#target;
     const n = target === undefined ? keyFile.blockCount : keyFile.findBlock(target);

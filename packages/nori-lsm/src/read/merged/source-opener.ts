@@ -10,8 +10,8 @@ import type { PrefixRange } from './prefix-range.js';
 
 /** The most seeks that wait for the disk at once, so that one cursor does not fill the read queue. */
 const DEFERRED_MAX = 256;
-/** The cost of a seek in a key file, relative to one that reads a data block. */
-const KEY_FILE_SEEK_COST = 1 / 16;
+/** The cost of a seek in a scan index, relative to one that reads a data block. */
+const SCAN_INDEX_SEEK_COST = 1 / 16;
 
 /** The state that a merged cursor has captured. */
 export interface MergeInputs extends MergeSettings {
@@ -110,7 +110,7 @@ export class SourceOpener {
     const source = new MergeSource(inputs, range, start, isL0 ? l0Runs[run] : runs[run - l0Runs.length], undefined);
     this.#position(source);
     if (!isL0 || source.table === undefined) return;
-    if (this.#hasL0Seek[range.index]) inputs.l0Seeks.count += source.keyFile === undefined ? 1 : KEY_FILE_SEEK_COST;
+    if (this.#hasL0Seek[range.index]) inputs.l0Seeks.count += source.keyFile === undefined ? 1 : SCAN_INDEX_SEEK_COST;
     this.#hasL0Seek[range.index] = true;
   }
 

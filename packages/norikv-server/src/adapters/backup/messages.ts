@@ -4,7 +4,7 @@ import type { MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { type Backup, type BackupTarget, type LogPosition as PositionMessage, ReplicaRefusal } from 'norikv-protocol';
 import { asGroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { BackupNode, BackupSource, HoldResult, LogPosition, LogSlice } from '../../ports/backup.js';
+import type { BackupNode, BackupSource, LogPosition, LogSlice, ReservationResult } from '../../ports/backup.js';
 
 type Methods = typeof Backup.method;
 export type BackupMethod = keyof Methods;
@@ -30,7 +30,10 @@ export type BackupCall = <M extends BackupMethod>(
  */
 export const READ_BYTES_MAX = 4 * 1024 * 1024;
 
-/** How long a node may work on each method. A hold flushes memtables, and a snapshot read may first write a table. */
+/**
+ * How long a node may work on each method. A reservation flushes memtables, and a snapshot read may first write a
+ * table.
+ */
 export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
   getLayout: 0,
   startGroups: 120_000,
@@ -46,7 +49,7 @@ export const WORK_TIMEOUT_MS: Readonly<Record<BackupMethod, number>> = {
   releaseSession: 5_000,
 };
 
-type Refused = Extract<HoldResult, { kind: 'refused' }>;
+type Refused = Extract<ReservationResult, { kind: 'refused' }>;
 
 const REFUSALS: Readonly<Record<Refused['reason'], ReplicaRefusal>> = {
   compacted: ReplicaRefusal.COMPACTED,
@@ -79,7 +82,7 @@ const positionOf = (message: Pick<PositionMessage, 'term' | 'index'> | undefined
 
 const readBytes = (bytesMax: number): number => Math.max(1, Math.min(Math.floor(bytesMax), READ_BYTES_MAX));
 
-type Identity = Pick<Exclude<HoldResult, Refused>, 'checksum' | 'timeMs'>;
+type Identity = Pick<Exclude<ReservationResult, Refused>, 'checksum' | 'timeMs'>;
 
 const toIdentity = ({ checksum, timeMs }: Identity): { checksum?: number; timeMs?: bigint } => ({
   ...(checksum !== undefined && { checksum }),
@@ -91,7 +94,7 @@ const identityOf = (message: { checksum?: number | undefined; timeMs?: bigint | 
   ...(message.timeMs !== undefined && { timeMs: numberOf(message.timeMs) }),
 });
 
-const toHoldResult = (result: HoldResult) => {
+const toReservationResult = (result: ReservationResult) => {
   switch (result.kind) {
     case 'log':
       return { case: 'log', value: toIdentity(result) } as const;
@@ -104,7 +107,7 @@ const toHoldResult = (result: HoldResult) => {
   }
 };
 
-const holdResultOf = ({ result }: Response<'holdReplicas'>['results'][number]): HoldResult => {
+const reservationResultOf = ({ result }: Response<'holdReplicas'>['results'][number]): ReservationResult => {
   switch (result.case) {
     case 'log':
       return { kind: 'log', ...identityOf(result.value) };
@@ -203,13 +206,13 @@ export const backupHandlers = (source: BackupSource): BackupHandlers => {
       return {};
     },
     async holdReplicas(request) {
-      const holds = request.holds.map(({ group, after, time }) => ({
+      const reservations = request.holds.map(({ group, after, time }) => ({
         group: asGroupId(group),
         after: after && positionOf(after),
         ...(time && { time: { minMs: numberOf(time.minMs), maxMs: numberOf(time.maxMs) } }),
       }));
-      const results = await (await member(request.target)).hold(request.session, holds);
-      return { results: results.map((result) => ({ result: toHoldResult(result) })) };
+      const results = await (await member(request.target)).reserve(request.session, reservations);
+      return { results: results.map((result) => ({ result: toReservationResult(result) })) };
     },
     async readLogs(request) {
       const ranges = request.ranges.map(({ group, afterIndex, through }) => ({
@@ -301,13 +304,13 @@ const memberClient = (call: BackupCall, nodeId: string): BackupNode => ({
   async setFence(fence) {
     await call('setFence', fence === undefined ? {} : { fence: { lost: [...fence.lost] } }, nodeId);
   },
-  async hold(session, requests) {
-    const holds = requests.map(({ group, after, time }) => ({
+  async reserve(session, requests) {
+    const reservations = requests.map(({ group, after, time }) => ({
       group,
       ...(after && { after: toPosition(after) }),
       ...(time && { time: { minMs: toUint64(time.minMs), maxMs: toUint64(time.maxMs) } }),
     }));
-    return (await call('holdReplicas', { session, holds }, nodeId)).results.map(holdResultOf);
+    return (await call('holdReplicas', { session, holds: reservations }, nodeId)).results.map(reservationResultOf);
   },
   async readLogs(session, logRanges, bytesMax) {
     const ranges = logRanges.map(({ group, afterIndex, through }) => ({

@@ -151,7 +151,7 @@ export class HttpPort implements Transport {
     // The other connections stay available to requests and health probes.
     this.#watches = new WatchRoute(Math.floor(connectionsMax / 2), heldBytesMax, clock, logger);
     this.#held = new BufferBudget(heldBytesMax, clock, logger, () =>
-      Array.from(this.#listener.sockets, (socket) => this.#held.holderOf(socket)),
+      Array.from(this.#listener.sockets, (socket) => this.#held.consumerOf(socket)),
     );
     this.#senders = this.#createSenders();
     this.#server = this.#createServer();

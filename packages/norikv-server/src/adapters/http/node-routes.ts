@@ -1,4 +1,4 @@
-// The routes that describe the node: liveness, readiness, health, metrics and the cluster view.
+// The routes that describe the node: liveness, readiness, health, metrics and the cluster map.
 import type { ServerResponse } from 'node:http';
 import type { MetricsPage } from '../../core/access/caller.js';
 import { hostStatus, workerSummaries } from '../../core/monitoring/host-status.js';

@@ -5,7 +5,7 @@ import { machineMemory } from '../../config/machine-memory.js';
 import type { Logger } from '../../ports/logger.js';
 
 /** A connection and the memory that it holds. */
-export interface Holder {
+export interface Consumer {
   /** Bytes of unread responses and incomplete requests. */
   readonly heldBytes: number;
   /** The remote address. */
@@ -36,22 +36,22 @@ export const defaultBufferBudget = (memoryBudgetBytes = Number.POSITIVE_INFINITY
  * not enough, because a connection can have hundreds of streams and a node thousands of connections.
  *
  * The hot path only adds to a counter. After each eighth of the limit, the buffers of all connections are summed, and
- * the largest holders are closed until the total is within the limit.
+ * the largest consumers are closed until the total is within the limit.
  */
 export class BufferBudget {
   readonly #bytesMax: number;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #holders: () => readonly Holder[];
+  readonly #consumers: () => readonly Consumer[];
   readonly #unfinished = new WeakMap<object, number>();
   #countedBytes = 0;
 
-  /** @param holders returns all open connections */
-  constructor(bytesMax: number, clock: Clock, logger: Logger, holders: () => readonly Holder[]) {
+  /** @param consumers returns all open connections */
+  constructor(bytesMax: number, clock: Clock, logger: Logger, consumers: () => readonly Consumer[]) {
     this.#bytesMax = bytesMax;
     this.#clock = clock;
     this.#logger = logger;
-    this.#holders = holders;
+    this.#consumers = consumers;
   }
 
   /** Call for each chunk of a request, and for each response in the event loop iteration that writes it. */
@@ -91,26 +91,26 @@ export class BufferBudget {
     return this.#unfinished.get(connection) ?? 0;
   }
 
-  /** An HTTP/1.1 connection as a holder. */
-  holderOf(socket: Socket): Holder {
+  /** An HTTP/1.1 connection as a consumer. */
+  consumerOf(socket: Socket): Consumer {
     const heldBytes = socket.writableLength + this.unfinishedBytes(socket);
     return { client: socket.remoteAddress, heldBytes, destroy: () => socket.destroy() };
   }
 
   readonly #enforce = (): void => {
     this.#countedBytes = 0;
-    const holders = this.#holders().toSorted((a, b) => b.heldBytes - a.heldBytes);
+    const consumers = this.#consumers().toSorted((a, b) => b.heldBytes - a.heldBytes);
     let total = 0;
-    for (const { heldBytes } of holders) total += heldBytes;
-    for (const holder of holders) {
+    for (const { heldBytes } of consumers) total += heldBytes;
+    for (const consumer of consumers) {
       if (total <= this.#bytesMax) return;
-      const { client, heldBytes } = holder;
+      const { client, heldBytes } = consumer;
       total -= heldBytes;
       this.#logger.warn(
         { client, heldBytes },
         'Closed a client connection that buffered too many unread responses or incomplete requests',
       );
-      holder.destroy();
+      consumer.destroy();
     }
   };
 }

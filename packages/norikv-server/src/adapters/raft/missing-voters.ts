@@ -1,6 +1,6 @@
 // Finds the replicas that groups still wait for while a cluster grows to three nodes, or a node is replaced.
 //
-// The cluster view lists a replica from the moment it is assigned. Only the group knows that it does not vote yet, and
+// The cluster map lists a replica from the moment it is assigned. Only the group knows that it does not vote yet, and
 // that the group therefore cannot lose a node.
 import type { RaftGroup } from 'nori-raft';
 import { asGroupId, META_GROUP, REPLICATION_FACTOR } from '../../domain/cluster/groups.js';

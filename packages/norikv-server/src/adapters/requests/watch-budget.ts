@@ -2,7 +2,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Logger } from '../../ports/logger.js';
 
 /** A watch that can be disconnected to free its response. */
-export interface WatchHolder {
+export interface WatchConsumer {
   reset(): void;
 }
 
@@ -21,8 +21,8 @@ export class WatchBudget {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Both are in the order of arrival. */
-  readonly #held = new Map<WatchHolder, { readonly bytes: number; readonly sinceMs: number }>();
-  readonly #waiting = new Map<WatchHolder, { readonly bytes: number; readonly resume: () => void }>();
+  readonly #held = new Map<WatchConsumer, { readonly bytes: number; readonly sinceMs: number }>();
+  readonly #waiting = new Map<WatchConsumer, { readonly bytes: number; readonly resume: () => void }>();
   #heldBytes = 0;
   #sweep: TimerHandle | undefined;
 
@@ -32,30 +32,30 @@ export class WatchBudget {
     this.#logger = logger;
   }
 
-  /** Resolves when the bytes are granted, or at {@link release}. A holder has one grant at a time. */
-  acquire(holder: WatchHolder, bytes: number): Promise<void> {
+  /** Resolves when the bytes are granted, or at {@link release}. A consumer has one grant at a time. */
+  acquire(consumer: WatchConsumer, bytes: number): Promise<void> {
     return new Promise((resume) => {
-      this.#waiting.set(holder, { bytes, resume });
+      this.#waiting.set(consumer, { bytes, resume });
       this.#grant();
     });
   }
 
-  /** Returns the holder's grant, or ends its wait. Idempotent. */
-  release(holder: WatchHolder): void {
-    this.#waiting.get(holder)?.resume();
-    this.#waiting.delete(holder);
-    this.#heldBytes -= this.#held.get(holder)?.bytes ?? 0;
-    if (this.#held.delete(holder)) this.#grant();
+  /** Returns the consumer's grant, or ends its wait. Idempotent. */
+  release(consumer: WatchConsumer): void {
+    this.#waiting.get(consumer)?.resume();
+    this.#waiting.delete(consumer);
+    this.#heldBytes -= this.#held.get(consumer)?.bytes ?? 0;
+    if (this.#held.delete(consumer)) this.#grant();
   }
 
   #grant(): void {
-    for (const [holder, { bytes, resume }] of this.#waiting) {
+    for (const [consumer, { bytes, resume }] of this.#waiting) {
       if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#bytesMax) {
         this.#sweep ??= this.#clock.setTimer(STALLED_MS / 10, () => this.#resetStalled(), { unref: true });
         return;
       }
-      this.#waiting.delete(holder);
-      this.#held.set(holder, { bytes, sinceMs: this.#clock.monotonic() });
+      this.#waiting.delete(consumer);
+      this.#held.set(consumer, { bytes, sinceMs: this.#clock.monotonic() });
       this.#heldBytes += bytes;
       resume();
     }
@@ -64,11 +64,11 @@ export class WatchBudget {
   #resetStalled(): void {
     const stalledBeforeMs = this.#clock.monotonic() - STALLED_MS;
     let watches = 0;
-    for (const [holder, { sinceMs }] of this.#held) {
+    for (const [consumer, { sinceMs }] of this.#held) {
       if (this.#waiting.size === 0 || sinceMs > stalledBeforeMs) break;
       watches++;
-      holder.reset();
-      this.release(holder);
+      consumer.reset();
+      this.release(consumer);
     }
     if (watches > 0) this.#logger.warn({ watches }, 'Reset stalled watch streams to free their unread responses');
     this.#sweep = undefined;

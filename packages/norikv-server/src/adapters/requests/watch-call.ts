@@ -4,7 +4,7 @@ import type { Clock, TimerHandle } from 'nori-io';
 import type { Caller } from '../../core/access/caller.js';
 import type { NodeError } from '../../domain/node-error.js';
 import type { ChangeBatch, ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
-import type { WatchBudget, WatchHolder } from './watch-budget.js';
+import type { WatchBudget, WatchConsumer } from './watch-budget.js';
 
 /** How long the client of an ended watch has to read the rest of the response, before its stream is reset. */
 export const WATCH_LINGER_MS = 1_000;
@@ -35,7 +35,7 @@ export interface Watches {
  * the transport sends as the status. A status cannot overtake a response that the client does not read, so the stream
  * of a stalled client is reset shortly afterwards.
  */
-export class WatchCall implements WatchHolder {
+export class WatchCall implements WatchConsumer {
   readonly #watches: Watches;
   readonly #carrier: Carrier;
   readonly #caller: Caller;

@@ -13,7 +13,7 @@ import type { Logger } from '../../ports/logger.js';
 import type { RestartCheck } from '../../ports/restart-check.js';
 import type { Tracing } from '../../ports/trace.js';
 import type { ListenAddress, Transport } from '../../ports/transport.js';
-import { BufferBudget, defaultBufferBudget, type Holder } from '../net/buffer-budget.js';
+import { BufferBudget, type Consumer, defaultBufferBudget } from '../net/buffer-budget.js';
 import { sendClientError } from '../net/client-error.js';
 import { handleCors } from '../net/cors.js';
 import { HEADER_BYTES_MAX, http1Limits, Listener, type ListenerOptions } from '../net/listener.js';
@@ -150,7 +150,7 @@ export class ClientPort implements Transport {
     const { clock, meter, logger, metrics, readiness, tracing } = options;
     this.#options = options;
     this.#limits = { ...LIMITS_DEFAULT, heldBytesMax: defaultBufferBudget(), ...options.limits };
-    this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#holders());
+    this.#held = new BufferBudget(this.#limits.heldBytesMax, clock, logger, () => this.#consumers());
     this.#watches = { clock, budget: new WatchBudget(this.#limits.heldBytesMax, clock, logger), open: new Map() };
     this.#deadlines = new UnaryDeadlines(clock);
     this.#clock = clock;
@@ -425,23 +425,23 @@ export class ClientPort implements Transport {
     return true;
   }
 
-  #holders(): Holder[] {
-    const holders: Holder[] = [];
+  #consumers(): Consumer[] {
+    const consumers: Consumer[] = [];
     // The responses of watches have a budget of their own.
     const watches = this.#watches.open;
     for (const socket of this.#listener.sockets) {
       if (this.#versions.get(socket) !== 'http1') continue;
-      const holder = this.#held.holderOf(socket);
-      holders.push(watches.has(socket) ? { ...holder, heldBytes: this.#held.unfinishedBytes(socket) } : holder);
+      const consumer = this.#held.consumerOf(socket);
+      consumers.push(watches.has(socket) ? { ...consumer, heldBytes: this.#held.unfinishedBytes(socket) } : consumer);
     }
     for (const { http2, pipelines, calls } of this.#sessions.values()) {
       if (http2.destroyed) continue;
       let heldBytes = this.#held.unfinishedBytes(http2);
       for (const pipeline of pipelines) heldBytes += pipeline.heldBytes;
       for (const stream of calls.keys()) if (!watches.has(stream)) heldBytes += stream.writableLength;
-      holders.push({ client: http2.socket.remoteAddress, heldBytes, destroy: () => http2.destroy() });
+      consumers.push({ client: http2.socket.remoteAddress, heldBytes, destroy: () => http2.destroy() });
     }
-    return holders;
+    return consumers;
   }
 
   #scheduleSweep(): void {

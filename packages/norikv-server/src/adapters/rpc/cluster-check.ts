@@ -16,7 +16,7 @@ export interface ClusterCheck {
 
 /**
  * Compares the cluster that a call names with the node's own. Returns undefined if the call has no such header. It
- * takes a `Caller`, so only those who may read the cluster view learn the ID.
+ * takes a `Caller`, so only those who may read the cluster map learn the ID.
  */
 export const checkCluster = (headers: IncomingHttpHeaders, caller: Caller): ClusterCheck | undefined => {
   const header = headers[CLUSTER_ID_HEADER];

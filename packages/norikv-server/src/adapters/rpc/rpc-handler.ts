@@ -72,7 +72,7 @@ export interface RpcContext {
   readonly flushOthers?: (() => Promise<void>) | undefined;
   readonly restartCheck?: RestartCheck | undefined;
   readonly logger: Logger;
-  /** Aborted when the node begins to drain: ends the streams of cluster views and health. */
+  /** Aborted when the node begins to drain: ends the streams of cluster maps and health. */
   readonly drainSignal: AbortSignal;
   /** Aborted when the port is closed: ends every call. */
   readonly shutdownSignal: AbortSignal;

@@ -13,8 +13,8 @@ export const cacheMetrics = (meter: Meter): ((stats: CacheStats) => void) => {
     meter.counter('norikv_block_cache_lookups_total', { result }, { help: 'Block cache lookups: hit or miss.' });
   const [hits, misses] = [lookups('hit'), lookups('miss')];
   const size = meter.gauge('norikv_block_cache_size_bytes', {}, { help: 'Memory used by the block cache.' });
-  const keys = meter.gauge('norikv_block_cache_key_bytes', {}, { help: 'Block cache memory used by key files.' });
-  const help = 'Memory used by the indexes and filters of SSTables and key files.';
+  const keys = meter.gauge('norikv_block_cache_key_bytes', {}, { help: 'Block cache memory used by scan indexes.' });
+  const help = 'Memory used by the indexes and filters of SSTables and scan indexes.';
   const pinned = meter.gauge('norikv_sstable_pinned_bytes', {}, { help });
   let last = { hits: 0, misses: 0 };
   return (stats) => {

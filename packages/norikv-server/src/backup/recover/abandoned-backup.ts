@@ -1,7 +1,7 @@
 // A recovery prefers the latest backup to a survivor whose log is shorter. After a rollback to copied data directories,
 // that would bring back abandoned writes and drop current ones.
 import type { Backup } from '../repository/backup.js';
-import { hasDiverged, holdAfter } from '../take/continuation.js';
+import { hasDiverged, reservationAfter } from '../take/continuation.js';
 import { ReadSession, type ReadSessionOptions } from '../take/read-session.js';
 import type { ClusterSurvey } from './survey.js';
 
@@ -19,11 +19,11 @@ export const isAbandoned = async (
   if (backup === undefined || backup.kind === 'recovery') return false;
   const groups = [...backup.groups];
   // Without the backup's time as a limit: a false alarm would discard the only copy of some groups.
-  const requests = groups.map(([group, end]) => holdAfter(group, end, undefined));
+  const requests = groups.map(([group, end]) => reservationAfter(group, end, undefined));
   const session = new ReadSession({ ...options, onBytes: () => {} });
   try {
     for (const nodeId of survivors.keys()) {
-      const results = await session.hold(nodeId, requests);
+      const results = await session.reserve(nodeId, requests);
       if (results.some((result, at) => hasDiverged(groups[at]![1], result))) return true;
     }
     return false;

@@ -3,7 +3,7 @@
 // 1. Find the newest whole backup, survey and plan. A refusal here changes nothing.
 // 2. Fence all survivors. From then on no write enters their logs.
 // 3. Survey and plan again. Only now do the logs contain every write that the survivors will ever acknowledge.
-// 4. Hold each group on its most up-to-date replica, and copy its log to the end. The uncommitted tail is included,
+// 4. Reserve each group on its most up-to-date replica, and copy its log to the end. The uncommitted tail is included,
 //    because a lost leader may have acknowledged it. If an election has changed a log meanwhile, return to step 3.
 // 5. Copy the snapshots, and commit a backup of kind `recovery`.
 //
@@ -20,7 +20,7 @@ import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import type { BackupSource, LogPosition } from '../../ports/backup.js';
 import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupHeader, BackupWriter } from '../repository/backup.js';
-import { hasDiverged, holdAfter } from '../take/continuation.js';
+import { hasDiverged, reservationAfter } from '../take/continuation.js';
 import { copyLogs, copySnapshot } from '../take/copy.js';
 import { ReadSession } from '../take/read-session.js';
 import { isAbandoned } from './abandoned-backup.js';
@@ -129,7 +129,7 @@ const copy = async (plan: RecoveryPlan, options: RecoverOptions): Promise<Backup
   try {
     const snapshots: HeldSnapshot[] = [];
     for (const [nodeId, assignment] of assignments) {
-      const held = await holdAndCopyLogs(session, nodeId, assignment, draft, latest, plan.survivors);
+      const held = await reserveAndCopyLogs(session, nodeId, assignment, draft, latest, plan.survivors);
       if (typeof held === 'string') return held;
       snapshots.push(...held);
     }
@@ -162,7 +162,7 @@ interface HeldSnapshot {
 }
 
 /** Returns the snapshots that remain to be copied, or why the node cannot serve a group. */
-const holdAndCopyLogs = async (
+const reserveAndCopyLogs = async (
   session: ReadSession,
   nodeId: string,
   assignment: Assignment,
@@ -172,16 +172,16 @@ const holdAndCopyLogs = async (
 ): Promise<HeldSnapshot[] | string> => {
   const refusal = (group: GroupId, reason: string): string =>
     `Node ${nodeId} does not serve its replica of Raft group ${group} (${reason}).`;
-  const continued = await holdLogs(session, nodeId, [...assignment.keys()], latest);
+  const continued = await reserveLogs(session, nodeId, [...assignment.keys()], latest);
   const requests = [...assignment.keys()].flatMap((group) => (continued.has(group) ? [] : { group, after: undefined }));
   const snapshots: HeldSnapshot[] = [];
-  for (const [at, first] of (await session.hold(nodeId, requests)).entries()) {
+  for (const [at, first] of (await session.reserve(nodeId, requests)).entries()) {
     const { group } = requests[at]!;
     let [holder, result] = [nodeId, first];
     // A damaged replica serves only its log. That log also continues the applied state of any other survivor.
     for (const other of survivors) {
       if (result.kind === 'snapshot' || other === nodeId) continue;
-      [holder, result] = [other, (await session.hold(other, [requests[at]!]))[0]!];
+      [holder, result] = [other, (await session.reserve(other, [requests[at]!]))[0]!];
     }
     if (result.kind !== 'snapshot') return refusal(group, result.kind === 'refused' ? result.reason : result.kind);
     draft.restart(group, result.position, result.checksum);
@@ -191,8 +191,8 @@ const holdAndCopyLogs = async (
   return refused === undefined ? snapshots : refusal(...refused);
 };
 
-/** Holds the logs that reach back to the latest backup, and returns their groups. These need no snapshot. */
-const holdLogs = async (
+/** Reserves the logs that reach back to the latest backup, and returns their groups. These need no snapshot. */
+const reserveLogs = async (
   session: ReadSession,
   nodeId: string,
   groups: readonly GroupId[],
@@ -200,9 +200,9 @@ const holdLogs = async (
 ): Promise<ReadonlySet<GroupId>> => {
   // The positions of an earlier recovery may never have been committed.
   if (latest === undefined || latest.kind === 'recovery') return new Set();
-  const results = await session.hold(
+  const results = await session.reserve(
     nodeId,
-    groups.map((group) => holdAfter(group, latest.groups.get(group)!, latest.timeMs)),
+    groups.map((group) => reservationAfter(group, latest.groups.get(group)!, latest.timeMs)),
   );
   return new Set(
     groups.filter((group, at) => {

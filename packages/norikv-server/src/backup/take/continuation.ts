@@ -2,7 +2,7 @@
 // same term and index with another history (domain/kv/timed-position.ts).
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { ANY_TIME, exactly } from '../../domain/kv/timed-position.js';
-import type { HoldRequest, HoldResult } from '../../ports/backup.js';
+import type { ReservationRequest, ReservationResult } from '../../ports/backup.js';
 import type { LogEnd } from '../repository/backup.js';
 
 /**
@@ -11,15 +11,15 @@ import type { LogEnd } from '../repository/backup.js';
  * of the clock then costs one needless full backup.
  * @param backupTimeMs undefined if `end` is not that of a completed backup
  */
-export const holdAfter = (group: GroupId, end: LogEnd, backupTimeMs: number | undefined): HoldRequest => {
+export const reservationAfter = (group: GroupId, end: LogEnd, backupTimeMs: number | undefined): ReservationRequest => {
   const { position, checksum, timeMs } = end;
   if (timeMs !== undefined) return { group, after: position, time: exactly(timeMs) };
   const time = checksum || backupTimeMs === undefined ? ANY_TIME : { minMs: 0, maxMs: backupTimeMs };
   return { group, after: position, time };
 };
 
-/** Whether the response to {@link holdAfter} shows another history. Older nodes ignore the time. */
-export const hasDiverged = ({ checksum }: LogEnd, result: HoldResult): boolean =>
+/** Whether the response to {@link reservationAfter} shows another history. Older nodes ignore the time. */
+export const hasDiverged = ({ checksum }: LogEnd, result: ReservationResult): boolean =>
   result.kind === 'refused'
     ? result.reason === 'diverged'
     : checksum !== undefined && result.checksum !== undefined && checksum !== result.checksum;

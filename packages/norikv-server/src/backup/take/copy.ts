@@ -67,7 +67,8 @@ async function* readRuns(
 }
 
 /**
- * Stores the snapshot that the session holds at `position`, and closes it. The draft must have been restarted there.
+ * Stores the snapshot that the session has reserved at `position`, and closes it. The draft must have been restarted
+ * there.
  * @throws NodeError `UNAVAILABLE` if the node no longer has the snapshot
  */
 export const copySnapshot = async (

@@ -47,8 +47,8 @@ export const followCluster = (options: FollowOptions): Promise<void> => new Foll
 
 /**
  * Each backup has a session of its own, which stays open until the next backup is committed. So the nodes always retain
- * the logs after the latest backup, also while the destination is down, and no hold stays on a replica that is no
- * longer read.
+ * the logs after the latest backup, also while the destination is down, and no reservation stays on a replica that is
+ * no longer read.
  *
  * A cut that equals the latest backup is reported to the cluster but not stored: the repository already has that state.
  *

@@ -9,10 +9,10 @@ import { ReadWindow } from '../../domain/read-window.js';
 import {
   type BackupNode,
   type BackupSource,
-  type HoldRequest,
-  type HoldResult,
   type LogRange,
   type LogSlice,
+  type ReservationRequest,
+  type ReservationResult,
   SESSION_IDLE_MS,
   type SnapshotRead,
 } from '../../ports/backup.js';
@@ -66,15 +66,15 @@ export interface ReadSessionOptions {
 }
 
 /**
- * One session on any number of nodes. It throttles reads, briefly retries transient failures, and renews its holds on
- * a timer, so that they outlast a slow destination. The owner must close it.
+ * One session on any number of nodes. It throttles reads, briefly retries transient failures, and renews its
+ * reservations on a timer, so that they outlast a slow destination. The owner must close it.
  */
 export class ReadSession {
   readonly #options: ReadSessionOptions;
   readonly #id: string;
   readonly #windows = new Map<string, ReadWindow>();
   readonly #yield: LatencyYield | undefined;
-  /** The nodes that may have holds. */
+  /** The nodes that may have reservations. */
   readonly #nodes = new Set<string>();
   readonly #stop = new AbortController();
   readonly #onAbort = (): void => this.abort(this.#options.signal?.reason);
@@ -93,11 +93,11 @@ export class ReadSession {
     options.signal?.addEventListener('abort', this.#onAbort);
   }
 
-  hold(nodeId: string, requests: readonly HoldRequest[]): Promise<readonly HoldResult[]> {
+  reserve(nodeId: string, requests: readonly ReservationRequest[]): Promise<readonly ReservationResult[]> {
     return this.#call(nodeId, (node) => {
       this.#nodes.add(nodeId);
       if (this.#renewal === undefined) this.#scheduleRenewal();
-      return node.hold(this.#id, requests);
+      return node.reserve(this.#id, requests);
     });
   }
 
@@ -147,12 +147,12 @@ export class ReadSession {
     return this.#notify(nodeId, (node) => node.closeSnapshots(this.#id, groups));
   }
 
-  /** Fails all current and later reads with `reason`. The holds stay. */
+  /** Fails all current and later reads with `reason`. The reservations stay. */
   abort(reason: unknown): void {
     this.#stop.abort(reason);
   }
 
-  /** Never fails: a node that is not reached drops the holds when the session expires. */
+  /** Never fails: a node that is not reached drops the reservations when the session expires. */
   async close(): Promise<void> {
     this.abort(new Error('The backup session is closed.'));
     this.#options.signal?.removeEventListener('abort', this.#onAbort);

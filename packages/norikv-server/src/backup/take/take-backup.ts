@@ -8,7 +8,7 @@ import { BackupError } from '../backup-error.js';
 import type { Backup, BackupDraft, BackupWriter } from '../repository/backup.js';
 import { plaintextBackupRefused, sourceEncryptionOf } from '../source-encryption.js';
 import { copyLogs, copySnapshot } from './copy.js';
-import { GroupHolds } from './group-holds.js';
+import { GroupReservations } from './group-reservations.js';
 import { COURTESY_MS, isTransient, ReadSession, type ReadSessionOptions } from './read-session.js';
 import { replicasOf, surveyMembers } from './replicas.js';
 import { planSnapshots, type SnapshotReason } from './snapshot-policy.js';
@@ -63,14 +63,15 @@ export const takeBackup = async (options: TakeOptions): Promise<TakenBackup> => 
 
 interface Plan {
   readonly layout: ClusterLayout;
-  readonly holds: GroupHolds;
+  readonly reservations: GroupReservations;
 }
 
 /**
- * One backup, from the first hold to the manifest. `copy` repeats these steps until a round succeeds:
+ * One backup, from the first reservation to the manifest. `copy` repeats these steps until a round succeeds:
  *
  * 1. Check the cluster ID, start the groups, and locate and survey the members.
- * 2. Hold each group's log on one replica, after the draft's position. If none reaches back, open a snapshot instead.
+ * 2. Reserve each group's log on one replica, after the draft's position. If none reaches back, open a snapshot
+ *    instead.
  * 3. Take a cut.
  * 4. Copy the logs up to the cut, and then the snapshots. Logs go first, because nodes retain only so much of them.
  * 5. If any group continues the previous backup, have the writer check that one. If it is damaged, start a new draft.
@@ -78,8 +79,8 @@ interface Plan {
  * A failure ends the round, but the draft keeps its entries and its complete snapshots. The next round takes the rest
  * from other replicas, and extends all logs to a new cut.
  *
- * Invariants: snapshots are opened before the cut, so no group is ahead of it. Each round holds the logs again, which
- * verifies that they continue the draft. `copy` returns only when every group ends exactly at the cut.
+ * Invariants: snapshots are opened before the cut, so no group is ahead of it. Each round reserves the logs again,
+ * which verifies that they continue the draft. `copy` returns only when every group ends exactly at the cut.
  */
 export class BackupRun {
   readonly #options: TakeOptions;
@@ -104,7 +105,7 @@ export class BackupRun {
 
   /** Known after `copy`. */
   get hasSnapshots(): boolean {
-    return this.#plan!.holds.reasons.size > 0;
+    return this.#plan!.reservations.reasons.size > 0;
   }
 
   get copiedBytes(): number {
@@ -121,7 +122,7 @@ export class BackupRun {
     for (;;) {
       try {
         const cut = await this.#round();
-        const isFull = this.#plan!.holds.reasons.size === cut.positions.size;
+        const isFull = this.#plan!.reservations.reasons.size === cut.positions.size;
         if (isFull || (await abortable(writer.check(cut.timeMs), signal))) return cut;
         this.#draft = writer.begin();
         this.#plan = undefined;
@@ -129,7 +130,7 @@ export class BackupRun {
         progressMs = waitedMs();
       } catch (error) {
         if (!isTransient(error)) throw error;
-        const missing = this.#plan?.holds.missingSnapshots ?? Number.POSITIVE_INFINITY;
+        const missing = this.#plan?.reservations.missingSnapshots ?? Number.POSITIVE_INFINITY;
         if (missing < fewestMissing) {
           fewestMissing = missing;
           progressMs = waitedMs();
@@ -144,13 +145,13 @@ export class BackupRun {
 
   /** Makes the draft a backup, and reports it to the cluster. `cut` is the result of `copy`. */
   async commit(cut: Cut): Promise<TakenBackup> {
-    const { layout, holds } = this.#plan!;
+    const { layout, reservations } = this.#plan!;
     const { groupOfShard, groupCount } = layout;
     const { timeMs, featureLevel, users } = cut;
     const header = { timeMs, featureLevel, groupOfShard, groupCount, users };
     const backup = await this.#draft.commit({ ...header, isSourceEncrypted: this.#isSourceEncrypted });
     await this.record(cut);
-    return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: holds.reasons };
+    return { backup, cut, clockOffsetMs: this.#clockOffsetMs, snapshots: reservations.reasons };
   }
 
   /** Tells the cluster that the repository has its state as of `cut`. Only monitoring depends on it. */
@@ -159,7 +160,7 @@ export class BackupRun {
     await within(clock, COURTESY_MS, source.recordBackup(timeMs)).catch(() => undefined);
   }
 
-  /** Releases the holds. Until then, the replicas retain their logs from the cut on. */
+  /** Releases the reservations. Until then, the replicas retain their logs from the cut on. */
   close(): Promise<void> {
     return this.#session.close();
   }
@@ -167,21 +168,21 @@ export class BackupRun {
   async #round(): Promise<Cut> {
     const { source, clock, signal, writer, refusesEncryptedSource } = this.#options;
     const layout = await this.#readLayout();
-    const { holds } = (this.#plan ??= this.#makePlan(layout));
+    const { reservations } = (this.#plan ??= this.#makePlan(layout));
     await abortable(Promise.all([source.startGroups(), source.locateMembers?.()]), signal);
     const surveys = await abortable(surveyMembers(source, layout.members, clock), signal);
     const encryption = sourceEncryptionOf(layout, surveys, writer.latest);
     if (encryption !== undefined && refusesEncryptedSource) throw plaintextBackupRefused(encryption);
     this.#isSourceEncrypted ||= encryption !== undefined;
-    await holds.acquire(replicasOf(surveys));
+    await reservations.acquire(replicasOf(surveys));
     const cut = await abortable(source.cut(), signal);
     this.#clockOffsetMs = cut.timeMs - clock.now();
-    await holds.check(cut);
+    await reservations.check(cut);
     if (this.hasSnapshots && this.#options.isLogOnly) throw needsSnapshots();
     const startedMs = clock.monotonic();
     try {
-      await this.#copyLogs(holds, cut);
-      await this.#copySnapshots(holds);
+      await this.#copyLogs(reservations, cut);
+      await this.#copySnapshots(reservations);
     } finally {
       this.#copyingMs += clock.monotonic() - startedMs;
     }
@@ -210,13 +211,13 @@ export class BackupRun {
     const previous = isFull || latest?.kind === 'recovery' ? undefined : latest;
     return {
       layout,
-      holds: new GroupHolds({ session: this.#session, draft: this.#draft, groups, previous, snapshots }),
+      reservations: new GroupReservations({ session: this.#session, draft: this.#draft, groups, previous, snapshots }),
     };
   }
 
-  #copyLogs(holds: GroupHolds, { positions }: Cut): Promise<void> {
+  #copyLogs(reservations: GroupReservations, { positions }: Cut): Promise<void> {
     this.#totalBytes = undefined;
-    return this.#onEachNode(holds, async (nodeId, groups) => {
+    return this.#onEachNode(reservations, async (nodeId, groups) => {
       const through = new Map(groups.map((group) => [group, positions.get(group)!]));
       const [refusal] = await copyLogs(this.#session, nodeId, this.#draft, through);
       if (refusal === undefined) return;
@@ -225,27 +226,28 @@ export class BackupRun {
     });
   }
 
-  #copySnapshots(holds: GroupHolds): Promise<void> {
+  #copySnapshots(reservations: GroupReservations): Promise<void> {
     this.#totalBytes = this.#copiedBytes;
-    for (const group of holds.reasons.keys()) this.#totalBytes += holds.snapshotOf(group)?.approximateBytes ?? 0;
-    return this.#onEachNode(holds, async (nodeId, groups, hasFailed) => {
+    for (const group of reservations.reasons.keys())
+      this.#totalBytes += reservations.snapshotOf(group)?.approximateBytes ?? 0;
+    return this.#onEachNode(reservations, async (nodeId, groups, hasFailed) => {
       for (const group of groups) {
-        const snapshot = holds.snapshotOf(group);
+        const snapshot = reservations.snapshotOf(group);
         // A failure ends the round early, so that the lost node's logs are held elsewhere before they are truncated.
         if (snapshot === undefined || hasFailed()) continue;
         await copySnapshot(this.#session, nodeId, this.#draft, group, snapshot.position);
-        holds.markSnapshotStored(group);
+        reservations.markSnapshotStored(group);
       }
     });
   }
 
   /** Runs `copy` for the groups of each node. Throws only when nothing writes to the draft any more. */
   async #onEachNode(
-    holds: GroupHolds,
+    reservations: GroupReservations,
     copy: (nodeId: string, groups: readonly GroupId[], hasFailed: () => boolean) => Promise<void>,
   ): Promise<void> {
     // The workers of a host share its rate limit, so each host gets a turn before any gets a second.
-    const queue = [...holds.byNode()].sort(([a], [b]) => workerNumberOf(a) - workerNumberOf(b)).values();
+    const queue = [...reservations.byNode()].sort(([a], [b]) => workerNumberOf(a) - workerNumberOf(b)).values();
     const errors: unknown[] = [];
     const work = async (): Promise<void> => {
       for (const [nodeId, groups] of queue) {
@@ -253,7 +255,7 @@ export class BackupRun {
           await copy(nodeId, groups, () => errors.length > 0);
         } catch (error) {
           errors.push(error);
-          if (isTransient(error)) await holds.abandon(nodeId);
+          if (isTransient(error)) await reservations.abandon(nodeId);
           else this.#session.abort(error);
         }
       }

@@ -192,8 +192,8 @@ const guardBackup = ({ backup, node }: Services, guard: Guard): BackupSource => 
             throw error === USERS_UNCONFIRMED ? BACKUP_USERS_UNCONFIRMED : error;
           });
       },
-      hold: (session, requests) =>
-        guard.asAdmin({ ...fields('backup hold'), groups: requests.length }, () => member.hold(session, requests)),
+      reserve: (session, requests) =>
+        guard.asAdmin({ ...fields('backup hold'), groups: requests.length }, () => member.reserve(session, requests)),
       readLogs: (session, ranges, bytesMax) => unlogged(() => member.readLogs(session, ranges, bytesMax)),
       readSnapshot: (session, read) => unlogged(() => member.readSnapshot(session, read)),
       closeSnapshots: (session, groups) => unlogged(() => member.closeSnapshots(session, groups)),

@@ -28,7 +28,7 @@ export interface BackupBackend {
   readonly isEncrypted: boolean;
   readonly meta: { readonly state: MetaState; readonly users: UserTable };
   readonly peers: Pick<GroupPeers, 'initialMembersOf'>;
-  readonly holds: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
+  readonly reservations: ReplicaAccess & { replicas(): readonly ReplicaSurvey[] };
   readonly cuts: Pick<BackupSource, 'startGroups' | 'cut'>;
   readonly fence: Pick<WriteFence, 'isActive' | 'set'>;
   readonly lastBackup: Pick<LastBackup, 'record' | 'timeMs'>;
@@ -43,8 +43,9 @@ export interface BackupBackend {
 }
 
 /**
- * The cluster as a backup command sees it through this node. Calls that address this node go to its own holds and
- * fence. Calls for another member are relayed, and leave no state here, so the command may continue through any node.
+ * The cluster as a backup command sees it through this node. Calls that address this node go to its own reservations
+ * and fence. Calls for another member are relayed, and leave no state here, so the command may continue through any
+ * node.
  *
  * Only `startGroups` and `cut` need a quorum. Everything else reads the local meta state, so that the last survivor of
  * a cluster can be recovered.
@@ -122,21 +123,21 @@ export class BackupService implements BackupSource {
 }
 
 const localMember = (backend: BackupBackend): BackupMember => ({
-  ...lazyAccess(() => backend.holds),
+  ...lazyAccess(() => backend.reservations),
   survey: async () => survey(backend),
   setFence: (fence) => backend.fence.set(fence),
   recordBackup: (timeMs) => backend.lastBackup.record(timeMs),
 });
 
 const survey = (backend: BackupBackend): NodeSurvey => {
-  const { meta, peers, holds, fence, metaConfig, connected, clientP99Ms, isEncrypted } = backend;
+  const { meta, peers, reservations, fence, metaConfig, connected, clientP99Ms, isEncrypted } = backend;
   const { state } = meta;
   const byGroup = (membersOf: (group: GroupId) => readonly string[]) =>
     new Map(Array.from(state.groupIds(), (group) => [group, membersOf(group)]));
   const { voters = [], votersOutgoing = [] } = metaConfig() ?? {};
   const nodeOfNumber = new Map(Array.from(state.nodes.values(), ({ number, id }) => [number, id]));
   return {
-    replicas: holds.replicas(),
+    replicas: reservations.replicas(),
     epoch: state.epoch,
     placement: byGroup((group) => state.descriptorOf(group)!.replicas.map(({ nodeId }) => nodeId)),
     initialPlacement: byGroup((group) => peers.initialMembersOf(group)),
@@ -150,7 +151,7 @@ const survey = (backend: BackupBackend): NodeSurvey => {
 };
 
 const lazyAccess = (find: () => ReplicaAccess): ReplicaAccess => ({
-  hold: async (session, requests) => find().hold(session, requests),
+  reserve: async (session, requests) => find().reserve(session, requests),
   readLogs: async (session, ranges, bytesMax) => find().readLogs(session, ranges, bytesMax),
   readSnapshot: async (session, read) => find().readSnapshot(session, read),
   closeSnapshots: async (session, groups) => find().closeSnapshots(session, groups),

@@ -237,7 +237,7 @@ export class KvService implements KvNode {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Notifies the listeners that the cluster view has changed. */
+  /** Notifies the listeners that the cluster map has changed. */
   clusterChanged(): void {
     this.#backend?.locks.onLeadersChanged();
     for (const listener of [...this.#listeners]) listener();

@@ -7,7 +7,7 @@ import { relayedMember, serveRelay } from '../../../src/adapters/backup/peer-rel
 import { type BackupMember, BackupService } from '../../../src/core/backup/backup-service.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
-import type { HoldResult, LogSlice } from '../../../src/ports/backup.js';
+import type { LogSlice, ReservationResult } from '../../../src/ports/backup.js';
 
 const MIB = 1024 * 1024;
 const GROUP = asGroupId(1024);
@@ -24,7 +24,7 @@ const over = (handler: (body: Uint8Array) => Promise<Uint8Array>): BackupMember 
 const serving = (methods: Partial<BackupMember>) => serveRelay({ ...new BackupService('n2').local, ...methods });
 
 test('preserves every kind of hold and its result', async () => {
-  const results: HoldResult[] = [
+  const results: ReservationResult[] = [
     { kind: 'log', checksum: undefined },
     { kind: 'log', checksum: 0 },
     { kind: 'log', checksum: 2 ** 32 - 1 },
@@ -34,7 +34,7 @@ test('preserves every kind of hold and its result', async () => {
   ];
   const hold = vi.fn(async () => results);
   const requests = [undefined, { term: 0, index: 0 }, LAST].map((after) => ({ group: GROUP, after }));
-  expect(await over(serving({ hold })).hold('s', requests)).toEqual(results);
+  expect(await over(serving({ hold })).reserve('s', requests)).toEqual(results);
   expect(hold.mock.calls).toEqual([['s', requests]]);
 });
 

@@ -134,7 +134,7 @@ test.each(['Put', 'Pipeline'])('stalled HTTP/2 messages of %s are closed', async
   await stillServes(reader);
 });
 
-test('closes the largest holders, and only as many as needed', async () => {
+test('closes the largest consumers, and only as many as needed', async () => {
   const cut: number[] = [];
   const sizes = [10, 60, 30, 50];
   const held = new BufferBudget(100, systemClock, silentLogger, () =>

@@ -8,9 +8,9 @@ const setUp = () => {
   const budget = new WatchBudget(100, clock, silentLogger);
   const events: string[] = [];
   const acquire = (name: string, bytes: number) => {
-    const holder = { reset: () => void events.push(`${name} reset`) };
-    void budget.acquire(holder, bytes).then(() => events.push(name));
-    return () => budget.release(holder);
+    const consumer = { reset: () => void events.push(`${name} reset`) };
+    void budget.acquire(consumer, bytes).then(() => events.push(name));
+    return () => budget.release(consumer);
   };
   /** The events since the last call. */
   const after = async (ms: number) => {

@@ -17,10 +17,10 @@ test('a batch that has waited long for the memory budget is not synced', async (
     call.start(queryOf({ keys: ['k'] }));
     return call;
   };
-  const holder = open();
-  expect((await holder.next()).synced).toBe(true);
+  const consumer = open();
+  expect((await consumer.next()).synced).toBe(true);
   const waiting = open().next();
   await clock.advanceAsync(1_000);
-  holder.close();
+  consumer.close();
   expect((await waiting).synced).toBe(false);
 });

@@ -20,7 +20,7 @@ test('a large batch together with many cancellations does not end the stream', a
   const fs = new MemoryFileSystem();
   fixture = await openFixture({ fs });
   server = await startClientPort();
-  // The real store behind the port, with the cluster view of the stand-in.
+  // The real store behind the port, with the cluster map of the stand-in.
   server.node.write = (request) => {
     server.node.writes.push(request);
     fixture.node.write(request);

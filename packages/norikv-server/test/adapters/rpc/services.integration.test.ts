@@ -481,7 +481,7 @@ describe('a Connect client', () => {
     expect(body).toMatchObject({ values: { length: 3 }, errors: { length: 1000 } });
   });
 
-  test('receives the cluster view at once and on every change, until the node drains', async () => {
+  test('receives the cluster map at once and on every change, until the node drains', async () => {
     const meta = createClient(Meta, createConnectTransport({ baseUrl: server.url, httpVersion: '1.1' }));
     const epochs: bigint[] = [];
     let end: unknown;

@@ -140,7 +140,7 @@ describe.each([
     expect(errors.map(({ code }) => code)).toEqual([ErrorCode.RESOURCE_EXHAUSTED, ErrorCode.COMMIT_TIMEOUT]);
   });
 
-  test('the cluster view has the protocol revision', async () => {
+  test('the cluster map has the protocol revision', async () => {
     const views = createClient(Meta, transport()).watchCluster({})[Symbol.asyncIterator]();
     expect((await views.next()).value.view.protocolRevision).toBe(VIEWS_REVISION);
   });

@@ -8,11 +8,11 @@ import {
   type BackupNode,
   type BackupSource,
   type Cut,
-  type HoldRequest,
-  type HoldResult,
   type LogEntry,
   type LogPosition,
   type LogSlice,
+  type ReservationRequest,
+  type ReservationResult,
   SESSION_IDLE_MS,
 } from '../../../src/ports/backup.js';
 import { snapshotOf } from '../repository/archive.js';
@@ -21,7 +21,7 @@ const LATENCY_MS = 1;
 
 interface Session {
   usedMs: number;
-  readonly holds: Map<GroupId, { afterIndex: number; snapshot?: Uint8Array | undefined }>;
+  readonly reservations: Map<GroupId, { afterIndex: number; snapshot?: Uint8Array | undefined }>;
 }
 
 export class ModelNode {
@@ -71,12 +71,15 @@ export class ModelCluster implements BackupSource {
     }
   }
 
-  /** Discards all entries that no session holds. */
+  /** Discards all entries that no session has reserved. */
   compact(nodes = this.nodes): void {
     for (const node of nodes) {
       this.#expire(node);
       for (const [group, log] of this.logs) {
-        const held = Array.from(node.sessions.values(), ({ holds }) => holds.get(group)?.afterIndex ?? log.length);
+        const held = Array.from(
+          node.sessions.values(),
+          ({ reservations }) => reservations.get(group)?.afterIndex ?? log.length,
+        );
         node.compacted.set(group, Math.min(log.length - node.lag, ...held));
       }
     }
@@ -120,12 +123,12 @@ export class ModelCluster implements BackupSource {
 
   node(nodeId: string): BackupNode {
     const node = this.nodes.find(({ id }) => id === nodeId)!;
-    const inSession = <T>(method: string, id: string, use: (holds: Session['holds']) => T): Promise<T> =>
+    const inSession = <T>(method: string, id: string, use: (reservations: Session['reservations']) => T): Promise<T> =>
       this.#call(method, node, () => {
         this.#expire(node);
-        const holds = node.sessions.get(id)?.holds ?? new Map();
-        const result = use(holds);
-        if (holds.size > 0) node.sessions.set(id, { usedMs: this.#clock.monotonic(), holds });
+        const reservations = node.sessions.get(id)?.reservations ?? new Map();
+        const result = use(reservations);
+        if (reservations.size > 0) node.sessions.set(id, { usedMs: this.#clock.monotonic(), reservations });
         else node.sessions.delete(id);
         return result;
       });
@@ -150,14 +153,15 @@ export class ModelCluster implements BackupSource {
           clientP99Ms: node.clientP99Ms,
         })),
       setFence: () => Promise.reject(new Error('A backup must not set a fence.')),
-      hold: (id, requests) => inSession('hold', id, (holds) => requests.map((each) => this.#hold(node, holds, each))),
+      reserve: (id, requests) =>
+        inSession('reserve', id, (reservations) => requests.map((each) => this.#reserve(node, reservations, each))),
       readLogs: (id, ranges, bytesMax) =>
-        inSession('readLogs', id, (holds) => {
+        inSession('readLogs', id, (reservations) => {
           let bytes = 0;
           return ranges.map(({ group, afterIndex, through }): LogSlice => {
             const reason = this.#refusalOf(node, group, afterIndex, through);
             if (reason !== undefined) return { kind: 'refused', reason };
-            if (holds.has(group)) holds.get(group)!.afterIndex = afterIndex;
+            if (reservations.has(group)) reservations.get(group)!.afterIndex = afterIndex;
             const entries: LogEntry[] = [];
             for (let at = afterIndex; at < through.index && bytes < bytesMax; at++) {
               entries.push(this.logs.get(group)![at]!);
@@ -167,30 +171,34 @@ export class ModelCluster implements BackupSource {
           });
         }),
       readSnapshot: (id, { group, offset, bytesMax }) =>
-        inSession('readSnapshot', id, (holds) => {
-          const chunk = holds.get(group)?.snapshot?.subarray(offset, offset + bytesMax);
+        inSession('readSnapshot', id, (reservations) => {
+          const chunk = reservations.get(group)?.snapshot?.subarray(offset, offset + bytesMax);
           node.snapshotBytesRead += chunk?.length ?? 0;
           return chunk;
         }),
       closeSnapshots: (id, groups) =>
-        inSession('closeSnapshots', id, (holds) => {
-          for (const group of groups) if (holds.has(group)) holds.get(group)!.snapshot = undefined;
+        inSession('closeSnapshots', id, (reservations) => {
+          for (const group of groups) if (reservations.has(group)) reservations.get(group)!.snapshot = undefined;
         }),
       renew: (id) => inSession('renew', id, () => {}),
-      release: (id) => inSession('release', id, (holds) => holds.clear()),
+      release: (id) => inSession('release', id, (reservations) => reservations.clear()),
     };
   }
 
-  #hold(node: ModelNode, holds: Session['holds'], { group, after }: HoldRequest): HoldResult {
+  #reserve(
+    node: ModelNode,
+    reservations: Session['reservations'],
+    { group, after }: ReservationRequest,
+  ): ReservationResult {
     if (after === undefined) {
       const position = this.#lastOf(node, group);
-      holds.set(group, { afterIndex: position.index, snapshot: this.snapshotAt(group, position.index) });
+      reservations.set(group, { afterIndex: position.index, snapshot: this.snapshotAt(group, position.index) });
       const checksum = this.#checksumAt(node, group, position);
       return { kind: 'snapshot', position, checksum, approximateBytes: this.snapshotBytes };
     }
     const reason = this.#refusalOf(node, group, after.index, after);
     if (reason !== undefined) return { kind: 'refused', reason };
-    holds.set(group, { afterIndex: after.index });
+    reservations.set(group, { afterIndex: after.index });
     return { kind: 'log', checksum: this.#checksumAt(node, group, after) };
   }
 

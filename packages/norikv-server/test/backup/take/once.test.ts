@@ -94,7 +94,7 @@ test('a pin keeps a backup until its reader ends, or for half an hour', async ()
 describe('the log that is written during a long copy', () => {
   const MIB = 1024 * 1024;
 
-  /** Writes `bytes` to each of two groups at the first snapshot read, and discards whatever no session holds. */
+  /** Writes `bytes` to each of two groups at the first snapshot read, and discards whatever no session has reserved. */
   const startCopy = async (bytes: number) => {
     const world = await setUp(2);
     const { cluster } = world;

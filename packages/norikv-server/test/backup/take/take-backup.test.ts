@@ -170,7 +170,7 @@ describe('failures', () => {
     expect([cluster.cuts.length, cluster.nodes[0]!.snapshotBytesRead]).toEqual([1, 200_000]);
   });
 
-  test.each(['layout', 'survey', 'hold', 'cut', 'readLogs', 'readSnapshot'])(
+  test.each(['layout', 'survey', 'reserve', 'cut', 'readLogs', 'readSnapshot'])(
     'gives up and commits nothing if %s keeps failing',
     async (failing) => {
       const { cluster, take, list, sessionCount } = await start();
@@ -188,7 +188,7 @@ describe('failures', () => {
 
   test.each([
     ['survey', new Error('The token has expired.')],
-    ['hold', new NodeError('PERMISSION_DENIED', 'Not an admin.')],
+    ['reserve', new NodeError('PERMISSION_DENIED', 'Not an admin.')],
     ['readSnapshot', new Error('The token has expired.')],
   ])('does not retry refused credentials in %s', async (failing, error) => {
     const { cluster, take, clock, sessionCount } = await start();

@@ -224,7 +224,7 @@ describe('auth=require', () => {
     expect(await verdict(shop, 'keys')).toBe('UNAUTHENTICATED');
   });
 
-  test('confirms the users by itself once the cluster view changes', async () => {
+  test('confirms the users by itself once the cluster map changes', async () => {
     const { verdict, users, node, shop } = setUp('require');
     users.isCaughtUp = false;
     node.changeCluster();

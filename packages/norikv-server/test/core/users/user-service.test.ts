@@ -57,7 +57,7 @@ test('is unavailable until it is opened', async () => {
   await expect(service.change(ADD_SHOP)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
 });
 
-test('a change notifies the listeners of users once, and not those of the cluster view', async () => {
+test('a change notifies the listeners of users once, and not those of the cluster map', async () => {
   const { meta, service, settle } = await start();
   const notified: string[] = [];
   meta.onChange(() => notified.push('view'));

@@ -1,4 +1,4 @@
-// The life of key files: when they are written, built, discarded and deleted.
+// The life of scan indexes: when they are written, built, discarded and deleted.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { inlineExecutor, Lsm, type LsmOptions, type TaskExecutor } from '../../src/index.js';
@@ -60,7 +60,7 @@ const settle = async (): Promise<void> => {
 };
 
 describe('flushes and compactions', () => {
-  test('write key files, which are deleted with their tables', async () => {
+  test('write scan indexes, which are deleted with their tables', async () => {
     const fs = await created();
     const db = await open(fs);
     const cursor = db.cursor();
@@ -85,7 +85,7 @@ describe('flushes and compactions', () => {
     expect(await numbers(fs)).toEqual(expected);
   });
 
-  test('do not sync a key file that is larger than a sync step', async () => {
+  test('do not sync a scan index that is larger than a sync step', async () => {
     const fs = new MemoryFileSystem();
     const syncs = fs.inject({ on: 'datasync', path: '.keys' });
     const db = await open(fs, { paceBackground: true });
@@ -94,7 +94,7 @@ describe('flushes and compactions', () => {
     expect(syncs.hits).toBe(0);
   });
 
-  test.each(['create', 'write', 'open', 'read'] as const)('succeed if the %s of a key file fails', async (on) => {
+  test.each(['create', 'write', 'open', 'read'] as const)('succeed if the %s of a scan index fails', async (on) => {
     const fs = new MemoryFileSystem();
     const fault = fs.inject({ on, path: '.keys', times: Infinity, code: 'IO_NO_SPACE', writtenFraction: 0.5 });
     const db = await open(fs);
@@ -106,7 +106,7 @@ describe('flushes and compactions', () => {
     expect(await numbers(fs)).toEqual([]);
   });
 
-  test('remove their key files when they fail', async () => {
+  test('remove their scan indexes when they fail', async () => {
     const fs = new MemoryFileSystem();
     const db = await open(fs, { splitKey: utf8('k00100') });
     fs.inject({ on: 'write', path: '000002.sst' });
@@ -128,7 +128,7 @@ describe('flushes and compactions', () => {
 });
 
 describe('opening', () => {
-  test('does not wait for key files, and counts their memory once they are open', async () => {
+  test('does not wait for scan indexes, and counts their memory once they are open', async () => {
     const fs = await created();
     let release = (): void => {};
     const held = new Promise<void>((resolve) => (release = resolve));
@@ -145,7 +145,7 @@ describe('opening', () => {
     expect(Math.min(keyFiles.pinnedBytes, keyFiles.cachedBytes)).toBeGreaterThan(0);
   });
 
-  test('deletes orphans, and all key files with keyFiles: never', async () => {
+  test('deletes orphans, and all scan indexes with keyFiles: never', async () => {
     const fs = await created();
     await fs.link('/db/000001.keys', '/db/000003.keys');
     await (await open(fs)).close();
@@ -162,7 +162,7 @@ describe('opening', () => {
     await expect(opening).rejects.toThrow('keyFiles must be one of auto, always, never, not true');
   });
 
-  test('read-only uses valid key files and changes nothing', async () => {
+  test('read-only uses valid scan indexes and changes nothing', async () => {
     const fs = await created();
     await rewrite(fs, '000001.keys', (bytes) => bytes.subarray(0, 100));
     const { mutations } = fs.stats();
@@ -185,7 +185,7 @@ describe('opening', () => {
     expect([...view.scanSync()]).toHaveLength(KEYS);
   });
 
-  test('recognizes a database with key files that has lost its manifest, and repair recovers it', async () => {
+  test('recognizes a database with scan indexes that has lost its manifest, and repair recovers it', async () => {
     const fs = await created();
     for (const name of await fs.readdir(dir)) if (/^(CURRENT|MANIFEST)/.test(name)) await fs.unlink(`/db/${name}`);
     await expect(open(fs)).rejects.toMatchObject({ code: 'LSM_CORRUPT_MANIFEST' });
@@ -294,7 +294,7 @@ describe('background builds', () => {
   });
 });
 
-describe('an invalid key file', () => {
+describe('an invalid scan index', () => {
   test.each<[string, (bytes: Uint8Array, other: Uint8Array) => Uint8Array]>([
     ['corrupt', flipped],
     ['truncated', (bytes) => bytes.subarray(0, -1)],

@@ -1,4 +1,4 @@
-// A database with key files on a simulated disk, its model, and the steps that change them.
+// A database with scan indexes on a simulated disk, its model, and the steps that change them.
 import { MemoryFileSystem } from 'nori-io/memory';
 import { SSTableWriter } from 'nori-sstable';
 import type { Rng } from 'nori-testkit';
@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { type KeyedStore, Lsm, type Snapshot } from '../../src/index.js';
 import { randomOptions } from '../metamorphic/options.js';
 import { hardKeys, hex, Model, TestClock, utf8 } from '../support.js';
-import { countTorn, damageKeyFile, KEY_FILE_FAULTS, readKeyFiles } from './faults.js';
+import { countTorn, damageScanIndex, readScanIndexes, SCAN_INDEX_FAULTS } from './faults.js';
 
 const DIR = '/db';
 const TTL_MS_MAX = 100;
@@ -50,12 +50,12 @@ export class Run {
   db!: Lsm;
   /** The database, or a keyspace of it. */
   store!: KeyedStore;
-  /** In a run without faults, the database must discard no key file. */
+  /** In a run without faults, the database must discard no scan index. */
   readonly #hasFaults: boolean;
   readonly #keyspace: string | undefined;
   readonly #valueBytes: readonly number[];
   readonly #ttlShare: number;
-  readonly #formerKeyFiles: Uint8Array[] = [];
+  readonly #formerScanIndexes: Uint8Array[] = [];
   readonly #formerDirectories: Uint8Array[] = [];
   #fs = new MemoryFileSystem();
 
@@ -101,7 +101,7 @@ export class Run {
     if (this.#keyspace !== undefined) await (await this.db.openKeyspace('other')).put(unhex(this.key()), 'foreign');
   }
 
-  /** @throws Error if a bad key file has counted as damage, or a good one as bad */
+  /** @throws Error if a bad scan index has counted as damage, or a good one as bad */
   async close(): Promise<void> {
     const { keyFiles, keyDirectories, backgroundError } = this.db.stats();
     this.count('built', keyFiles.built);
@@ -170,7 +170,7 @@ export class Run {
     await this.close();
     if (this.#fs === fs) await this.#damage('while closed');
     await this.open();
-    // Otherwise the key files are opened during the next steps.
+    // Otherwise the scan indexes are opened during the next steps.
     if (rng.chance(0.6)) await this.db.buildKeyFiles();
   }
 
@@ -230,17 +230,17 @@ export class Run {
   async #damage(when: string): Promise<void> {
     if (!this.#hasFaults) return;
     const { rng } = this;
-    const files = await readKeyFiles(this.#fs, DIR);
-    this.#formerKeyFiles.push(...files.values());
-    const directories = await readKeyFiles(this.#fs, DIR, '.kdir');
+    const files = await readScanIndexes(this.#fs, DIR);
+    this.#formerScanIndexes.push(...files.values());
+    const directories = await readScanIndexes(this.#fs, DIR, '.kdir');
     this.#formerDirectories.push(...directories.values());
     for (const path of directories.keys()) {
-      await damageKeyFile(this.#fs, path, rng.pick(KEY_FILE_FAULTS), this.#formerDirectories, rng);
+      await damageScanIndex(this.#fs, path, rng.pick(SCAN_INDEX_FAULTS), this.#formerDirectories, rng);
     }
-    let turn = rng.int(KEY_FILE_FAULTS.length);
+    let turn = rng.int(SCAN_INDEX_FAULTS.length);
     for (const path of rng.shuffle([...files.keys()]).slice(0, rng.pick([1, 5, 20, 20]))) {
-      const fault = KEY_FILE_FAULTS[turn++ % KEY_FILE_FAULTS.length]!;
-      if (await damageKeyFile(this.#fs, path, fault, this.#formerKeyFiles, rng)) this.count(`${fault} ${when}`);
+      const fault = SCAN_INDEX_FAULTS[turn++ % SCAN_INDEX_FAULTS.length]!;
+      if (await damageScanIndex(this.#fs, path, fault, this.#formerScanIndexes, rng)) this.count(`${fault} ${when}`);
     }
   }
 }

@@ -4,7 +4,7 @@ import { renderPrometheus } from 'nori-observe/prometheus';
 import { WalStorage } from 'nori-raft/wal-storage';
 import { Rng } from 'nori-testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { ReplicaHolds } from '../../../src/core/backup/replica-holds.js';
+import { ReplicaReservations } from '../../../src/core/backup/replica-reservations.js';
 import { asGroupId, type GroupId } from '../../../src/domain/cluster/groups.js';
 import { type LogEntry, type LogPosition, SESSION_IDLE_MS } from '../../../src/ports/backup.js';
 import { silentLogger } from '../../../src/ports/logger.js';
@@ -16,18 +16,18 @@ const SESSION = 'session';
 
 let cluster: StoreCluster;
 let node: OpenedStore;
-let holds: ReplicaHolds;
+let reservations: ReplicaReservations;
 let metrics: MetricRegistry;
 
 afterEach(async () => {
-  holds.close();
+  reservations.close();
   await cluster.close();
 });
 
 const serve = (nodeId: string): void => {
   node = cluster.node(nodeId);
   metrics = new MetricRegistry();
-  holds = new ReplicaHolds({ ...node, clock: cluster.clock, meter: metrics, logger: silentLogger });
+  reservations = new ReplicaReservations({ ...node, clock: cluster.clock, meter: metrics, logger: silentLogger });
 };
 
 /** Starts groups that `hosts` replicate, and serves those of the first host. */
@@ -62,23 +62,23 @@ const flush = async (opened = node): Promise<void> => {
   await cluster.pass(1_000);
 };
 
-const holdOne = async (group: GroupId, after: LogPosition | undefined) =>
-  (await done(holds.hold(SESSION, [{ group, after }])))[0]!;
+const reserveOne = async (group: GroupId, after: LogPosition | undefined) =>
+  (await done(reservations.reserve(SESSION, [{ group, after }])))[0]!;
 
-const holdSnapshot = async (group: GroupId): Promise<LogPosition> => {
-  const result = await holdOne(group, undefined);
+const reserveSnapshot = async (group: GroupId): Promise<LogPosition> => {
+  const result = await reserveOne(group, undefined);
   if (result.kind !== 'snapshot') throw new Error(`No snapshot: ${JSON.stringify(result)}`);
   return result.position;
 };
 
 /** The entries, or the reason for the refusal. */
 const readLog = async (group: GroupId, afterIndex: number, through: LogPosition) => {
-  const slice = (await done(holds.readLogs(SESSION, [{ group, afterIndex, through }], MIB)))[0]!;
+  const slice = (await done(reservations.readLogs(SESSION, [{ group, afterIndex, through }], MIB)))[0]!;
   return slice.kind === 'entries' ? slice.entries : slice.reason;
 };
 
 const readAt = (group: GroupId, position: LogPosition, offset: number, bytesMax = MIB) =>
-  done(holds.readSnapshot(SESSION, { group, position, offset, bytesMax }));
+  done(reservations.readSnapshot(SESSION, { group, position, offset, bytesMax }));
 
 const readAll = async (group: GroupId, position: LogPosition, afterRead = async () => {}): Promise<Uint8Array[]> => {
   const chunks: Uint8Array[] = [];
@@ -119,13 +119,13 @@ const metric = (name: string): number =>
   );
 
 describe('logs', () => {
-  test('a hold retains flushed entries until they are read past', async () => {
+  test('a reservation retains flushed entries until they are read past', async () => {
     await start();
     const after = await write(A, ...values(1));
     const [entry] = (await readLog(A, after.index - 1, after)) as LogEntry[];
     const checksum = crc32c(entry!.data);
-    expect(await holdOne(A, undefined)).toMatchObject({ kind: 'snapshot', position: after, checksum });
-    expect(await holdOne(A, after)).toEqual({ kind: 'log', checksum });
+    expect(await reserveOne(A, undefined)).toMatchObject({ kind: 'snapshot', position: after, checksum });
+    expect(await reserveOne(A, after)).toEqual({ kind: 'log', checksum });
     const through = await write(A, ...values(5));
     await flush();
     const entries = (await readLog(A, after.index, through)) as LogEntry[];
@@ -146,7 +146,7 @@ describe('logs', () => {
       const opening = vi.spyOn(WalStorage, 'open').mockImplementation((options) => open({ ...options, ...small }));
       await start().finally(() => opening.mockRestore());
       const before = await write(A, ...values(1));
-      await holdOne(A, kind === 'log' ? before : undefined);
+      await reserveOne(A, kind === 'log' ? before : undefined);
       for (let round = 0; round < 4; round++) {
         await write(A, ...values(8, MIB / 16));
         await flush();
@@ -161,8 +161,8 @@ describe('logs', () => {
     await start();
     const last = await write(A, ...values(2));
     await flush();
-    expect(await holdOne(A, { ...last, index: last.index - 1 })).toEqual({ kind: 'refused', reason: 'compacted' });
-    expect(await holdOne(A, last)).toEqual({ kind: 'log', checksum: undefined });
+    expect(await reserveOne(A, { ...last, index: last.index - 1 })).toEqual({ kind: 'refused', reason: 'compacted' });
+    expect(await reserveOne(A, last)).toEqual({ kind: 'log', checksum: undefined });
     expect(await readLog(A, last.index, last)).toEqual([]);
   });
 
@@ -174,7 +174,7 @@ describe('logs', () => {
       [A, { term: term + 1, index }, 'diverged'],
       [asGroupId(9), { term, index }, 'no-replica'],
     ] as const) {
-      expect(await holdOne(group, position)).toEqual({ kind: 'refused', reason });
+      expect(await reserveOne(group, position)).toEqual({ kind: 'refused', reason });
       expect(await readLog(group, 1, position)).toBe(reason);
     }
     expect(metric('sessions')).toBe(0);
@@ -196,7 +196,7 @@ describe('logs', () => {
       { group: B, afterIndex: 2, through: await write(B, ...values(3, 1000)) },
     ];
     const counts = async (bytesMax: number): Promise<number[]> =>
-      (await done(holds.readLogs(SESSION, ranges, bytesMax))).map((slice) =>
+      (await done(reservations.readLogs(SESSION, ranges, bytesMax))).map((slice) =>
         slice.kind === 'entries' ? slice.entries.length : -1,
       );
     expect(await counts(1)).toEqual([1, 0]);
@@ -212,21 +212,21 @@ describe('logs', () => {
     cluster.put(A, values(1)[0]!);
     await cluster.pass(5_000);
     const last = { term: applied.term, index: applied.index + 1 };
-    expect(holds.replicas()).toMatchObject([
+    expect(reservations.replicas()).toMatchObject([
       { group: A, isLeader: false, isVoter: true, appliedIndex: applied.index, last },
     ]);
-    expect(await holdSnapshot(A)).toEqual(applied);
+    expect(await reserveSnapshot(A)).toEqual(applied);
     expect(await readLog(A, applied.index, last)).toMatchObject([last]);
     expect(await readLog(A, applied.index, { ...last, term: last.term + 1 })).toBe('behind');
   });
 });
 
 describe('snapshots', () => {
-  test('has the keys as of the hold, with few temporary files at any time', async () => {
+  test('has the keys as of the reservation, with few temporary files at any time', async () => {
     await start();
     const written = values(36, MIB - 100);
     const last = await write(A, ...written);
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     expect(position).toEqual(last);
     await write(A, ...values(1));
     expect(await temporaryBytes()).toBe(0);
@@ -247,7 +247,7 @@ describe('snapshots', () => {
   test('a retried read returns the same bytes, also while the first is running and at the end', async () => {
     await start();
     await write(A, ...values(10));
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     const [first, retry] = await Promise.all([readAt(A, position, 0, 700), readAt(A, position, 0, 700)]);
     expect(first).toHaveLength(700);
     expect(retry).toEqual(first);
@@ -261,8 +261,8 @@ describe('snapshots', () => {
 
   test('a replica that has applied nothing has an empty snapshot at the start of its log', async () => {
     await start(['n1', 'n2', 'n3'], [A], ['n1']);
-    expect(holds.replicas()).toMatchObject([{ group: A, isVoter: true, appliedIndex: 1 }]);
-    const position = await holdSnapshot(A);
+    expect(reservations.replicas()).toMatchObject([{ group: A, isVoter: true, appliedIndex: 1 }]);
+    const position = await reserveSnapshot(A);
     expect(position).toEqual({ term: 1, index: 1 });
     await install(A, await readAll(A, position));
     expect(node.store.position(A)).toMatchObject(position);
@@ -275,16 +275,16 @@ describe('snapshots', () => {
     const synced: string[] = [];
     cluster.disk('n1').onOperation = ({ kind, path }) => void (kind === 'datasync' && synced.push(path));
     const requests = groups.map((group) => ({ group, after: undefined }));
-    const positions = (await done(holds.hold(SESSION, requests))).map((result) =>
+    const positions = (await done(reservations.reserve(SESSION, requests))).map((result) =>
       result.kind === 'snapshot' ? result.position : { term: 0, index: 0 },
     );
     const reads = groups.slice(0, 16).map((group, i) => ({ group, position: positions[i]!, offset: 0, bytesMax: MIB }));
-    const reading = Promise.all(reads.map((read) => holds.readSnapshot(SESSION, read)));
+    const reading = Promise.all(reads.map((read) => reservations.readSnapshot(SESSION, read)));
     cluster.put(B, values(1)[0]!);
     expect((await done(reading)).every((bytes) => bytes!.length > 0)).toBe(true);
     expect(synced.filter((path) => path.endsWith('.sst'))).toEqual([expect.stringMatching(/^\/tables/)]);
     await expect(readAt(groups[16]!, positions[16]!, 0)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
-    await holds.closeSnapshots(SESSION, [A]);
+    await reservations.closeSnapshots(SESSION, [A]);
     expect(await readAt(A, positions[0]!, 0)).toBeUndefined();
     expect(await readAt(groups[16]!, positions[16]!, 0)).toBeDefined();
   });
@@ -293,26 +293,26 @@ describe('snapshots', () => {
     await start();
     await write(A, ...values(1));
     await flush();
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     await cluster.pass(100);
     cluster.disk('n1').inject({ on: 'write', code: 'IO_NO_SPACE' });
     await expect(readAt(A, position, 0)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     expect(await readAt(A, position, 0)).toBeUndefined();
-    expect(await readAll(A, await holdSnapshot(A))).toHaveLength(1);
+    expect(await readAll(A, await reserveSnapshot(A))).toHaveLength(1);
   });
 });
 
 describe('sessions', () => {
   const endings: Record<string, () => Promise<unknown>> = {
-    'it is released': () => holds.release(SESSION),
+    'it is released': () => reservations.release(SESSION),
     'it is idle': () => cluster.pass(SESSION_IDLE_MS),
-    'the node stops': async () => holds.close(),
+    'the node stops': async () => reservations.close(),
     'the replica is removed': () => done(node.log.retire(A)),
     'the disk is full': async () => {
       const fault = cluster.disk('n1').inject({ on: 'write', code: 'IO_NO_SPACE', times: Number.POSITIVE_INFINITY });
       cluster.put(B, values(1)[0]!);
       await cluster.pass(1_100);
-      await expect(holdSnapshot(B)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+      await expect(reserveSnapshot(B)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
       fault.remove();
     },
   };
@@ -320,7 +320,7 @@ describe('sessions', () => {
   test.each(Object.keys(endings))('a session loses its snapshot and its pin when %s', async (ending) => {
     await start();
     await write(A, ...values(3));
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     await readAt(A, position, 0, 200);
     const through = await write(A, ...values(3));
     await flush();
@@ -337,7 +337,7 @@ describe('sessions', () => {
     await start(['n1', 'n2', 'n3'], [A]);
     await write(A, ...values(1));
     serve('n3');
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     for (const other of ['n1', 'n2']) cluster.network.disconnect('n3', other);
     // The missing log is so much larger than the one key that the leader sends a snapshot.
     for (const value of values(14, MIB - 100)) {
@@ -355,33 +355,35 @@ describe('sessions', () => {
   test('renewing keeps a session, and their number is limited', async () => {
     await start(['n1'], [A]);
     const requests = [{ group: A, after: await write(A) }];
-    for (let i = 0; i < 32; i++) await done(holds.hold(`s${i}`, requests));
-    await expect(holds.hold(SESSION, requests)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
+    for (let i = 0; i < 32; i++) await done(reservations.reserve(`s${i}`, requests));
+    await expect(reservations.reserve(SESSION, requests)).rejects.toMatchObject({ code: 'RESOURCE_EXHAUSTED' });
     await cluster.pass(SESSION_IDLE_MS / 2);
-    await holds.renew('s7');
+    await reservations.renew('s7');
     await cluster.pass(SESSION_IDLE_MS / 2 + 2_000);
     expect(metric('sessions')).toBe(1);
   });
 
   test('rejects invalid arguments without changing any hold', async () => {
     await start();
-    const position = await holdSnapshot(A);
+    const position = await reserveSnapshot(A);
     const request = { group: A, after: position };
     const range = { group: A, afterIndex: 1, through: position };
     const read = { group: A, position, offset: 0, bytesMax: MIB };
     const calls = [
-      ...['', 'x'.repeat(129)].map((session) => holds.hold(session, [request])),
-      ...[0, 1025, 1.5, 1].map((group) => holds.hold(SESSION, [request, { ...request, group: asGroupId(group) }])),
+      ...['', 'x'.repeat(129)].map((session) => reservations.reserve(session, [request])),
+      ...[0, 1025, 1.5, 1].map((group) =>
+        reservations.reserve(SESSION, [request, { ...request, group: asGroupId(group) }]),
+      ),
       ...[-1, 0.5, Number.NaN, 2 ** 53].flatMap((bad) => [
-        holds.hold(SESSION, [{ group: A, after: { term: 1, index: bad } }]),
-        holds.readLogs(SESSION, [{ ...range, afterIndex: bad }], MIB),
-        holds.readLogs(SESSION, [{ ...range, through: { term: bad, index: 2 } }], MIB),
-        holds.readLogs(SESSION, [range], bad),
-        holds.readSnapshot(SESSION, { ...read, offset: bad }),
-        holds.readSnapshot(SESSION, { ...read, bytesMax: bad }),
-        holds.closeSnapshots(SESSION, [A, asGroupId(bad)]),
+        reservations.reserve(SESSION, [{ group: A, after: { term: 1, index: bad } }]),
+        reservations.readLogs(SESSION, [{ ...range, afterIndex: bad }], MIB),
+        reservations.readLogs(SESSION, [{ ...range, through: { term: bad, index: 2 } }], MIB),
+        reservations.readLogs(SESSION, [range], bad),
+        reservations.readSnapshot(SESSION, { ...read, offset: bad }),
+        reservations.readSnapshot(SESSION, { ...read, bytesMax: bad }),
+        reservations.closeSnapshots(SESSION, [A, asGroupId(bad)]),
       ]),
-      holds.readLogs(SESSION, [{ ...range, afterIndex: position.index + 1 }], MIB),
+      reservations.readLogs(SESSION, [{ ...range, afterIndex: position.index + 1 }], MIB),
     ];
     const codes = await Promise.all(calls.map((call) => call.catch((error) => error.code)));
     expect(new Set(codes)).toEqual(new Set(['INVALID_ARGUMENT']));

@@ -137,7 +137,7 @@ test.each([
   expect(() => mixed.block(0)).toThrow('a block is damaged');
 });
 
-test('returns no value of an entry that differs from the key file, and does not blame the table', async () => {
+test('returns no value of an entry that differs from the scan index, and does not blame the table', async () => {
   const own = await written(numbered(10));
   const file = await KeyFile.open(own);
   const other = await KeyFile.open(await written(numbered(10, 11)));
@@ -150,7 +150,7 @@ test('returns no value of an entry that differs from the key file, and does not 
 test.each([
   ['its entries are small', { path: KEYS, entryBytesMin: 20 }],
   ['the file cannot be created', { path: '/missing/table.keys' }],
-])('finishes the table without a key file if %s', async (_, keyFile) => {
+])('finishes the table without a scan index if %s', async (_, keyFile) => {
   const { fs, table } = await written(numbered(10), { keyFile });
   await table.verify();
   expect(await fs.readdir('/')).toEqual(['table.sst']);

@@ -4,14 +4,14 @@ import { type GroupId, META_GROUP, SHARD_COUNT } from '../../domain/cluster/grou
 import { areDisjoint, exactTimeOf, type TimeRange } from '../../domain/kv/timed-position.js';
 import { NodeError } from '../../domain/node-error.js';
 import type {
-  HoldRequest,
-  HoldResult,
   LogEntry,
   LogPosition,
   LogRange,
   LogSlice,
   ReplicaAccess,
   ReplicaSurvey,
+  ReservationRequest,
+  ReservationResult,
   SnapshotRead,
 } from '../../ports/backup.js';
 import type { GroupControl } from '../../ports/group-control.js';
@@ -23,7 +23,7 @@ import type { Store } from '../store/store.js';
 import { sleep } from '../time/waiting.js';
 import { appliedPosition } from './applied-position.js';
 import { HeldSnapshot } from './held-snapshot.js';
-import { HoldSessions } from './hold-sessions.js';
+import { ReservationSessions } from './reservation-sessions.js';
 
 const SESSION_LENGTH_MAX = 128;
 
@@ -33,7 +33,7 @@ const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 16;
 /** Snapshots that are being read, over all sessions. Each has about 16 MiB of temporary tables. */
 const STREAMS_MAX = 16;
-/** Entries that `hold` reads in one event loop iteration. */
+/** Entries that `reserve` reads in one event loop iteration. */
 const CHECKSUMS_PER_STEP = 16;
 /** How long a call waits for a log that is behind, and how long it then goes on to further ranges. */
 const LOG_WAIT_MS = 1_000;
@@ -41,12 +41,12 @@ const POLL_INTERVAL_MS = 20;
 /** A full copy can take hours. If its log were truncated meanwhile, the next backup would be another one. */
 const RESERVED = { isReserved: true };
 
-type Refusal = Extract<HoldResult, { kind: 'refused' }>;
+type Refusal = Extract<ReservationResult, { kind: 'refused' }>;
 
 const refused = (reason: Refusal['reason']): Refusal => ({ kind: 'refused', reason });
 const NO_ENTRIES: LogSlice = { kind: 'entries', entries: [] };
 
-export interface ReplicaHoldsDependencies {
+export interface ReplicaReservationsDependencies {
   readonly store: Store;
   readonly log: Pick<ReplicatedLog, 'localReplicas' | 'leaderTerm' | 'refusal'> & {
     control(group: GroupId): GroupControl | undefined;
@@ -60,11 +60,12 @@ export interface ReplicaHoldsDependencies {
 /**
  * Serves the snapshots and logs of this node's replicas to backups. It needs no leader and no quorum.
  *
- *  1. `hold` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions.
+ *  1. `reserve` pins each group's log, and opens its snapshot if asked. An open snapshot only retains old versions.
  *  2. The first export flushes the memtables, which moves the data of all those snapshots into tables.
  *  3. `readSnapshot` exports a few megabytes of tables at a time, on nori-lsm's low-priority export thread.
  *  4. `readLogs` reads a few entries per event loop iteration, and advances the pins.
- *  5. {@link HoldSessions} drops the holds when the session ends or expires, the replica goes, or the disk is full.
+ *  5. {@link ReservationSessions} drops the reservations when the session ends or expires, the replica goes, or the
+ *     disk is full.
  *
  * Invariants:
  *
@@ -73,18 +74,18 @@ export interface ReplicaHoldsDependencies {
  *    the entries that precede `through` on every replica.
  *  - Snapshot bytes are returned only if the replica was neither removed nor replaced by the end of the read.
  *  - A damaged or diverged replica opens no snapshot, so the caller tries another. Its log is intact, and is served.
- *  - A hold is not a guarantee: the limits on reserved log override pins, and the reader then gets `compacted`.
+ *  - A reservation is not a guarantee: the limits on reserved log override pins, and the reader then gets `compacted`.
  */
-export class ReplicaHolds implements ReplicaAccess {
-  readonly #deps: ReplicaHoldsDependencies;
-  readonly #sessions: HoldSessions;
+export class ReplicaReservations implements ReplicaAccess {
+  readonly #deps: ReplicaReservationsDependencies;
+  readonly #sessions: ReservationSessions;
   readonly #logBytes: Counter;
   readonly #snapshotBytes: Counter;
   #isClosed = false;
 
-  constructor(deps: ReplicaHoldsDependencies) {
+  constructor(deps: ReplicaReservationsDependencies) {
     this.#deps = deps;
-    this.#sessions = new HoldSessions({ ...deps, isDiskFull: () => this.#isDiskFull });
+    this.#sessions = new ReservationSessions({ ...deps, isDiskFull: () => this.#isDiskFull });
     const help = 'Bytes that this node has read for backups: log entries or snapshots.';
     this.#logBytes = deps.meter.counter('kv_backup_served_bytes_total', { of: 'log' }, { help });
     this.#snapshotBytes = deps.meter.counter('kv_backup_served_bytes_total', { of: 'snapshot' }, { help });
@@ -112,9 +113,9 @@ export class ReplicaHolds implements ReplicaAccess {
     return replicas.sort((a, b) => a.group - b.group);
   }
 
-  async hold(session: string, requests: readonly HoldRequest[]): Promise<readonly HoldResult[]> {
+  async reserve(session: string, requests: readonly ReservationRequest[]): Promise<readonly ReservationResult[]> {
     this.#beginCall(session);
-    checkHoldRequests(requests);
+    checkReservationRequests(requests);
     this.#sessions.checkRoomFor(session);
     const hasSnapshots = requests.some(({ after }) => after === undefined);
     if (hasSnapshots && this.#isDiskFull) {
@@ -124,7 +125,9 @@ export class ReplicaHolds implements ReplicaAccess {
     const sizeOf = this.#snapshotSizes();
     const results = requests.map(({ group, after }) => {
       this.#sessions.set(session, group, undefined);
-      return after === undefined ? this.#holdSnapshot(session, group, sizeOf) : this.#holdLog(session, group, after);
+      return after === undefined
+        ? this.#reserveSnapshot(session, group, sizeOf)
+        : this.#reserveLog(session, group, after);
     });
     for (let from = 0; from < requests.length; from += CHECKSUMS_PER_STEP) {
       const step = requests.slice(from, from + CHECKSUMS_PER_STEP).map(async ({ group, after, time }, i) => {
@@ -141,7 +144,7 @@ export class ReplicaHolds implements ReplicaAccess {
     return results;
   }
 
-  #holdSnapshot(id: string, group: GroupId, sizeOf: (group: GroupId) => number): HoldResult {
+  #reserveSnapshot(id: string, group: GroupId, sizeOf: (group: GroupId) => number): ReservationResult {
     const { store, history } = this.#deps;
     const damage = store.damage.of(group);
     if (damage?.state === 'no_copy') throw noIntactReplica(group, damage);
@@ -156,7 +159,7 @@ export class ReplicaHolds implements ReplicaAccess {
     return { kind: 'snapshot', position, checksum: undefined, timeMs, approximateBytes: sizeOf(group) };
   }
 
-  #holdLog(id: string, group: GroupId, after: LogPosition): HoldResult {
+  #reserveLog(id: string, group: GroupId, after: LogPosition): ReservationResult {
     const refusal = this.#refusalAt(group, after);
     if (refusal !== undefined) return refusal;
     // Pinning the entry at `after` too would make an idle group retain the WAL from there on.
@@ -165,8 +168,13 @@ export class ReplicaHolds implements ReplicaAccess {
     return { kind: 'log', checksum: undefined };
   }
 
-  /** Refuses a hold whose position is from another history, also if the log does not contain that position. */
-  async #checkHistory(group: GroupId, after: LogPosition, time: TimeRange, result: HoldResult): Promise<HoldResult> {
+  /** Refuses a reservation whose position is from another history, also if the log does not contain that position. */
+  async #checkHistory(
+    group: GroupId,
+    after: LogPosition,
+    time: TimeRange,
+    result: ReservationResult,
+  ): Promise<ReservationResult> {
     const { store } = this.#deps;
     const applied = store.settledMachine(group);
     if (applied === undefined) return result;
@@ -242,15 +250,15 @@ export class ReplicaHolds implements ReplicaAccess {
     this.#beginCall(session);
     checkSnapshotRead(read);
     const { group, position, offset, bytesMax } = read;
-    const hold = this.#sessions.get(session, group);
-    const snapshot = hold?.snapshot;
+    const reservation = this.#sessions.get(session, group);
+    const snapshot = reservation?.snapshot;
     if (snapshot?.position.index !== position.index || snapshot.position.term !== position.term) return undefined;
     if (snapshot.isUnread && this.#sessions.streamingCount >= STREAMS_MAX) {
       const message = `This node is already sending ${STREAMS_MAX} snapshots to backups. Retry when one has finished.`;
       throw new NodeError('RESOURCE_EXHAUSTED', message);
     }
     const bytes = await snapshot.read(offset, Math.min(bytesMax, RESPONSE_BYTES_MAX));
-    if (bytes === undefined || !hold!.pin.isActive) return undefined;
+    if (bytes === undefined || !reservation!.pin.isActive) return undefined;
     this.#snapshotBytes.inc(bytes.length);
     return bytes;
   }
@@ -270,7 +278,7 @@ export class ReplicaHolds implements ReplicaAccess {
     this.#sessions.release(session);
   }
 
-  /** Drops all holds and refuses further calls. Call it before the store closes. */
+  /** Drops all reservations and refuses further calls. Call it before the store closes. */
   close(): void {
     this.#isClosed = true;
     this.#sessions.releaseAll();
@@ -326,7 +334,7 @@ const checkGroups = (groups: readonly GroupId[]): void => {
   }
 };
 
-const checkHoldRequests = (requests: readonly HoldRequest[]): void => {
+const checkReservationRequests = (requests: readonly ReservationRequest[]): void => {
   checkGroups(requests.map(({ group }) => group));
   for (const { after } of requests) if (after !== undefined) checkPosition(after);
 };

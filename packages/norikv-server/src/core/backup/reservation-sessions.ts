@@ -12,17 +12,17 @@ const SESSIONS_MAX = 32;
 const SWEEP_INTERVAL_MS = 1_000;
 
 /** What a session retains of one group. */
-export interface Hold {
+export interface Reservation {
   readonly pin: LogPin;
   readonly snapshot: HeldSnapshot | undefined;
 }
 
 interface Session {
-  readonly holds: Map<GroupId, Hold>;
+  readonly reservations: Map<GroupId, Reservation>;
   lastCallMs: number;
 }
 
-export interface HoldSessionsDependencies {
+export interface ReservationSessionsDependencies {
   readonly clock: Clock;
   readonly meter: Meter;
   readonly logger: Logger;
@@ -30,19 +30,20 @@ export interface HoldSessionsDependencies {
 }
 
 /**
- * The holds of all sessions on a node. A session exists while it has holds. Once a second, a sweep drops the holds of
- * idle sessions, those on replicas that were removed or replaced, and all of them if the disk is full.
+ * The reservations of all sessions on a node. A session exists while it has reservations. Once a second, a sweep drops
+ * the reservations of idle sessions, those on replicas that were removed or replaced, and all of them if the disk is
+ * full.
  */
-export class HoldSessions {
-  readonly #deps: HoldSessionsDependencies;
+export class ReservationSessions {
+  readonly #deps: ReservationSessionsDependencies;
   readonly #sessions = new Map<string, Session>();
   readonly #gauge: Gauge;
   #sweepTimer: TimerHandle | undefined;
 
-  constructor(deps: HoldSessionsDependencies) {
+  constructor(deps: ReservationSessionsDependencies) {
     this.#deps = deps;
     this.#gauge = deps.meter.gauge('kv_backup_sessions', undefined, {
-      help: 'Backup sessions that hold snapshots or log entries on this node.',
+      help: 'Backup sessions that reservation snapshots or log entries on this node.',
     });
   }
 
@@ -62,20 +63,23 @@ export class HoldSessions {
   }
 
   /** Undefined: there is none, or its replica is gone. */
-  get(id: string, group: GroupId): Hold | undefined {
-    const hold = this.#sessions.get(id)?.holds.get(group);
-    return hold?.pin.isActive === true ? hold : undefined;
+  get(id: string, group: GroupId): Reservation | undefined {
+    const reservation = this.#sessions.get(id)?.reservations.get(group);
+    return reservation?.pin.isActive === true ? reservation : undefined;
   }
 
-  /** Replaces the session's hold on a group. Undefined only drops it. */
-  set(id: string, group: GroupId, hold: Hold | undefined): void {
-    const session: Session = this.#sessions.get(id) ?? { holds: new Map(), lastCallMs: this.#deps.clock.monotonic() };
-    const earlier = session.holds.get(group);
+  /** Replaces the session's reservation on a group. Undefined only drops it. */
+  set(id: string, group: GroupId, reservation: Reservation | undefined): void {
+    const session: Session = this.#sessions.get(id) ?? {
+      reservations: new Map(),
+      lastCallMs: this.#deps.clock.monotonic(),
+    };
+    const earlier = session.reservations.get(group);
     earlier?.pin.release();
     earlier?.snapshot?.close();
-    if (hold === undefined) session.holds.delete(group);
-    else session.holds.set(group, hold);
-    if (session.holds.size === 0) this.#sessions.delete(id);
+    if (reservation === undefined) session.reservations.delete(group);
+    else session.reservations.set(group, reservation);
+    if (session.reservations.size === 0) this.#sessions.delete(id);
     else this.#sessions.set(id, session);
     this.#gauge.set(this.#sessions.size);
     this.#scheduleSweep();
@@ -84,14 +88,14 @@ export class HoldSessions {
   /** The snapshots of all sessions that may have temporary tables. */
   get streamingCount(): number {
     let count = 0;
-    for (const { holds } of this.#sessions.values()) {
-      for (const { snapshot } of holds.values()) if (snapshot?.isStreaming === true) count++;
+    for (const { reservations } of this.#sessions.values()) {
+      for (const { snapshot } of reservations.values()) if (snapshot?.isStreaming === true) count++;
     }
     return count;
   }
 
   release(id: string): void {
-    for (const group of this.#sessions.get(id)?.holds.keys() ?? []) this.set(id, group, undefined);
+    for (const group of this.#sessions.get(id)?.reservations.keys() ?? []) this.set(id, group, undefined);
   }
 
   releaseAll(): void {
@@ -118,12 +122,12 @@ export class HoldSessions {
       );
       this.releaseAll();
     }
-    for (const [id, { holds, lastCallMs }] of this.#sessions) {
+    for (const [id, { reservations, lastCallMs }] of this.#sessions) {
       if (clock.monotonic() - lastCallMs >= SESSION_IDLE_MS) {
-        logger.info({ groups: holds.size }, 'Released the snapshots and logs of an idle backup session');
+        logger.info({ groups: reservations.size }, 'Released the snapshots and logs of an idle backup session');
         this.release(id);
       }
-      for (const [group, { pin }] of holds) if (!pin.isActive) this.set(id, group, undefined);
+      for (const [group, { pin }] of reservations) if (!pin.isActive) this.set(id, group, undefined);
     }
     this.#scheduleSweep();
   }

@@ -1,22 +1,22 @@
-// Faults of key files, and their oracle: a bad key file is rebuilt, and never counts as damage.
+// Faults of scan indexes, and their oracle: a bad scan index is rebuilt, and never counts as damage.
 import { KeyFile } from 'nori-sstable';
 import type { Rng } from 'nori-testkit';
 import {
   countTorn,
-  damageKeyFile,
-  KEY_FILE_FAULTS,
-  readKeyFiles,
-} from '../../../nori-lsm/test/key-file-model/faults.js';
+  damageScanIndex,
+  readScanIndexes,
+  SCAN_INDEX_FAULTS,
+} from '../../../nori-lsm/test/scan-index-model/faults.js';
 import { scanAll } from './scans.js';
 import type { NodeObserver, SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
 import { listTables, TABLES_DIR } from './table-files.js';
 
 const POWER_LOSSES_MAX = 5;
-/** Scans must have brought back all key files within this time after healing. */
+/** Scans must have brought back all scan indexes within this time after healing. */
 const REBUILD_MS = 60_000;
 
-/** Damages most key files of a node. Other nodes have similar tables, so their key files serve as stale ones. */
+/** Damages most scan indexes of a node. Other nodes have similar tables, so their scan indexes serve as stale ones. */
 export const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> => {
   const node = rng.pick(sim.nodes);
   await Promise.race([node.flushTables(), sim.pause(500)]);
@@ -25,21 +25,21 @@ export const keyFilesDamaged = async (sim: Simulation, rng: Rng): Promise<void> 
     sim.log(`${node.nodeId} is killed`);
     node.kill(false);
   }
-  const files = await Promise.all(sim.nodes.map(({ disk }) => readKeyFiles(disk, TABLES_DIR)));
+  const files = await Promise.all(sim.nodes.map(({ disk }) => readScanIndexes(disk, TABLES_DIR)));
   const others = files.flatMap((byPath) => [...byPath.values()]);
-  let turn = rng.int(KEY_FILE_FAULTS.length);
+  let turn = rng.int(SCAN_INDEX_FAULTS.length);
   for (const path of files[sim.nodes.indexOf(node)]!.keys()) {
     if (rng.chance(0.2)) continue;
-    const fault = KEY_FILE_FAULTS[turn++ % KEY_FILE_FAULTS.length]!;
-    if (!(await damageKeyFile(node.disk, path, fault, others, rng))) continue;
+    const fault = SCAN_INDEX_FAULTS[turn++ % SCAN_INDEX_FAULTS.length]!;
+    if (!(await damageScanIndex(node.disk, path, fault, others, rng))) continue;
     sim.log(`${path} of ${node.nodeId} is ${fault}`);
-    sim.count(`key file ${fault}`);
-    if (!node.isUp) sim.count('key file damaged while down');
+    sim.count(`scan index ${fault}`);
+    if (!node.isUp) sim.count('scan index damaged while down');
   }
   if (isStopped) await sim.restart(node);
 };
 
-/** Key files are never synced, so a power loss tears those that the process has written. */
+/** Scan indexes are never synced, so a power loss tears those that the process has written. */
 export const keyFilesTorn = async (sim: Simulation, rng: Rng): Promise<void> => {
   // A power loss may also keep all of a file, or none of it.
   for (let losses = 0, torn = 0; torn === 0 && losses < POWER_LOSSES_MAX; losses++) {
@@ -49,7 +49,7 @@ export const keyFilesTorn = async (sim: Simulation, rng: Rng): Promise<void> => 
     sim.log(`${node.nodeId} loses power during or after a flush`);
     node.kill(true);
     torn = await countTorn(disk, node.disk, TABLES_DIR);
-    sim.count('key file torn', torn);
+    sim.count('scan index torn', torn);
     await sim.restart(node);
   }
 };
@@ -63,8 +63,8 @@ KeyFile.prototype.block = function (this: KeyFile, ...args: Parameters<typeof bl
   return found;
 };
 
-/** Watches a cluster whose tables are all intact, whatever happens to their key files. */
-export class KeyFileOracle implements NodeObserver {
+/** Watches a cluster whose tables are all intact, whatever happens to their scan indexes. */
+export class ScanIndexOracle implements NodeObserver {
   readonly #sim: Simulation;
 
   constructor(sim: Simulation) {
@@ -83,15 +83,15 @@ export class KeyFileOracle implements NodeObserver {
   }
 
   onKill(node: SimulatedNode): void {
-    this.#sim.count('key file discarded', node.metric('lsm_key_files_discarded_total'));
-    this.#sim.count('key file built', node.metric('lsm_key_file_builds_total', 'ok'));
+    this.#sim.count('scan index discarded', node.metric('lsm_key_files_discarded_total'));
+    this.#sim.count('scan index built', node.metric('lsm_key_file_builds_total', 'ok'));
   }
 
   onExit({ nodeId }: SimulatedNode, error: Error): void {
     this.#sim.fail(new Error(`${nodeId} exited: ${error.message}`, { cause: error }));
   }
 
-  /** @throws Error unless a scrub finds no damage, and scans alone make every node rebuild its key files */
+  /** @throws Error unless a scrub finds no damage, and scans alone make every node rebuild its scan indexes */
   async check(): Promise<void> {
     const sim = this.#sim;
     counting = undefined;
@@ -111,11 +111,11 @@ export class KeyFileOracle implements NodeObserver {
       caller.prefer('', node.nodeId);
       await scanAll(sim, caller, { prefix: '', consistency: 'stale_ok', output: 'count', reverse: false, limit: 0 });
       await sim.pause(200);
-      const files = await readKeyFiles(node.disk, TABLES_DIR);
+      const files = await readScanIndexes(node.disk, TABLES_DIR);
       const tables = await listTables(node.disk);
       const missing = tables.find(({ path, groups }) => groups.length > 0 && !files.has(path.replace(/sst$/, 'keys')));
       if (missing === undefined) return;
-      if (sim.clock.monotonic() > untilMs) throw new Error(`${missing.path} of ${node.nodeId} gets no key file`);
+      if (sim.clock.monotonic() > untilMs) throw new Error(`${missing.path} of ${node.nodeId} gets no scan index`);
     }
   }
 }

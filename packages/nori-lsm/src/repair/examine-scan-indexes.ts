@@ -1,29 +1,33 @@
-// Compares key files with their tables, offline. An invalid key file is not damage, and repair ignores it.
+// Compares scan indexes with their tables, offline. An invalid scan index is not damage, and repair ignores it.
 import type { FileSystem } from 'nori-io';
 import { KeyFile, SSTableReader } from 'nori-sstable';
-import { keyDirectorySeq, keyFileName } from '../base/table-meta.js';
+import { keyDirectorySeq, scanIndexName } from '../base/table-meta.js';
 import { KeyDirectory } from '../table/key-directory.js';
 import type { Examination } from './examine.js';
 
-export interface KeyFileFindings {
-  /** Number of key files that belong to intact tables. */
+export interface ScanIndexFindings {
+  /** Number of scan indexes that belong to intact tables. */
   readonly keyFiles: number;
   /** The names of those that are corrupt, stale or unreadable, and of corrupt key directories. */
   readonly invalidKeyFiles: readonly string[];
 }
 
-export const examineKeyFiles = async (fs: FileSystem, dir: string, found: Examination): Promise<KeyFileFindings> => {
+export const examineScanIndexes = async (
+  fs: FileSystem,
+  dir: string,
+  found: Examination,
+): Promise<ScanIndexFindings> => {
   const names = new Set(found.names);
-  const tables = found.tables.filter(({ number, state }) => state === 'sound' && names.has(keyFileName(number)));
+  const tables = found.tables.filter(({ number, state }) => state === 'sound' && names.has(scanIndexName(number)));
   const invalidKeyFiles: string[] = [];
   for (const { number, file } of tables) {
     const table = await SSTableReader.open({ fs, path: `${dir}/${file}` });
     let keyFile: KeyFile | undefined;
     try {
-      keyFile = await KeyFile.open({ fs, path: `${dir}/${keyFileName(number)}`, table });
+      keyFile = await KeyFile.open({ fs, path: `${dir}/${scanIndexName(number)}`, table });
       for await (const _ of keyFile.verify());
     } catch {
-      invalidKeyFiles.push(keyFileName(number));
+      invalidKeyFiles.push(scanIndexName(number));
     } finally {
       await keyFile?.close();
       await table.close();

@@ -1,4 +1,4 @@
-// Encodes a key file, and decodes the part that a reader pins. See docs/formats/key-file.md.
+// Encodes a scan index, and decodes the part that a reader pins. See docs/formats/scan-index.md.
 //
 //   key blocks | index | partition starts: u32 x n | footer
 import { crc32c, readU32LE, writeU32LE } from 'nori-io';
@@ -10,10 +10,10 @@ import type { TableFile } from '../read/table-file.js';
 import { FINGERPRINT_BYTES, fingerprintOf } from './fingerprint.js';
 import { HEADER_BYTES } from './key-block.js';
 import { KeyBlockBuilder, type KeyEntry } from './key-block-builder.js';
-import type { KeyFileHandle } from './key-file-handle.js';
 import type { ReadSteps } from './read-steps.js';
+import type { ScanIndexHandle } from './scan-index-handle.js';
 
-/** The key file version that this package writes, and the only one it reads. */
+/** The scan index version that this package writes, and the only one it reads. */
 export const KEY_FILE_VERSION = 1;
 
 const MAGIC = Uint8Array.of(0x4e, 0x4f, 0x52, 0x49, 0x4b, 0x45, 0x59, 0x00);
@@ -24,9 +24,9 @@ const MAGIC_AT = 40;
 const FOOTER_BYTES = 48;
 const BLOCK_BYTES_MAX = 2 * 1024 * 1024;
 
-/** Builds a key file in memory, because its checksums depend on the finished table. */
-export class KeyFileEncoder {
-  /** Fill this in before each {@link KeyFileEncoder.add}. */
+/** Builds a scan index in memory, because its checksums depend on the finished table. */
+export class ScanIndexEncoder {
+  /** Fill this in before each {@link ScanIndexEncoder.add}. */
   readonly entry: KeyEntry = { seq: 0, kind: 0, expiresAtMs: 0, valueLength: 0, dataBlock: 0, entryOffset: 0 };
   readonly #block = new KeyBlockBuilder();
   readonly #index = new IndexBuilder(Number.POSITIVE_INFINITY);
@@ -83,15 +83,15 @@ export class KeyFileEncoder {
 }
 
 /**
- * The CRC in a key block's trailer. A key file is never synced, so after a power loss it may hold blocks of an earlier
- * file. The seed, which is the file's salt plus the block's offset, exposes them.
+ * The CRC in a key block's trailer. A scan index is never synced, so after a power loss it may hold blocks of an
+ * earlier file. The seed, which is the file's salt plus the block's offset, exposes them.
  */
 export function keyBlockChecksum(bytes: Uint8Array, at: number, size: number, seed: number): number {
   return crc32c(bytes, at, at + size + 1, seed >>> 0);
 }
 
-/** What an open key file keeps in memory. */
-export interface KeyFileMetadata {
+/** What an open scan index keeps in memory. */
+export interface ScanIndexMetadata {
   readonly fileBytes: number;
   readonly index: IndexBlock;
   /** The number of the first data block of each part of the table's index. */
@@ -100,10 +100,10 @@ export interface KeyFileMetadata {
 }
 
 /** Reads the footer and the index, and checks that they belong to `table`. */
-export function* loadKeyFileMetadata(file: KeyFileHandle, table: TableFile): ReadSteps<KeyFileMetadata> {
+export function* loadScanIndexMetadata(file: ScanIndexHandle, table: TableFile): ReadSteps<ScanIndexMetadata> {
   const fileBytes = file.sizeSync();
   const footerAt = Math.max(0, fileBytes - FOOTER_BYTES);
-  const invalid = (problem: string): SSTableError => invalidKeyFile(file.path, footerAt, problem);
+  const invalid = (problem: string): SSTableError => invalidScanIndex(file.path, footerAt, problem);
   const footer = yield { file, offset: footerAt, into: new Uint8Array(FOOTER_BYTES) };
   if (MAGIC.some((byte, i) => footer[MAGIC_AT + i] !== byte)) throw invalid('it has no footer');
   const version = readU32LE(footer, VERSION_AT);
@@ -125,7 +125,7 @@ export function* loadKeyFileMetadata(file: KeyFileHandle, table: TableFile): Rea
   return { fileBytes, index, partStarts, salt };
 }
 
-export function invalidKeyFile(file: string, offset: number, problem: string): SSTableError {
+export function invalidScanIndex(file: string, offset: number, problem: string): SSTableError {
   const remedy = 'Delete it and build it again from its table';
-  return new SSTableError('SSTABLE_INVALID_KEY_FILE', `A key file is invalid: ${problem}`, { file, offset, remedy });
+  return new SSTableError('SSTABLE_INVALID_KEY_FILE', `A scan index is invalid: ${problem}`, { file, offset, remedy });
 }

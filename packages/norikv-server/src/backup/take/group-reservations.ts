@@ -1,21 +1,21 @@
 import type { GroupId } from '../../domain/cluster/groups.js';
 import { NodeError } from '../../domain/node-error.js';
-import type { Cut, HoldRequest, HoldResult, LogPosition } from '../../ports/backup.js';
+import type { Cut, LogPosition, ReservationRequest, ReservationResult } from '../../ports/backup.js';
 import type { Backup, BackupDraft } from '../repository/backup.js';
-import { hasDiverged, holdAfter } from './continuation.js';
+import { hasDiverged, reservationAfter } from './continuation.js';
 import { isTransient, type ReadSession } from './read-session.js';
 import { type Replica, ReplicaChooser } from './replicas.js';
 import type { SnapshotReason } from './snapshot-policy.js';
 
-type OpenSnapshot = Extract<HoldResult, { kind: 'snapshot' }>;
+type OpenSnapshot = Extract<ReservationResult, { kind: 'snapshot' }>;
 
-interface Hold {
+interface Reservation {
   readonly nodeId: string;
   /** Set until the snapshot is stored. */
   readonly snapshot?: OpenSnapshot;
 }
 
-export interface GroupHoldsOptions {
+export interface GroupReservationsOptions {
   readonly session: ReadSession;
   readonly draft: BackupDraft;
   readonly groups: readonly GroupId[];
@@ -32,7 +32,7 @@ export interface GroupHoldsOptions {
  * log continues that position. If no replica reaches back to it, the group needs a snapshot again. If any log
  * contradicts it, the cluster has another history than the draft, and every group does.
  */
-export class GroupHolds {
+export class GroupReservations {
   readonly #session: ReadSession;
   readonly #draft: BackupDraft;
   readonly #groups: readonly GroupId[];
@@ -40,13 +40,13 @@ export class GroupHolds {
   #reasons: Map<GroupId, SnapshotReason>;
   /** The groups whose snapshots are still to be stored. */
   #missing: Set<GroupId>;
-  readonly #holds = new Map<GroupId, Hold>();
+  readonly #reservations = new Map<GroupId, Reservation>();
   /** How often each node has failed during this backup. */
   readonly #failures = new Map<string, number>();
   /** The last failed call of the latest `acquire`. */
-  #holdError: NodeError | undefined;
+  #reservationError: NodeError | undefined;
 
-  constructor({ session, draft, groups, previous, snapshots }: GroupHoldsOptions) {
+  constructor({ session, draft, groups, previous, snapshots }: GroupReservationsOptions) {
     this.#session = session;
     this.#draft = draft;
     this.#groups = groups;
@@ -66,23 +66,23 @@ export class GroupHolds {
 
   /** The group's snapshot, if it is open and not yet stored. */
   snapshotOf(group: GroupId): OpenSnapshot | undefined {
-    return this.#holds.get(group)?.snapshot;
+    return this.#reservations.get(group)?.snapshot;
   }
 
   byNode(): Map<string, GroupId[]> {
     const byNode = new Map<string, GroupId[]>();
-    for (const [group, { nodeId }] of this.#holds) {
+    for (const [group, { nodeId }] of this.#reservations) {
       if (!byNode.has(nodeId)) byNode.set(nodeId, []);
       byNode.get(nodeId)!.push(group);
     }
     return byNode;
   }
 
-  /** Holds as many groups as it can. Open snapshots stay where they are, and logs are held again. */
+  /** Reserves as many groups as it can. Open snapshots stay where they are, and logs are reserved again. */
   async acquire(replicas: readonly Replica[]): Promise<void> {
-    this.#holdError = undefined;
-    await this.#holdLogs(new ReplicaChooser(replicas, this.#failures));
-    await this.#hold(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
+    this.#reservationError = undefined;
+    await this.#reserveLogs(new ReplicaChooser(replicas, this.#failures));
+    await this.#reserve(new ReplicaChooser(replicas, this.#failures), [...this.#missing], (group, result) => {
       if (result.kind !== 'snapshot') return;
       this.#draft.restart(group, result.position, result.checksum);
       this.#draft.setTime(group, result.timeMs);
@@ -96,7 +96,7 @@ export class GroupHolds {
    */
   async check({ positions }: Cut): Promise<void> {
     for (const group of this.#groups) {
-      const isInDraft = this.#holds.has(group) || !this.#missing.has(group);
+      const isInDraft = this.#reservations.has(group) || !this.#missing.has(group);
       const earlier = [
         this.#previous?.groups.get(group)?.position,
         isInDraft ? this.#draft.position(group) : undefined,
@@ -105,77 +105,78 @@ export class GroupHolds {
       await this.#startOver();
       throw new NodeError('UNAVAILABLE', `The log of Raft group ${group} was rolled back.`);
     }
-    const unheld = this.#groups.find((group) => !this.#holds.has(group));
-    if (unheld === undefined) return;
+    const unreserved = this.#groups.find((group) => !this.#reservations.has(group));
+    if (unreserved === undefined) return;
     throw (
-      this.#holdError ?? new NodeError('UNAVAILABLE', `No up-to-date replica of Raft group ${unheld} is reachable.`)
+      this.#reservationError ??
+      new NodeError('UNAVAILABLE', `No up-to-date replica of Raft group ${unreserved} is reachable.`)
     );
   }
 
   markSnapshotStored(group: GroupId): void {
-    this.#holds.set(group, { nodeId: this.#holds.get(group)!.nodeId });
+    this.#reservations.set(group, { nodeId: this.#reservations.get(group)!.nodeId });
     this.#missing.delete(group);
   }
 
-  /** Gives up the holds on a node that has failed. The next `acquire` prefers other nodes. */
+  /** Gives up the reservations on a node that has failed. The next `acquire` prefers other nodes. */
   async abandon(nodeId: string): Promise<void> {
     this.#countFailure(nodeId);
     await this.#drop(nodeId, this.byNode().get(nodeId) ?? []);
   }
 
-  async #holdLogs(chooser: ReplicaChooser): Promise<void> {
+  async #reserveLogs(chooser: ReplicaChooser): Promise<void> {
     const groups = this.#groups.filter((group) => !this.#missing.has(group));
-    for (const group of groups) this.#holds.delete(group);
+    for (const group of groups) this.#reservations.delete(group);
     const compacted = new Set<GroupId>();
     let isOtherHistory = false;
-    await this.#hold(chooser, groups, (group, result) => {
+    await this.#reserve(chooser, groups, (group, result) => {
       if (hasDiverged(this.#draft.end(group)!, result)) isOtherHistory = true;
       else if (result.kind === 'log') this.#draft.setTime(group, result.timeMs);
       else if (result.kind === 'refused' && result.reason === 'compacted') compacted.add(group);
     });
     if (isOtherHistory) return this.#startOver();
     for (const group of compacted) {
-      if (this.#holds.has(group)) continue;
+      if (this.#reservations.has(group)) continue;
       this.#missing.add(group);
       if (!this.#reasons.has(group)) this.#reasons.set(group, 'compacted');
     }
   }
 
-  #requestFor(group: GroupId): HoldRequest {
+  #requestFor(group: GroupId): ReservationRequest {
     if (this.#missing.has(group)) return { group, after: undefined };
     const end = this.#draft.end(group)!;
     const isArchived = this.#previous?.groups.get(group)?.position.index === end.position.index;
-    return holdAfter(group, end, isArchived ? this.#previous?.timeMs : undefined);
+    return reservationAfter(group, end, isArchived ? this.#previous?.timeMs : undefined);
   }
 
-  /** Tries one replica after another for each group that has no hold, with one call per node and attempt. */
-  async #hold(
+  /** Tries one replica after another for each group that has no reservation, with one call per node and attempt. */
+  async #reserve(
     chooser: ReplicaChooser,
     groups: readonly GroupId[],
-    onResult: (group: GroupId, result: HoldResult) => void,
+    onResult: (group: GroupId, result: ReservationResult) => void,
   ): Promise<void> {
     const failed = new Set<string>();
-    const holdOn = async (nodeId: string, assigned: readonly GroupId[]): Promise<void> => {
+    const reserveOn = async (nodeId: string, assigned: readonly GroupId[]): Promise<void> => {
       if (failed.has(nodeId)) return;
       const requests = assigned.map((group) => this.#requestFor(group));
-      const results = await this.#session.hold(nodeId, requests).catch((error: unknown) => {
+      const results = await this.#session.reserve(nodeId, requests).catch((error: unknown) => {
         if (!isTransient(error)) throw error;
         failed.add(nodeId);
-        this.#holdError = error;
+        this.#reservationError = error;
         this.#countFailure(nodeId);
         return [];
       });
       for (const [at, result] of results.entries()) {
         const group = assigned[at]!;
-        if (result.kind === 'log') this.#holds.set(group, { nodeId });
-        if (result.kind === 'snapshot') this.#holds.set(group, { nodeId, snapshot: result });
+        if (result.kind === 'log') this.#reservations.set(group, { nodeId });
+        if (result.kind === 'snapshot') this.#reservations.set(group, { nodeId, snapshot: result });
         onResult(group, result);
       }
     };
     for (;;) {
-      const assigned = chooser.assign(groups.filter((group) => !this.#holds.has(group)));
+      const assigned = chooser.assign(groups.filter((group) => !this.#reservations.has(group)));
       if (assigned.size === 0) return;
-      await Promise.all(Array.from(assigned, ([nodeId, each]) => holdOn(nodeId, each)));
+      await Promise.all(Array.from(assigned, ([nodeId, each]) => reserveOn(nodeId, each)));
     }
   }
 
@@ -188,7 +189,7 @@ export class GroupHolds {
 
   async #drop(nodeId: string, groups: readonly GroupId[]): Promise<void> {
     const open = groups.filter((group) => this.snapshotOf(group) !== undefined);
-    for (const group of groups) this.#holds.delete(group);
+    for (const group of groups) this.#reservations.delete(group);
     if (open.length > 0) await this.#session.closeSnapshots(nodeId, open);
   }
 

@@ -1,14 +1,15 @@
-// Compares merged cursors and keys-only iteration with a map, whatever has happened to the key files. For a soak test:
-//   NORI_ROUNDS=2000 npx vitest run packages/nori-lsm/test/key-file-model
+// Compares merged cursors and keys-only iteration with a map, whatever has happened to the scan indexes. For a soak
+// test:
+//   NORI_ROUNDS=2000 npx vitest run packages/nori-lsm/test/scan-index-model
 
 import { MemoryFileSystem } from 'nori-io/memory';
 import { Rng, roundsFromEnv, seedFromEnv } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { Lsm, type Snapshot } from '../src/index.js';
 import { flipBit } from './damage-support.js';
-import { KEY_FILE_FAULTS, readKeyFiles } from './key-file-model/faults.js';
-import { Run } from './key-file-model/run.js';
-import { checkKeys, checkMergedCursor } from './key-file-model/scans.js';
+import { readScanIndexes, SCAN_INDEX_FAULTS } from './scan-index-model/faults.js';
+import { Run } from './scan-index-model/run.js';
+import { checkKeys, checkMergedCursor } from './scan-index-model/scans.js';
 import { withSeed } from './support.js';
 
 const SHORT_RUNS = 24;
@@ -16,11 +17,11 @@ const RUNS = process.env.NORI_SEED === undefined ? roundsFromEnv(SHORT_RUNS, 160
 const STEPS = Number(process.env.NORI_STEPS ?? 40);
 
 const REQUIRED_EVENTS: readonly string[] = [
-  ...KEY_FILE_FAULTS.flatMap((fault) => [`${fault} while open`, `${fault} while closed`]),
+  ...SCAN_INDEX_FAULTS.flatMap((fault) => [`${fault} while open`, `${fault} while closed`]),
   ...['torn by a power loss', 'discarded', 'built', 'scan with key directories'],
   // With encryption, opening deletes a directory whose header is torn before a scan can discard it.
   ...(new MemoryFileSystem().encryption ? [] : ['directory discarded']),
-  ...['scan with all key files', 'scan with some key files', 'scan with no key files'],
+  ...['scan with all scan indexes', 'scan with some scan indexes', 'scan with no scan indexes'],
   ...['suspended by stepsMax', 'suspended by a read', 'change under a cursor', 'value read', 'key iterated'],
 ];
 
@@ -44,7 +45,7 @@ const perform = async (run: Run): Promise<void> => {
   }
 };
 
-test(`${RUNS} runs of scans agree with a map, with key files present, absent, stale, corrupt and torn`, {
+test(`${RUNS} runs of scans agree with a map, with scan indexes present, absent, stale, corrupt and torn`, {
   timeout: 60_000 + RUNS * STEPS * 50,
 }, async () => {
   const counts: Record<string, number> = {};
@@ -71,7 +72,7 @@ test('a scan that meets a bad key block among the versions of a key returns the 
     snapshots.push(db.snapshot());
   }
   await db.flush();
-  const [path, { length }] = [...(await readKeyFiles(fs, '/db'))][0]!;
+  const [path, { length }] = [...(await readScanIndexes(fs, '/db'))][0]!;
   let flips = 0;
   for (const [version, snapshot] of snapshots.entries()) {
     for (const reverse of [false, true]) {

@@ -1,24 +1,24 @@
 import type { FileSystem } from 'nori-io';
 import { KeyFile } from 'nori-sstable';
-import { keyFileName } from '../base/table-meta.js';
+import { scanIndexName } from '../base/table-meta.js';
 import type { Table } from './table.js';
 
-/** Receives what decides whether a key file is built. */
-export interface KeyFileListener {
+/** Receives what decides whether a scan index is built. */
+export interface ScanIndexListener {
   wanted(table: Table, seeks: number): void;
   discarded(table: Table): void;
 }
 
 /**
- * Opens and deletes the key files of one directory. A key file is a cache, so no method fails. A file that cannot be
- * used is discarded, and one that cannot be deleted is left to the next open of the database.
+ * Opens and deletes the scan indexes of one directory. A scan index is a cache, so no method fails. A file that cannot
+ * be used is discarded, and one that cannot be deleted is left to the next open of the database.
  */
-export class KeyFileSet {
-  listener: KeyFileListener | undefined;
+export class ScanIndexSet {
+  listener: ScanIndexListener | undefined;
   readonly #fs: FileSystem;
   readonly #dir: string;
   readonly #isReadOnly: boolean;
-  /** The numbers of the tables that have a key file on disk, valid or not. */
+  /** The numbers of the tables that have a scan index on disk, valid or not. */
   readonly #onDisk = new Set<number>();
   #discarding: Promise<void> = Promise.resolve();
 
@@ -28,12 +28,12 @@ export class KeyFileSet {
     this.#isReadOnly = isReadOnly;
   }
 
-  /** Records that the tables with these numbers have a key file on disk. */
+  /** Records that the tables with these numbers have a scan index on disk. */
   add(numbers: Iterable<number>): void {
     for (const number of numbers) this.#onDisk.add(number);
   }
 
-  /** True if the table has a key file that is not open yet. */
+  /** True if the table has a scan index that is not open yet. */
   canOpen(table: Table): boolean {
     return table.keyFile === undefined && table.isOpen && this.#onDisk.has(table.meta.number);
   }
@@ -47,7 +47,7 @@ export class KeyFileSet {
     }
   }
 
-  /** Takes the table's key file out of use at once, and deletes it in the background. */
+  /** Takes the table's scan index out of use at once, and deletes it in the background. */
   discard(table: Table): void {
     const { keyFile } = table;
     table.keyFile = undefined;
@@ -55,7 +55,7 @@ export class KeyFileSet {
     this.listener?.discarded(table);
   }
 
-  /** Deletes the table's key file, if it has one. It must not be open. */
+  /** Deletes the table's scan index, if it has one. It must not be open. */
   async delete(table: Table): Promise<void> {
     if (!this.#onDisk.delete(table.meta.number) || this.#isReadOnly) return;
     await this.#fs.unlink(this.#pathOf(table)).catch(() => {});
@@ -67,6 +67,6 @@ export class KeyFileSet {
   }
 
   #pathOf({ meta }: Table): string {
-    return `${this.#dir}/${keyFileName(meta.number)}`;
+    return `${this.#dir}/${scanIndexName(meta.number)}`;
   }
 }

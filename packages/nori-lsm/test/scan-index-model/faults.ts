@@ -1,9 +1,9 @@
-// What can happen to a key file. The cluster simulation injects these faults too.
+// What can happen to a scan index. The cluster simulation injects these faults too.
 import type { FileSystem } from 'nori-io';
 import type { Rng } from 'nori-testkit';
 
-export const KEY_FILE_FAULTS = ['deleted', 'stale', 'flipped', 'zeroed', 'truncated'] as const;
-export type KeyFileFault = (typeof KEY_FILE_FAULTS)[number];
+export const SCAN_INDEX_FAULTS = ['deleted', 'stale', 'flipped', 'zeroed', 'truncated'] as const;
+export type ScanIndexFault = (typeof SCAN_INDEX_FAULTS)[number];
 
 /** Undefined if the file has just been deleted. */
 const readWhole = (fs: FileSystem, path: string): Uint8Array | undefined => {
@@ -19,8 +19,12 @@ const readWhole = (fs: FileSystem, path: string): Uint8Array | undefined => {
   }
 };
 
-/** The contents of the key files in a directory, by path. */
-export const readKeyFiles = async (fs: FileSystem, dir: string, suffix = '.keys'): Promise<Map<string, Uint8Array>> => {
+/** The contents of the scan indexes in a directory, by path. */
+export const readScanIndexes = async (
+  fs: FileSystem,
+  dir: string,
+  suffix = '.keys',
+): Promise<Map<string, Uint8Array>> => {
   const files = new Map<string, Uint8Array>();
   for (const name of (await fs.readdir(dir)).sort()) {
     const bytes = name.endsWith(suffix) ? readWhole(fs, `${dir}/${name}`) : undefined;
@@ -29,21 +33,21 @@ export const readKeyFiles = async (fs: FileSystem, dir: string, suffix = '.keys'
   return files;
 };
 
-/** The number of key files whose name has survived a power loss, and whose contents have not. */
+/** The number of scan indexes whose name has survived a power loss, and whose contents have not. */
 export const countTorn = async (before: FileSystem, after: FileSystem, dir: string): Promise<number> => {
-  const [whole, left] = await Promise.all([readKeyFiles(before, dir), readKeyFiles(after, dir)]);
+  const [whole, left] = await Promise.all([readScanIndexes(before, dir), readScanIndexes(after, dir)]);
   return [...left].filter(([path, bytes]) => Buffer.compare(bytes, whole.get(path) ?? bytes) !== 0).length;
 };
 
 /**
- * Changes a key file in place, so that a process which has it open reads the change.
- * @param others key files of any tables. A stale file is the one of these that is closest in size.
+ * Changes a scan index in place, so that a process which has it open reads the change.
+ * @param others scan indexes of any tables. A stale file is the one of these that is closest in size.
  * @returns whether there was anything to change
  */
-export const damageKeyFile = async (
+export const damageScanIndex = async (
   fs: FileSystem,
   path: string,
-  fault: KeyFileFault,
+  fault: ScanIndexFault,
   others: readonly Uint8Array[],
   rng: Rng,
 ): Promise<boolean> => {

@@ -1,4 +1,4 @@
-// Key files across an upgrade from the last release without them, a rollback and a second upgrade.
+// Scan indexes across an upgrade from the last release without them, a rollback and a second upgrade.
 import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -61,7 +61,7 @@ const upgradeAndRollBack = async (one: ServerCluster): Promise<void> => {
     expect(await db.count({ prefix: 'key' })).toBe(model.size);
     return (await one.metric(1, 'norikv_sstable_reads_total')) - before;
   };
-  /** Compaction could reduce the reads of a page too, but only key files let a count read no table. */
+  /** Compaction could reduce the reads of a page too, but only scan indexes let a count read no table. */
   const untilFast = async (): Promise<void> => {
     await expect.poll(readsPerPage, POLL).toBeLessThanOrEqual(PAGE_KEYS);
     await expect.poll(readsOfCount, POLL).toBe(0);
@@ -79,14 +79,14 @@ const upgradeAndRollBack = async (one: ServerCluster): Promise<void> => {
   for (const each of [keyFiles, keyFileBytes, keyFileMemoryBytes]) expect(Number(each)).toBeGreaterThan(0);
   await writeRun(6);
 
-  // The release compacts the tables, and leaves their key files.
+  // The release compacts the tables, and leaves their scan indexes.
   await one.rollBack(1);
   await expectModel();
   for (let i = 0; i < KEYS; i += 499) if (model.delete(keyOf(i))) await db.delete(keyOf(i));
   for (let run = 0; run < 9; run++) await writeRun(7 + 2 * run);
   await expect.poll(orphans, POLL).not.toEqual([]);
   await one.kill(1);
-  // After a crash, the release can reuse the number of an unlisted table whose key file is still there.
+  // After a crash, the release can reuse the number of an unlisted table whose scan index is still there.
   const [orphan] = await orphans();
   for (const number of await files('.sst')) await copyFile(join(dir, `${orphan}.keys`), join(dir, `${number}.keys`));
 
@@ -99,7 +99,7 @@ const upgradeAndRollBack = async (one: ServerCluster): Promise<void> => {
   expect(await one.metric(1, 'norikv_lsm_damaged_sstables')).toBe(0);
 };
 
-testWith(COMMIT)(`data of ${COMMIT} gets key files, and survives a rollback`, { timeout: 300_000 }, async () => {
+testWith(COMMIT)(`data of ${COMMIT} gets scan indexes, and survives a rollback`, { timeout: 300_000 }, async () => {
   const dir = await mkdtemp(join(tmpdir(), 'norikv-released-'));
   onTestFinished(() => rm(dir, { recursive: true, force: true }));
   const binary = await buildReleased(COMMIT, dir);

@@ -1,19 +1,19 @@
-// Builds the key file of an existing table on the current thread.
+// Builds the scan index of an existing table on the current thread.
 import type { FileSystem } from 'nori-io';
 import { buildKeyFile, SSTableReader } from 'nori-sstable';
 import { LsmError } from '../base/errors.js';
-import { isDescribedBy, keyFileName, tableName } from '../base/table-meta.js';
+import { isDescribedBy, scanIndexName, tableName } from '../base/table-meta.js';
 import type { KeyFileTask, TaskResult } from '../base/task.js';
 import { wrongTableError } from '../table/open-table.js';
 import { DutyCycle } from './pacing.js';
 import type { TaskHost } from './run-task.js';
 
-/** Replaces an existing key file. Leaves none if it fails. */
-export const runKeyFileTask = async (fs: FileSystem, task: KeyFileTask, host: TaskHost): Promise<TaskResult> => {
+/** Replaces an existing scan index. Leaves none if it fails. */
+export const runScanIndexTask = async (fs: FileSystem, task: KeyFileTask, host: TaskHost): Promise<TaskResult> => {
   const { dir, meta } = task;
   const { clock, pause } = host;
   const path = `${dir}/${tableName(meta.number)}`;
-  const keyPath = `${dir}/${keyFileName(meta.number)}`;
+  const keyPath = `${dir}/${scanIndexName(meta.number)}`;
   const table = SSTableReader.openSync({ fs, path });
   try {
     if (!isDescribedBy(table.properties, meta)) throw wrongTableError(path);

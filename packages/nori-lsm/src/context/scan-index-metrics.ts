@@ -2,8 +2,8 @@ import type { Counter, Gauge, Meter } from 'nori-observe';
 import type { KeyFileStats } from '../base/types.js';
 import type { Version } from '../manifest/version.js';
 
-/** The metrics of key files and key directories, and `stats().keyFiles`. */
-export class KeyFileMetrics {
+/** The metrics of scan indexes and key directories, and `stats().keyFiles`. */
+export class ScanIndexMetrics {
   readonly directoryBytes: Gauge;
   readonly #files: Gauge;
   readonly #bytes: Gauge;
@@ -13,20 +13,20 @@ export class KeyFileMetrics {
   readonly #counts = { built: 0, failedBuilds: 0, discarded: 0 };
 
   constructor(meter: Meter) {
-    this.#files = meter.gauge('lsm_key_files', {}, { help: 'SSTables with a key file in use.' });
-    this.#bytes = meter.gauge('lsm_key_file_size_bytes', {}, { help: 'Disk space of the key files in use.' });
+    this.#files = meter.gauge('lsm_key_files', {}, { help: 'SSTables with a scan index in use.' });
+    this.#bytes = meter.gauge('lsm_key_file_size_bytes', {}, { help: 'Disk space of the scan indexes in use.' });
     this.directoryBytes = meter.gauge(
       'lsm_key_directory_size_bytes',
       {},
       { help: 'Memory of the key directories that speed up scans in L0.' },
     );
-    const help = 'Key file builds for existing SSTables: ok or failed.';
+    const help = 'Scan index builds for existing SSTables: ok or failed.';
     this.#built = meter.counter('lsm_key_file_builds_total', { result: 'ok' }, { help });
     this.#failed = meter.counter('lsm_key_file_builds_total', { result: 'failed' }, { help });
     this.#discarded = meter.counter(
       'lsm_key_files_discarded_total',
       {},
-      { help: 'Key files discarded as corrupt, stale or unreadable. No data is lost.' },
+      { help: 'Scan indexes discarded as corrupt, stale or unreadable. No data is lost.' },
     );
   }
 

@@ -1,4 +1,4 @@
-// Random scans of a run, compared with its model. The database and its key files change while they are open.
+// Random scans of a run, compared with its model. The database and its scan indexes change while they are open.
 import { expect } from 'vitest';
 import type { MergedCursor, RangeOptions } from '../../src/index.js';
 import { provideDirectories } from '../read/merged-support.js';
@@ -162,7 +162,7 @@ export const checkMergedCursor = async (run: Run): Promise<void> => {
   const { keyFiles, keyDirectories, levels } = run.db.stats();
   const tables = levels.reduce((sum, level) => sum + level.tables, 0);
   const share = keyFiles.tables === 0 ? 'no' : keyFiles.tables < tables ? 'some' : 'all';
-  if (tables > 0) run.count(`scan with ${share} key files`);
+  if (tables > 0) run.count(`scan with ${share} scan indexes`);
   if (keyDirectories.runs > 0) run.count('scan with key directories');
   const cursor = run.store.mergedCursor(prefixes.map(unhex), { ...bytesOf(bounds), ...options, snapshot });
   await new MergedWalk(run, cursor, rows, options).check().catch((error: Error) => {

@@ -1,10 +1,10 @@
 import type { Table } from './table.js';
 
 /**
- * Compares a table's key file with the table, and discards it unless they match. Yields the size of each read of either
- * file. Ends early if compaction removes the table, and never throws.
+ * Compares a table's scan index with the table, and discards it unless they match. Yields the size of each read of
+ * either file. Ends early if compaction removes the table, and never throws.
  */
-export async function* verifyKeyFile(table: Table): AsyncGenerator<number, void, void> {
+export async function* verifyScanIndex(table: Table): AsyncGenerator<number, void, void> {
   const { keyFile } = table;
   if (keyFile === undefined || table.isDamaged || !table.isHeld) return;
   try {
@@ -13,6 +13,6 @@ export async function* verifyKeyFile(table: Table): AsyncGenerator<number, void,
       if (!table.isHeld || table.isDamaged || table.keyFile !== keyFile) return;
     }
   } catch {
-    table.discardKeyFile(keyFile);
+    table.discardScanIndex(keyFile);
   }
 }

@@ -6,11 +6,16 @@ import type { IndexBlock } from '../format/index-block.js';
 import { BLOCKING_SOURCE, type BlockSource } from '../read/block-source.js';
 import type { SSTableReader } from '../read/sstable-reader.js';
 import type { TableFile } from '../read/table-file.js';
-import { deriveKeyFile } from './derive.js';
+import { deriveScanIndex } from './derive.js';
 import { KeyBlock } from './key-block.js';
-import { invalidKeyFile, type KeyFileMetadata, keyBlockChecksum, loadKeyFileMetadata } from './key-file-format.js';
-import { KeyFileHandle } from './key-file-handle.js';
 import { perform } from './read-steps.js';
+import {
+  invalidScanIndex,
+  keyBlockChecksum,
+  loadScanIndexMetadata,
+  type ScanIndexMetadata,
+} from './scan-index-format.js';
+import { ScanIndexHandle } from './scan-index-handle.js';
 
 const COMPARE_BYTES = 256 * 1024;
 const SLOT_BYTES = 8;
@@ -20,14 +25,14 @@ const newMemory = (bytes: number): Uint8Array => new Uint8Array(bytes);
 /** Options of {@link KeyFile.open} and `buildKeyFile`. */
 export interface KeyFileOptions {
   readonly fs: FileSystem;
-  /** Path of the key file. */
+  /** Path of the scan index. */
   readonly path: string;
-  /** Its table, opened without `layout`. The key file uses the table's cache. */
+  /** Its table, opened without `layout`. The scan index uses the table's cache. */
   readonly table: SSTableReader;
 }
 
 /**
- * Reads a key file, which lists every entry of one table with the place of its value instead of the value. A scan
+ * Reads a scan index, which lists every entry of one table with the place of its value instead of the value. A scan
  * merges {@link KeyBlock}s, and then fetches only the values that it returns, with `ValueRead`.
  *
  * The file is derived data. After any error from it, use the table's own cursor and build the file again.
@@ -48,9 +53,9 @@ export class KeyFile {
   /** @internal */
   readonly partStarts: Uint32Array;
   readonly #fs: FileSystem;
-  readonly #file: KeyFileHandle;
+  readonly #file: ScanIndexHandle;
 
-  private constructor({ fs, path, table }: KeyFileOptions, file: KeyFileHandle, metadata: KeyFileMetadata) {
+  private constructor({ fs, path, table }: KeyFileOptions, file: ScanIndexHandle, metadata: ScanIndexMetadata) {
     const { index } = metadata;
     this.blockCount = index.count;
     this.#index = index;
@@ -67,14 +72,14 @@ export class KeyFile {
   }
 
   /**
-   * Opens a key file, and checks that it belongs to the table. Blocks are verified when they are read.
+   * Opens a scan index, and checks that it belongs to the table. Blocks are verified when they are read.
    * @throws SSTableError `SSTABLE_INVALID_KEY_FILE`; IoError
    */
   static async open(options: KeyFileOptions): Promise<KeyFile> {
     checkLocation(options);
-    const file = new KeyFileHandle(await options.fs.open(options.path, 'read'), options.path);
+    const file = new ScanIndexHandle(await options.fs.open(options.path, 'read'), options.path);
     try {
-      const steps = perform(loadKeyFileMetadata(file, options.table.file));
+      const steps = perform(loadScanIndexMetadata(file, options.table.file));
       let step = await steps.next();
       while (!step.done) step = await steps.next();
       return new KeyFile(options, file, step.value);
@@ -109,18 +114,18 @@ export class KeyFile {
       bytes.length === size + BLOCK_TRAILER_BYTES &&
       readU32LE(bytes, size + 1) === keyBlockChecksum(bytes, 0, size, this.checksum + offset);
     const block = isIntact ? KeyBlock.decode(bytes, size) : undefined;
-    if (block === undefined) throw invalidKeyFile(this.path, offset, 'a block is damaged');
+    if (block === undefined) throw invalidScanIndex(this.path, offset, 'a block is damaged');
     this.table.cache?.insertKeyBlock(this.#blocks, n, block);
     return block;
   }
 
   /**
-   * Derives the key file from its table again, and compares every byte with the file at its path. Bypasses the cache,
+   * Derives the scan index from its table again, and compares every byte with the file at its path. Bypasses the cache,
    * and yields the size of each asynchronous read.
    * @throws SSTableError `SSTABLE_INVALID_KEY_FILE`, or `SSTABLE_CORRUPT_*` for the table; IoError
    */
   async *verify(): AsyncGenerator<number, void, void> {
-    const expected = yield* perform(deriveKeyFile(this.table));
+    const expected = yield* perform(deriveScanIndex(this.table));
     const file = await this.#fs.open(this.path, 'read');
     try {
       const buffer = new Uint8Array(Math.min(COMPARE_BYTES, expected.length + 1));
@@ -128,7 +133,7 @@ export class KeyFile {
         const count = await file.read(buffer, offset);
         const end = Math.min(offset + buffer.length, expected.length);
         if (compareRanges(buffer, 0, count, expected, offset, end) !== 0) {
-          throw invalidKeyFile(this.path, offset, 'it does not match its table');
+          throw invalidScanIndex(this.path, offset, 'it does not match its table');
         }
         yield count;
       }

@@ -2,8 +2,8 @@ import type { File, FileEncryption } from 'nori-io';
 import { SSTableError } from '../errors.js';
 import type { BlockFile } from '../read/block-source.js';
 
-/** The descriptor of a key file. It can be closed while cursors use it: their later reads fail. */
-export class KeyFileHandle implements BlockFile {
+/** The descriptor of a scan index. It can be closed while cursors use it: their later reads fail. */
+export class ScanIndexHandle implements BlockFile {
   readonly path: string;
   isClosed = false;
   readonly #file: File;
@@ -46,7 +46,7 @@ export class KeyFileHandle implements BlockFile {
 
   assertOpen(): void {
     if (!this.isClosed) return;
-    throw new SSTableError('SSTABLE_CLOSED', 'The key file was closed. Open it again', { file: this.path });
+    throw new SSTableError('SSTABLE_CLOSED', 'The scan index was closed. Open it again', { file: this.path });
   }
 
   async close(): Promise<void> {

@@ -1,12 +1,12 @@
 import { closedError, LsmError, toLsmError } from '../base/errors.js';
-import { keyFileNumber, type TableMeta, tableName } from '../base/table-meta.js';
+import { scanIndexNumber, type TableMeta, tableName } from '../base/table-meta.js';
 import type { KeyFileTask } from '../base/task.js';
 import type { BackgroundContext } from '../context/background.js';
 import { taskKeys } from '../fs/encryption.js';
-import type { KeyFileListener, KeyFileSet } from '../table/key-file-set.js';
+import type { ScanIndexListener, ScanIndexSet } from '../table/scan-index-set.js';
 import type { Table } from '../table/table.js';
 import { inlineHost } from '../task/inline-executor.js';
-import { runKeyFileTask } from '../task/key-file-task.js';
+import { runScanIndexTask } from '../task/scan-index-task.js';
 
 /** Leaves half of Node's default thread pool to the WAL and to reads. */
 const OPEN_AT_ONCE = 2;
@@ -14,7 +14,7 @@ const OPEN_AT_ONCE = 2;
 const BYTES_PER_SEEK = 32 * 1024;
 /** Cursors report one seek per 64 entries, so a scan of half a table is enough. */
 const ENTRIES_PER_SEEK = 128;
-/** A key file saves little in a table below this size, unless scans come often. */
+/** A scan index saves little in a table below this size, unless scans come often. */
 const SMALL_TABLE_BYTES = 64 * 1024;
 const SMALL_TABLE_SEEKS = 16;
 /** The duty cycle with `paceBackground`. It is above that of compactions, because scans are slow meanwhile. */
@@ -23,7 +23,7 @@ const MIN_DELAY_MS = 1_000;
 const MAX_DELAY_MS = 300_000;
 
 interface Demand {
-  /** Seeks that found no key file. */
+  /** Seeks that found no scan index. */
   seeks: number;
   /** No build is queued before this monotonic time. */
   notBeforeMs: number;
@@ -32,21 +32,21 @@ interface Demand {
 }
 
 /**
- * Provides the key files that flushes and compactions have not just written.
+ * Provides the scan indexes that flushes and compactions have not just written.
  *
- * 1. After the database has opened, open the key files on disk. Until then, scans read the tables.
+ * 1. After the database has opened, open the scan indexes on disk. Until then, scans read the tables.
  * 2. Count the seeks of scans in each table that has none. Once they have cost about as much as a build, queue it.
  * 3. Build and open one file at a time.
  * 4. After a failed build or a discarded file, the next scan queues the table again, with exponential backoff.
  *
  * Invariants:
  * - Only scans and `buildAll` start builds, so an idle database does no work and needs no timer.
- * - A table is retained while its key file is opened or built, so the file is deleted with it.
+ * - A table is retained while its scan index is opened or built, so the file is deleted with it.
  * - No failure becomes a background error.
  */
-export class KeyFileScheduler implements KeyFileListener {
+export class ScanIndexScheduler implements ScanIndexListener {
   readonly #background: BackgroundContext;
-  readonly #files: KeyFileSet;
+  readonly #files: ScanIndexSet;
   readonly #demands = new WeakMap<Table, Demand>();
   readonly #queued = new Set<number>();
   /** The end of the queue. It never rejects. */
@@ -59,7 +59,7 @@ export class KeyFileScheduler implements KeyFileListener {
     if (background.options.keyFiles !== 'never') this.#files.listener = this;
   }
 
-  /** Starts to open the existing key files. A read-only view leaves this to the first scan that wants one. */
+  /** Starts to open the existing scan indexes. A read-only view leaves this to the first scan that wants one. */
   begin(): void {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
@@ -121,7 +121,7 @@ export class KeyFileScheduler implements KeyFileListener {
   async #openExisting(): Promise<void> {
     const { versions, metrics, options } = this.#background;
     const { readOnly, fs, dir, openFiles } = options;
-    if (readOnly) this.#files.add((await fs.readdir(dir)).flatMap((name) => keyFileNumber(name) ?? []));
+    if (readOnly) this.#files.add((await fs.readdir(dir)).flatMap((name) => scanIndexNumber(name) ?? []));
     const tables = versions.current.levels.flat().values();
     const openRemaining = async (): Promise<void> => {
       for (const table of tables) {
@@ -137,7 +137,7 @@ export class KeyFileScheduler implements KeyFileListener {
     metrics.keyFiles.record(versions.current);
   }
 
-  /** Builds and opens the key file of a table, if it still needs one. */
+  /** Builds and opens the scan index of a table, if it still needs one. */
   async #provide(number: number, dutyPercent: number): Promise<void> {
     const { versions, metrics, damage, isStopping } = this.#background;
     const table = versions.isListed(number) ? versions.tableNumbered(number) : undefined;
@@ -152,7 +152,7 @@ export class KeyFileScheduler implements KeyFileListener {
       metrics.keyFiles.record(versions.current);
     } catch (thrown) {
       if (this.#background.isStopping) return;
-      const error = toLsmError(thrown, `Cannot build the key file of ${tableName(number)}`);
+      const error = toLsmError(thrown, `Cannot build the scan index of ${tableName(number)}`);
       metrics.keyFiles.buildFailed();
       this.#backOff(table);
       // The task has its own reader, so the table does not know of the corruption yet.
@@ -166,13 +166,13 @@ export class KeyFileScheduler implements KeyFileListener {
   async #build(meta: TableMeta, dutyPercent: number): Promise<void> {
     const { options, cancel, clock } = this.#background;
     const { fs, dir, executor, openFiles } = options;
-    const neededBytes = this.#background.keyFileHeadroom(meta.fileBytes);
+    const neededBytes = this.#background.scanIndexHeadroom(meta.fileBytes);
     if ((await fs.freeBytes(dir)) < neededBytes) {
-      throw new LsmError('LSM_NO_SPACE', `Building key files needs ${neededBytes} bytes of free space in ${dir}.`);
+      throw new LsmError('LSM_NO_SPACE', `Building scan indexes needs ${neededBytes} bytes of free space in ${dir}.`);
     }
     const task: KeyFileTask = { kind: 'keys', dir, meta, cancel, dutyPercent };
     await (executor.buildKeyFile?.({ ...task, ...taskKeys(fs) }) ??
-      runKeyFileTask(openFiles.withEviction(fs), task, inlineHost(clock)));
+      runScanIndexTask(openFiles.withEviction(fs), task, inlineHost(clock)));
   }
 
   #backOff(table: Table): void {

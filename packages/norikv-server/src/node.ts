@@ -3,6 +3,7 @@
 import { loadKeyHasher } from 'norikv-protocol';
 import type { WorkerLink } from './adapters/process/worker-link.js';
 import type { RestartWatcher } from './adapters/restart/restart-watcher.js';
+import { readWorkDone } from './adapters/telemetry/monitoring-input.js';
 import { ConfigError } from './config/config-error.js';
 import type { NodeConfig } from './config/node-config.js';
 import { Router } from './core/requests/router.js';
@@ -40,6 +41,8 @@ export interface RunningNode {
   readonly failed: Promise<Error>;
   /** For an idle node: flushes the memtables and frees memory that only a new load would need. */
   releaseMemory(): Promise<void>;
+  /** A number that grows whenever the node serves a request or applies a write. */
+  workDone(): number;
   /**
    * Transfers leaderships, drains the requests in flight, flushes the memtables and closes the node. Idempotent.
    * @throws StartupError `DATA_DIR_LOST` if the data directory was deleted or moved while the node ran
@@ -183,6 +186,7 @@ const start = async (context: NodeContext, dependencies: NodeDependencies): Prom
     httpAddress,
     failed,
     releaseMemory: () => opened.store.storage.releaseMemory(),
+    workDone: () => readWorkDone(registry),
     stop: () => (stopping ??= stop()),
   };
 };

@@ -270,7 +270,6 @@ export class Engine {
     this.#pool.clear();
     if (this.#state.active.isFullSize) await flush();
     this.#pool.clear();
-    this.#hasPrepared = false;
     this.#options.executor.releaseMemory?.();
   }
 
@@ -354,8 +353,8 @@ export class Engine {
   }
 
   /**
-   * Starts the flush thread early, once the memtable grows. This runs in its own event loop iteration, outside any
-   * write.
+   * Starts the flush thread early, once the first memtable grows. This runs in its own event loop iteration, outside
+   * any write. After `releaseMemory` the thread waits for the next flush, because its start would slow a new burst.
    */
   #prepare(): void {
     this.#hasPrepared = true;

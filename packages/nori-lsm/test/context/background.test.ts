@@ -180,6 +180,19 @@ test('a failing executor.prepare does not fail writes', async () => {
   await db.close();
 });
 
+test('the writes after releaseMemory do not start the flush thread early', async () => {
+  const fs = new MemoryFileSystem();
+  let prepared = 0;
+  const db = await Lsm.open({ dir: DIR, fs, executor: { ...inlineExecutor(fs), prepare: () => void prepared++ } });
+  for (let burst = 0; burst < 2; burst++) {
+    for (let i = 0; i < 30; i++) await db.put(`key${i}`, 'x'.repeat(10_000));
+    await wait();
+    expect(prepared).toBe(1);
+    await db.releaseMemory();
+  }
+  await db.close();
+});
+
 test('a database closes on a full disk', async () => {
   for (const wal of [true, false]) {
     const fs = new MemoryFileSystem();

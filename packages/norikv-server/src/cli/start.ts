@@ -145,7 +145,7 @@ const runNode = async (
   }
   onServing(node);
   const { releaseMemoryWhenIdle } = await import('../adapters/process/idle-collector.js');
-  releaseMemoryWhenIdle(() => node.releaseMemory());
+  releaseMemoryWhenIdle(node);
   const failure = await Promise.race([stopped, node.failed]);
   if (typeof failure !== 'string') {
     const isSurplus = !isMainWorker(config.nodeId) && (failure as StartupError).code === 'NODE_REMOVED';

@@ -12,6 +12,12 @@ const SETTINGS = [
   '--heap-growing-percent=300',
 ];
 
+/**
+ * Stops V8's memory reducer, which would discard optimized code (idle-collector.ts). Node.js 20 lacks this flag, and
+ * needs a process option (memory-options.ts). About a flag that it lacks, a running V8 only prints a complaint.
+ */
+const NO_MEMORY_REDUCER = Number.parseInt(process.versions.v8, 10) >= 12 ? ['--memory-reducer-gc-count=0'] : [];
+
 const SMALL_BUDGET_SETTINGS = [
   '--heap-growing-percent=100',
   // The young generation's limit is fixed at process start, but its growth can still be stopped. Node.js 20 resets
@@ -34,6 +40,6 @@ export const retainTickObject = (): void => process.nextTick(() => retained.push
 /** Call before loading anything else. */
 export const prepareHeap = (memoryBudgetBytes = Number.POSITIVE_INFINITY): void => {
   retainTickObject();
-  for (const setting of SETTINGS) setFlagsFromString(setting);
+  for (const setting of [...SETTINGS, ...NO_MEMORY_REDUCER]) setFlagsFromString(setting);
   if (isSmallBudget(memoryBudgetBytes)) for (const setting of SMALL_BUDGET_SETTINGS) setFlagsFromString(setting);
 };

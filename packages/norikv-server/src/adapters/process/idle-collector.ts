@@ -1,10 +1,15 @@
-// Releases memory after load. V8 schedules full collections by allocation, so an idle node would keep its garbage for
-// minutes. A collection can pause the node for more than 100 ms, so these steps wait until the node is idle:
+// Releases memory after load, and keeps the node fast for the next burst. V8 schedules full collections by allocation,
+// so an idle node would keep its garbage for minutes. A collection can pause the node for more than 100 ms, so these
+// steps wait until the node is idle:
 //
 // 1. The storage engine frees its spare buffers and threads. Its next flush has to start a thread.
-// 2. A compacting collection frees the garbage. Node.js 20 returns the free pages to the system, but 24 keeps them.
-// 3. A last-resort collection returns them. It cannot replace step 2: Node.js 20 runs it as a minor collection, and its
-//    pause is predictable only once the live size of the heap is known.
+// 2. An incremental, compacting collection frees the garbage. Node.js 20 returns the free pages to the system, but
+//    later versions keep them.
+// 3. After minutes without any request, a last-resort collection returns those pages.
+//
+// An idle node has no instance of the classes that requests use. Only an ordinary incremental collection retains their
+// hidden classes; any other frees them, and V8 then discards the optimized code that refers to them. So step 3 costs
+// the next burst two thirds of its rate for a few seconds, and heap-settings.ts stops V8's memory reducer.
 import { performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -12,15 +17,17 @@ import { runInNewContext } from 'node:vm';
 const CHECK_MS = 5_000;
 /** The node is idle while its event loop utilization is at most this. */
 const BUSY_SHARE_MAX = 0.1;
-/** Consecutive idle checks before memory is released. */
+/** Consecutive idle checks before steps 1 and 2. */
 const QUIET_CHECKS = 3;
-/** The time between the two collections, in which the node sends heartbeats and renews its leases. */
-const BETWEEN_COLLECTIONS_MS = 1_000;
+/** Consecutive idle checks without a request before step 3: nine minutes. */
+const UNUSED_CHECKS = 108;
 /** Step 3 takes about 1.5 ms per MiB of live heap. A larger heap omits it, to stay far below an election timeout. */
 const LAST_RESORT_HEAP_BYTES_MAX = 128 * 1024 * 1024;
 const LAST_RESORT = { type: 'major', execution: 'sync', flavor: 'last-resort' } as const;
+const MINOR = { type: 'minor' } as const;
 
-type Collect = (options?: typeof LAST_RESORT) => void;
+/** Without an argument, a full collection. Node.js 20 runs a minor one for any argument. */
+type Collect = (options?: typeof LAST_RESORT | typeof MINOR) => void;
 
 /** Obtains V8's `gc` function, which Node.js exposes only through this flag. */
 export const garbageCollector = (): Collect => {
@@ -30,52 +37,57 @@ export const garbageCollector = (): Collect => {
   return collect;
 };
 
-/** Also compacts the heap. Otherwise the survivors of a burst, such as new watches, keep half-empty pages resident. */
-const compact = (collect: Collect): void => {
-  setFlagsFromString('--compact-on-every-full-gc');
-  // With an argument, even `undefined`, V8 would collect only the young generation.
-  collect();
-  setFlagsFromString('--no-compact-on-every-full-gc');
+/**
+ * Starts a full collection that V8 continues in short slices. It also compacts the heap: otherwise the survivors of a
+ * burst, such as new watches, keep half-empty pages resident.
+ */
+export const collectIncrementally = (collect: Collect): void => {
+  // The second flag makes the end of a minor collection start the marking, which reads the first.
+  const flags = ['compact-on-every-full-gc', 'stress-incremental-marking'];
+  for (const flag of flags) setFlagsFromString(`--${flag}`);
+  collect(MINOR);
+  for (const flag of flags) setFlagsFromString(`--no-${flag}`);
 };
 
-const isIdleSince = (start: ReturnType<typeof performance.eventLoopUtilization>): boolean =>
-  performance.eventLoopUtilization(start).utilization <= BUSY_SHARE_MAX;
+export interface IdleNode {
+  /** Frees spare buffers. Garbage is collected afterwards. */
+  releaseMemory(): Promise<void>;
+  /** A number that grows whenever the node serves a request or applies a write. */
+  workDone(): number;
+}
 
-/**
- * Releases memory each time the process becomes idle. The timers do not keep the process alive.
- * @param release frees spare buffers; garbage is collected afterwards
- */
+/** Releases memory each time the process becomes idle. The timer does not keep the process alive. */
 export const releaseMemoryWhenIdle = (
-  release: () => Promise<void>,
+  node: IdleNode,
   collect: Collect = garbageCollector(),
   heapBytes = (): number => getHeapStatistics().used_heap_size,
 ): NodeJS.Timeout => {
   let last = performance.eventLoopUtilization();
+  let workDone = node.workDone();
   let quietChecks = 0;
+  let unusedChecks = 0;
+  let hasReturnedPages = false;
   /** A collection must not count as load, or a slow one would lead to the next. */
-  const collectUncounted: Collect = (...options) => {
-    const start = performance.eventLoopUtilization();
-    collect(...options);
-    last = { ...last, active: last.active + performance.eventLoopUtilization(start).active };
-  };
-  const returnPagesSoon = (): void => {
-    const start = performance.eventLoopUtilization();
-    const attempt = (): void => {
-      // After new load, the steps start over.
-      if (quietChecks < QUIET_CHECKS) return;
-      if (isIdleSince(start)) collectUncounted(LAST_RESORT);
-      else returnPagesSoon();
-    };
-    setTimeout(attempt, BETWEEN_COLLECTIONS_MS).unref();
-  };
+  let hasCollected = false;
   const check = async (): Promise<void> => {
-    quietChecks = isIdleSince(last) ? quietChecks + 1 : 0;
+    const workBefore = workDone;
+    workDone = node.workDone();
+    const isIdle = hasCollected || performance.eventLoopUtilization(last).utilization <= BUSY_SHARE_MAX;
     last = performance.eventLoopUtilization();
-    if (quietChecks !== QUIET_CHECKS) return;
-    // The storage reports its own errors, and the release is tried again after the next load.
-    await release().catch(() => {});
-    compact(collectUncounted);
-    if (heapBytes() <= LAST_RESORT_HEAP_BYTES_MAX) returnPagesSoon();
+    hasCollected = false;
+    quietChecks = isIdle ? quietChecks + 1 : 0;
+    unusedChecks = workDone === workBefore ? unusedChecks + 1 : 0;
+    if (!isIdle || unusedChecks === 0) hasReturnedPages = false;
+    if (quietChecks === QUIET_CHECKS) {
+      // The storage reports its own errors, and the release is tried again after the next load.
+      await node.releaseMemory().catch(() => {});
+      hasCollected = true;
+      collectIncrementally(collect);
+    } else if (unusedChecks >= UNUSED_CHECKS && quietChecks > QUIET_CHECKS && !hasReturnedPages) {
+      hasReturnedPages = true;
+      hasCollected = true;
+      if (heapBytes() <= LAST_RESORT_HEAP_BYTES_MAX) collect(LAST_RESORT);
+    }
   };
   return setInterval(check, CHECK_MS).unref();
 };

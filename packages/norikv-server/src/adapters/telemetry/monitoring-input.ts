@@ -76,6 +76,12 @@ const sumOf = (registry: MetricRegistry, name: string, wanted: (series: Labelled
   return metric.series.reduce((sum, series) => (wanted(series) ? sum + series.value : sum), 0);
 };
 
+/** Grows with each request that this node serves, also for another node, and with each write that it applies. */
+export const readWorkDone = (registry: MetricRegistry): number =>
+  sumOf(registry, 'kv_requests_total') +
+  sumOf(registry, 'raft_reads_total') +
+  sumOf(registry, 'lsm_written_bytes_total');
+
 /** Sums the `wanted` series of a histogram. */
 const totalOf = (
   registry: MetricRegistry,

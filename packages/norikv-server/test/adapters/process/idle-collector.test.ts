@@ -1,14 +1,22 @@
-// An idle process releases memory once, and again only after the next load.
+// An idle process releases memory once, and again only after the next load. It keeps its optimized code.
 import { createHook } from 'node:async_hooks';
+import { execFile } from 'node:child_process';
 import { performance } from 'node:perf_hooks';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { build } from 'esbuild';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { retainTickObject } from '../../../src/adapters/process/heap-settings.js';
 import { garbageCollector, releaseMemoryWhenIdle } from '../../../src/adapters/process/idle-collector.js';
+import { memoryOptions } from '../../../src/adapters/process/memory-options.js';
 
 const CHECK_MS = 5_000;
+/** In checks. */
+const MINUTE = 12;
+const ROUND = ['release', 'incremental'];
 
 let busyShare = 0;
-const checks = (count: number) => vi.advanceTimersByTime(count * CHECK_MS);
+const checks = (count: number) => vi.advanceTimersByTimeAsync(count * CHECK_MS);
 
 /** The event loop's active and idle time so far. */
 let loop = { active: 0, idle: 0 };
@@ -18,9 +26,9 @@ beforeEach(() => {
   busyShare = 0;
   loop = { active: 0, idle: 0 };
   setInterval(() => {
-    loop.active += 100 * busyShare;
-    loop.idle += 100 * (1 - busyShare);
-  }, 100);
+    loop.active += 1000 * busyShare;
+    loop.idle += 1000 * (1 - busyShare);
+  }, 1000);
   vi.spyOn(performance, 'eventLoopUtilization').mockImplementation((start = { active: 0, idle: 0 }) => {
     const [active, idle] = [loop.active - start.active, loop.idle - start.idle];
     return { active, idle, utilization: active / (active + idle) };
@@ -32,87 +40,75 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test('releases and then collects after an idle period, and again after the next load', async () => {
-  const done: string[] = [];
-  const timer = releaseMemoryWhenIdle(
-    async () => void done.push('release'),
-    () => void done.push('collect'),
-  );
-  busyShare = 0.5;
-  checks(10);
-  busyShare = 0.01;
-  checks(2);
-  expect(done).toEqual([]);
-  checks(1);
-  expect(done).toEqual(['release']);
-  await new Promise(setImmediate);
-  expect(done).toEqual(['release', 'collect']);
-  busyShare = 0.5;
-  checks(1);
-  busyShare = 0.01;
-  checks(2);
-  expect(done.length).toBe(2);
-  checks(20);
-  await new Promise(setImmediate);
-  expect(done).toEqual(['release', 'collect', 'release', 'collect']);
-  clearInterval(timer);
-});
-
-test.each([
-  ['after the storage has released its memory', async () => {}],
-  ['also when that failed', () => Promise.reject(new Error('no space'))],
-])('calls gc without arguments, for a full collection, %s', async (_, release) => {
-  const told: unknown[][] = [];
-  const timer = releaseMemoryWhenIdle(release, (...given: unknown[]) => void told.push(given));
-  checks(3);
-  await new Promise(setImmediate);
-  expect(told).toEqual([[]]);
-  clearInterval(timer);
-});
-
-/** Advances to the first collection, and returns the growing list of the collections' flavors. */
-const collections = async ({ heapMib = 40, pauseMs = 0 } = {}) => {
-  const flavors = [];
+/** Starts the steps on a node whose `work` the test may raise. `done` lists the releases and the kinds of collection. */
+const watchNode = ({ heapMib = 40, pauseMs = 0, release = async () => {} } = {}) => {
+  const node = { done: [], work: 0 };
+  const releaseMemory = () => {
+    node.done.push('release');
+    return release();
+  };
   const collect = (options) => {
-    flavors.push(options?.flavor ?? 'regular');
+    node.done.push(options.flavor ?? 'incremental');
     loop.active += pauseMs;
   };
-  releaseMemoryWhenIdle(
-    async () => {},
-    collect,
-    () => heapMib * 2 ** 20,
-  );
-  await vi.advanceTimersByTimeAsync(3 * CHECK_MS);
-  return flavors;
+  releaseMemoryWhenIdle({ releaseMemory, workDone: () => node.work }, collect, () => heapMib * 2 ** 20);
+  return node;
 };
 
-test.each([0, 700])(
-  'returns the free pages once, in a separate pause, if a collection takes %i ms',
-  async (pauseMs) => {
-    const flavors = await collections({ pauseMs });
-    expect(flavors).toEqual(['regular']);
-    await vi.advanceTimersByTimeAsync(10 * CHECK_MS);
-    expect(flavors).toEqual(['regular', 'last-resort']);
-  },
-);
-
-test('omits the longer pause if the live heap is large', async () => {
-  const flavors = await collections({ heapMib: 600 });
-  await vi.advanceTimersByTimeAsync(2 * CHECK_MS);
-  expect(flavors).toEqual(['regular']);
+test('releases and then collects after an idle period, and again after the next load', async () => {
+  const { done } = watchNode();
+  for (const expected of [ROUND, [...ROUND, ...ROUND]]) {
+    busyShare = 0.5;
+    await checks(10);
+    busyShare = 0.01;
+    await checks(2);
+    expect(done).toEqual(expected.slice(0, -2));
+    await checks(1);
+    expect(done).toEqual(expected);
+  }
 });
 
-test.each([
-  [1_000, ['regular', 'last-resort']],
-  [10_000, ['regular', 'regular', 'last-resort']],
-])('postpones the second collection during %i ms of new load', async (loadMs, expected) => {
-  const flavors = await collections();
+test('collects also if the storage could not release its memory', async () => {
+  const { done } = watchNode({ release: () => Promise.reject(new Error('no space')) });
+  await checks(3);
+  expect(done).toEqual(ROUND);
+});
+
+test.each([0, 700])('returns the free pages once, within ten minutes, if a collection takes %i ms', async (pauseMs) => {
+  const { done } = watchNode({ pauseMs });
+  await checks(8 * MINUTE);
+  expect(done).toEqual(ROUND);
+  await checks(1.5 * MINUTE);
+  expect(done).toEqual([...ROUND, 'last-resort']);
+  await checks(30 * MINUTE);
+  expect(done).toEqual([...ROUND, 'last-resort']);
+});
+
+test('a trickle of requests keeps the optimized code for as long as it lasts', async () => {
+  const node = watchNode();
+  for (let i = 0; i < 10; i++) {
+    node.work++;
+    await checks(5 * MINUTE);
+  }
+  expect(node.done).toEqual(ROUND);
+  await checks(5 * MINUTE);
+  expect(node.done).toEqual([...ROUND, 'last-resort']);
+});
+
+test('background work postpones the return of the pages only while it lasts', async () => {
+  const { done } = watchNode();
   busyShare = 0.3;
-  await vi.advanceTimersByTimeAsync(loadMs);
-  expect(flavors).toEqual(['regular']);
+  await checks(20 * MINUTE);
+  expect(done).toEqual([]);
   busyShare = 0;
-  await vi.advanceTimersByTimeAsync(5 * CHECK_MS);
-  expect(flavors).toEqual(expected);
+  await checks(4);
+  expect(done).toEqual([...ROUND, 'last-resort']);
+});
+
+test('omits the longer pause if the live heap is large', async () => {
+  const { done } = watchNode({ heapMib: 600 });
+  await checks(20 * MINUTE);
+  expect(done).toEqual(ROUND);
 });
 
 test('the retained entry of the nextTick queue survives a collection, unlike others', async () => {
@@ -126,17 +122,48 @@ test('the retained entry of the nextTick queue survives a collection, unlike oth
   expect(entries.map((entry) => entry.deref() !== undefined)).toEqual([true, false]);
 });
 
-test("frees unreferenced objects with V8's real collector", async () => {
-  // Held until then: V8 may collect by itself at any time.
-  const held: object[] = [{}];
-  const garbage = new WeakRef(held[0]!);
-  const timer = releaseMemoryWhenIdle(async () => {});
-  checks(2);
-  held.length = 0;
-  // A new WeakRef keeps its target alive until the current job ends.
+/** Optimizes a function that uses a short-lived class, collects with V8's real collector, and reports what is left. */
+const AFTER_COLLECTION = `
+  const { collectIncrementally, garbageCollector, prepareHeap } = await import(process.argv[1]);
+  prepareHeap();
+  const collect = garbageCollector();
+  // V8 marks incrementally only in a heap of some size. Collecting it now leaves no collection in progress.
+  globalThis.live = Array.from({ length: 200_000 }, (_, id) => ({ id }));
+  collect();
+  class Request { constructor(id) { this.id = id; this.body = [id]; } }
+  const serve = (id) => { globalThis.last = new Request(id); const { body } = last; last = 0; return body.length; };
+  // V8 retains a hidden class only if it has marked the constructor, which a module's classes are early.
+  globalThis.exported = [Request, serve];
+  %PrepareFunctionForOptimization(serve);
+  for (let id = 0; id < 50; id++) serve(id);
+  %OptimizeFunctionOnNextCall(serve);
+  serve(0);
+  let garbage = {};
+  const wasFreed = new Promise((resolve) => (globalThis.registry = new FinalizationRegistry(resolve)).register(garbage));
+  garbage = undefined;
+  const alive = setInterval(() => {}, 1000);
   await new Promise(setImmediate);
-  checks(1);
-  await new Promise(setImmediate);
-  expect(garbage.deref()).toBeUndefined();
-  clearInterval(timer);
+  if (process.argv[2] === 'forced') collect();
+  else collectIncrementally(collect);
+  await wasFreed;
+  clearInterval(alive);
+  console.log(%ActiveTierIsTurbofan(serve) ? 'optimized' : 'discarded');
+`;
+
+test.each([
+  ['incremental', 'optimized'],
+  ['forced', 'discarded'],
+])('V8 knows our flags, and after the %s collection has freed the garbage, the code is %s', async (kind, expected) => {
+  vi.useRealTimers();
+  const stdin = {
+    contents: "export * from './idle-collector.js'; export * from './heap-settings.js';",
+    resolveDir: fileURLToPath(new URL('../../../src/adapters/process', import.meta.url)),
+  };
+  const { outputFiles } = await build({ stdin, bundle: true, write: false, platform: 'node', format: 'esm' });
+  const args = [...memoryOptions([]), '--allow-natives-syntax', '--input-type=module', '-e', AFTER_COLLECTION];
+  const module = `data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`;
+  expect(await promisify(execFile)(process.execPath, [...args, module, kind])).toEqual({
+    stdout: `${expected}\n`,
+    stderr: '',
+  });
 });

@@ -1,9 +1,10 @@
 #!/bin/sh
 # The development tasks of the Python SDK. Each works on its own, and needs the network on the first run.
 #
-#   sh tasks.sh build    creates the virtual environment, which is all that the conformance driver needs
-#   sh tasks.sh test     runs the unit tests
-#   sh tasks.sh lint     runs Ruff, and mypy on the package's source
+#   sh tasks.sh build     creates the virtual environment, which is all that the conformance driver needs
+#   sh tasks.sh test      runs the unit tests
+#   sh tasks.sh lint      runs Ruff, and mypy on the package's source, and fails if the blocking client is stale
+#   sh tasks.sh generate  generates the blocking client from the asyncio one
 set -eu
 cd "$(dirname "$0")"
 unset NORIKV_CERTS_DIR NORIKV_TOKEN NORIKV_TOKEN_FILE
@@ -26,6 +27,7 @@ lint() {
   status=0
   .venv/bin/ruff check --quiet . || status=1
   .venv/bin/ruff format --quiet --check . || status=1
+  .venv/bin/python blocking/generate.py --check || status=1
   .venv/bin/mypy --no-error-summary || status=1
   return "$status"
 }
@@ -34,5 +36,6 @@ case "${1:-}" in
   build) build ;;
   test) unit_tests ;;
   lint) lint ;;
-  *) echo 'Usage: sh tasks.sh build|test|lint' >&2 && exit 2 ;;
+  generate) build && .venv/bin/python blocking/generate.py ;;
+  *) echo 'Usage: sh tasks.sh build|test|lint|generate' >&2 && exit 2 ;;
 esac

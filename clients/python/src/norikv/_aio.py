@@ -1,4 +1,4 @@
-"""The client for asyncio."""
+"""The client for asyncio. The blocking client is generated from it: run ``sh tasks.sh generate`` after a change."""
 
 import asyncio
 import contextlib
@@ -59,8 +59,8 @@ class AsyncClient(Core):
     failure. Retries are idempotent. Cancelling a task withdraws its operation; a sent write may still be applied.
     """
 
-    _bridge: Optional[LoopBridge] = None
-    _is_connected = False
+    _bridge: Optional[LoopBridge] = None  # asyncio only
+    _is_connected = False  # asyncio only
 
     @explained
     def __init__(
@@ -493,7 +493,7 @@ class AsyncClient(Core):
     @overload
     async def transact(
         self,
-        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
         with_versions: Literal[False] = ...,
@@ -513,7 +513,7 @@ class AsyncClient(Core):
     @overload
     async def transact(
         self,
-        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
         with_versions: Literal[True],
@@ -533,7 +533,7 @@ class AsyncClient(Core):
     @overload
     async def transact(
         self,
-        function: Callable[[AsyncTransaction], Awaitable[Result]],
+        function: Callable[[AsyncTransaction], Awaitable[Result]],  # asyncio only
         *,
         max_attempts: Optional[int] = ...,
         with_versions: bool,
@@ -745,7 +745,7 @@ class AsyncClient(Core):
     ) -> None:
         await self.close()
 
-    async def _connect(self) -> "AsyncClient":
+    async def _connect(self) -> "AsyncClient":  # asyncio only
         try:
             (await self._run(self._connecting())).result()
         except BaseException:
@@ -766,11 +766,11 @@ class AsyncClient(Core):
         await self._run(call)
         return check_results(call.results)
 
-    def _start(self, task: Task) -> None:
+    def _start(self, task: Task) -> None:  # asyncio only
         self._fetch_tokens_in(asyncio.get_running_loop())
         super()._start(task)
 
-    def _fetch_tokens_in(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _fetch_tokens_in(self, loop: asyncio.AbstractEventLoop) -> None:  # asyncio only
         if (token := self._settings.transport.token) is not None and isinstance(token.fetch, LoopToken):
             token.fetch.loop = loop
 
@@ -808,7 +808,7 @@ class AsyncClient(Core):
         return call
 
 
-class Connecting:
+class Connecting:  # asyncio only
     """The result of :func:`connect`. Use it with ``async with`` or ``await``."""
 
     def __init__(self, create: Callable[[], AsyncClient]) -> None:
@@ -833,7 +833,7 @@ class Connecting:
 
 
 @explained
-def connect(
+def connect(  # asyncio only
     endpoints: Endpoints,
     *,
     timeout: Seconds = 10.0,

@@ -1,4 +1,4 @@
-"""The snapshots and transactions of the asyncio client."""
+"""The snapshots and transactions of the asyncio client, from which those of the blocking client are generated."""
 
 import asyncio
 import contextlib
@@ -19,7 +19,7 @@ from ._tx_writes import TxWrites
 from ._types import Bytes, Entry, KeyEntry, Page, Seconds, decode_json
 from ._views import View
 
-_TASK_GRACE = 0.05
+_TASK_GRACE = 0.05  # asyncio only
 
 
 class _Client(Protocol):
@@ -214,7 +214,7 @@ class AsyncSnapshot(_Reader):
         await self.close()
 
 
-class Buffered:
+class Buffered:  # asyncio only
     """The result of a write of ``tx``. Awaiting it is allowed, as for the client's writes, and does nothing."""
 
     def __await__(self) -> Generator[Any, None, None]:
@@ -238,7 +238,7 @@ class AsyncTransaction(_Reader, TxWrites[Buffered]):
         return await super().get(key, timeout=timeout)
 
 
-def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:
+def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:  # asyncio only
     @functools.wraps(read)
     def call(tx: "_WatchedTransaction", *args: Any, **kwargs: Any) -> Any:
         coroutine = read(tx, *args, **kwargs)
@@ -250,7 +250,7 @@ def _watched(read: Callable[..., Coroutine[Any, Any, Any]]) -> Any:
     return call
 
 
-class _WatchedTransaction(AsyncTransaction):
+class _WatchedTransaction(AsyncTransaction):  # asyncio only
     """Notes the coroutines and tasks that use it, so that a run with a forgotten ``await`` does not commit."""
 
     get = _watched(AsyncTransaction.get)

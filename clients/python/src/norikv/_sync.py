@@ -1,3 +1,4 @@
+# Generated from _aio.py and blocking/_sync.py by `sh tasks.sh generate`. DO NOT EDIT.
 """The blocking client."""
 
 import contextlib
@@ -22,7 +23,7 @@ from ._requests import Pages, Update, check_batch, check_keys, check_results
 from ._reruns import ENCLOSING, track
 from ._rows import Delete, Get, Put, Row, scan_request
 from ._snapshots import client_pages, open_snapshot
-from ._sync_views import Snapshot, Transaction
+from ._sync_views import Snapshot, Transaction, call_function
 from ._tls import Tls
 from ._tokens import Token
 from ._transact import Transact
@@ -100,7 +101,9 @@ class Client(Core):
         timeout: Optional[Seconds] = None,
     ) -> Optional[Entry]:
         """Reads a key. Returns ``None`` if it does not exist."""
-        found: Optional[Entry] = self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout))).result()
+        found: Optional[Entry] = (
+            self._run(Call((Get(key, consistency, max_staleness),), self._scope(timeout)))
+        ).result()
         return found
 
     @explained
@@ -150,7 +153,7 @@ class Client(Core):
         :raises OutcomeUnknownError: the write may or may not have been applied
         """
         row = to_row(Put(key, value, ttl=ttl, keep_ttl=keep_ttl, if_absent=if_absent, if_version=if_version))
-        version: Version = self._run(Call((row,), self._scope(timeout))).result()
+        version: Version = (self._run(Call((row,), self._scope(timeout)))).result()
         return version
 
     @explained
@@ -256,7 +259,7 @@ class Client(Core):
         self, key: Bytes, *, if_version: Optional[VersionLike] = None, timeout: Optional[Seconds] = None
     ) -> Deletion:
         """Deletes a key. The result is truthy if the key existed. Raises the same errors as :meth:`put`."""
-        deletion: Deletion = self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout))).result()
+        deletion: Deletion = (self._run(Call((Delete(key, if_version=if_version),), self._scope(timeout)))).result()
         return deletion
 
     @explained
@@ -285,7 +288,7 @@ class Client(Core):
         if not rows:
             return []
         if atomic:
-            written: list[Written] = self._run(Call(rows, self._scope(timeout), atomic=True)).result()
+            written: list[Written] = (self._run(Call(rows, self._scope(timeout), atomic=True))).result()
             return written
         return self._each(rows, timeout)
 
@@ -489,6 +492,9 @@ class Client(Core):
 
         Close it soon, because the nodes keep overwritten values for it. ``timeout`` applies only to opening it.
         """
+        return self._snapshot(timeout)
+
+    def _snapshot(self, timeout: Optional[Seconds]) -> Snapshot:
         return Snapshot(self, self._drive(open_snapshot(self, self._scope(timeout))))
 
     @overload
@@ -524,7 +530,7 @@ class Client(Core):
     @explained
     def transact(
         self,
-        function: Callable[[Transaction], Result],
+        function: Callable[[Transaction], Any],
         *,
         max_attempts: Optional[int] = None,
         with_versions: bool = False,
@@ -548,10 +554,8 @@ class Client(Core):
         with transact.reruns:
             while True:
                 self._ready_engine()
-                with transact.running() as run, transact.reruns.in_function():
-                    result = function(Transaction(self, run))
-                    run.end()
-                    run.check_finished(result)
+                with transact.running() as run:
+                    result = call_function(function, self, transact, run)
                 if self._drive(transact.finish(run)):
                     return transact.result(run, result)
 
@@ -684,6 +688,9 @@ class Client(Core):
         :param value: stored in the key, so that others can see who holds the lock
         :param timeout: how long to wait. By default there is no limit, not even in an outage.
         """
+        return self._lock(key, ttl, value, timeout)
+
+    def _lock(self, key: Bytes, ttl: Seconds, value: Bytes, timeout: Optional[Seconds]) -> Lock:
         deadline = deadline_after(timeout)
         with self._acquiring(key, ttl, value, self._scope(None), waits=True) as lease:
             wait(lease, lease.is_ready, deadline)
@@ -714,7 +721,7 @@ class Client(Core):
 
     def _txn(self, row: Txn, timeout: Optional[Seconds]) -> TxnResult:
         call = Call((row,), self._scope(timeout))
-        result: TxnResult = self._run(call).result() if row.key else TxnResult([], [])
+        result: TxnResult = (self._run(call)).result() if row.key else TxnResult([], [])
         return result
 
     def _each(self, rows: Sequence[Row], timeout: Optional[Seconds]) -> list[Any]:

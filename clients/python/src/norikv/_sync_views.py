@@ -1,6 +1,7 @@
+# Generated from _aio_views.py and blocking/_sync_views.py by `sh tasks.sh generate`. DO NOT EDIT.
 """The snapshots and transactions of the blocking client."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal, Optional, Protocol, Union, overload
 
 from ._arguments import to_flag, to_key
@@ -9,7 +10,7 @@ from ._plans import Plan, Result
 from ._requests import Pages, check_keys
 from ._rows import scan_request
 from ._snapshots import SnapshotView
-from ._transact import Run
+from ._transact import Run, Transact
 from ._tx_writes import TxWrites
 from ._types import Bytes, Entry, KeyEntry, Page, Seconds, decode_json
 from ._views import View
@@ -222,3 +223,11 @@ class Transaction(_Reader, TxWrites[None]):
         if to_flag("with_expiry", with_expiry):
             return self._client._drive(self._view.get_with_expiry(to_key(key), timeout))
         return super().get(key, timeout=timeout)
+
+
+def call_function(function: Callable[[Transaction], Any], client: _Client, transact: Transact, run: Run) -> Any:
+    with transact.reruns.in_function():
+        result = function(Transaction(client, run))
+        run.end()
+        run.check_finished(result)
+    return result

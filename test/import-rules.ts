@@ -83,6 +83,7 @@ export const CORE_FOLDERS: readonly string[] = [
   'time',
   'requests',
   // The cluster.
+  'leaders',
   'meta',
   'cluster',
   'users',

@@ -23,7 +23,7 @@ export interface PeerCalls {
 }
 
 /** Serves the calls of one method. @throws NodeError, which is sent to the caller */
-export type CallHandler = (body: Uint8Array) => Promise<Uint8Array>;
+export type CallHandler = (body: Uint8Array, from: MemberId) => Promise<Uint8Array>;
 
 /** Serves calls from other nodes. @throws NodeError, which is sent to the caller */
 export type PeerHandler = (from: string, method: number, body: Uint8Array) => Promise<Uint8Array>;

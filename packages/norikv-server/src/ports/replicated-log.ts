@@ -100,6 +100,11 @@ export interface StoreStateMachine extends ReplicatedStateMachine {
   writable(): Promise<void> | undefined;
 }
 
+export interface KnownLeader {
+  readonly nodeId: MemberId;
+  readonly term: number;
+}
+
 /** Sizes for status and metrics. */
 export interface LogStats {
   readonly segments: number;
@@ -167,6 +172,8 @@ export interface ReplicatedLog {
    * Creates this node's replica if it is the group's expected leader.
    */
   awaitLeader(group: GroupId): Promise<void> | undefined;
+  /** The group's leader, as known to the local replica. */
+  leaderOf(group: GroupId): KnownLeader | undefined;
   /** The term in which this node leads the group; undefined if it does not. */
   leaderTerm(group: GroupId): number | undefined;
   /** Whether this node leads the group as its only voter, so that no other node can become leader. */

@@ -24,6 +24,7 @@ import { releaseIgnoredAddresses, relocate } from '../core/cluster/relocation.js
 import { ReplacementGate } from '../core/cluster/replacement-gate.js';
 import { votesWhereNeeded } from '../core/cluster/successor-progress.js';
 import { WorkerReconciler } from '../core/cluster/worker-reconciler.js';
+import { LeaderLocator } from '../core/leaders/leader-locator.js';
 import { LevelRaiser } from '../core/meta/level-raiser.js';
 import { LevelReporter } from '../core/meta/level-reporter.js';
 import { MetaClient } from '../core/meta/meta-client.js';
@@ -36,6 +37,7 @@ import { META_GROUP, SHARD_COUNT } from '../domain/cluster/groups.js';
 import { isMainWorker } from '../domain/cluster/hosts.js';
 import { incarnationOf, nextStart, successorNumber, withSuccessorNumber } from '../domain/cluster/incarnation.js';
 import { DEFAULT_LEADER_PLACEMENT } from '../domain/cluster/leader-plan.js';
+import { decodeLogEnds } from '../domain/peer-calls/cut-step.js';
 import { StartupError } from '../domain/startup-error.js';
 import type { FeatureLevelStatus } from '../ports/feature-gate.js';
 import type { GroupPeers } from '../ports/group-peers.js';
@@ -70,6 +72,7 @@ export class ClusterRuntime {
   readonly failed: Promise<Error>;
   readonly fence: WriteFence;
   readonly features: LevelRaiser;
+  readonly leaders: LeaderLocator;
   readonly #options: ClusterOptions;
   readonly #meta: MetaGroup;
   readonly #membership: Membership | undefined;
@@ -148,11 +151,24 @@ export class ClusterRuntime {
       log: () => this.#log,
     });
     this.serve(PEER_METHOD.surveyAbsence, (body) => gate.handle(body));
+    const { peers } = this;
+    this.leaders = new LeaderLocator({
+      nodeId: directory.nodeId,
+      clock,
+      log: () => this.#log,
+      calls: () => this.#transport,
+      membersOf: (group) => peers.membersOf(group),
+    });
+    this.serve(PEER_METHOD.announceLeader, async (body, from) => {
+      this.leaders.noteEnds(from, decodeLogEnds(body));
+      return new Uint8Array(0);
+    });
     const runtime = this;
     const self = () => directory.self(meta.state);
     this.#client = new MetaClient({
       clock,
       meta,
+      leaders: this.leaders,
       control: () => this.#log?.control(META_GROUP),
       log: () => this.#log,
       self,
@@ -383,7 +399,7 @@ export class ClusterRuntime {
           accepts: (peer, shown, known) => this.#guard.accepts(peer, shown, known),
           deferral: (peer, shown, connected) => this.#guard.deferral(peer, shown, connected),
           excludes: (peer) => this.fence.excludes(peer),
-          handler: (_from, method, body) => this.#handlers.handle(method, body),
+          handler: (from, method, body) => this.#handlers.handle(method, body, from),
           onEvent: (event) => this.#onPeerEvent(event),
         });
         this.#transport.setPeers(validAddresses(this.#directory, this.#options.config));
@@ -394,7 +410,8 @@ export class ClusterRuntime {
       level: () => Math.max(this.#meta.state.level, this.#learnedLevel),
       // After this time a node's groups are re-replicated, so it no longer needs the log.
       keepLogMs: this.#options.config.replaceAfterMs,
-      onLeadersChanged: () => {
+      onLeadersChanged: (group) => {
+        this.leaders.replicaChanged(group);
         this.#map.changed();
         this.#metaReconciler?.wake();
         this.#placementReconciler?.wake();
@@ -405,6 +422,7 @@ export class ClusterRuntime {
   /** Call it once the Raft log runs. Resolves when this node knows the meta state. @throws StartupError */
   async start(log: RaftLog, load: LoadSource, onViewChange: () => void, signal: AbortSignal): Promise<void> {
     this.#log = log;
+    for (const { group } of log.localReplicas()) this.leaders.replicaChanged(group);
     this.#onViewChange = onViewChange;
     if (this.#transport !== undefined) this.#announcePeerAddress(this.#transport.address);
     const { clock, config, logger, meter } = this.#options;
@@ -586,6 +604,7 @@ export class ClusterRuntime {
   }
 
   async close(): Promise<void> {
+    this.leaders.close();
     this.#fitness?.close();
     this.#metaReconciler?.close();
     this.#placementReconciler?.close();

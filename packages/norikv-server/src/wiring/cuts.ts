@@ -12,11 +12,11 @@ export interface Cuts {
 
 export const serveCuts = ({ opened, cluster, users, clock, time }: JoinedNode): Served<Cuts> => {
   const { store, log, history } = opened;
-  const { meta, peers, calls } = cluster;
+  const { meta, peers, leaders, calls } = cluster;
   const participant = new CutParticipant({ store, log, history, clock });
   const groupCount = (): number => meta.state.groups.length;
   const level = (): number => meta.state.level;
-  const coordinator = new CutCoordinator({ participant, peers, calls, clock, time, users, groupCount, level });
+  const coordinator = new CutCoordinator({ participant, peers, leaders, calls, clock, time, users, groupCount, level });
   cluster.serve(PEER_METHOD.backupCut, (body) => participant.handle(body));
   return { part: { coordinator, participant }, close: { background: () => participant.close() } };
 };

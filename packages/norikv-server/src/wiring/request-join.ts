@@ -2,6 +2,7 @@ import type { Clock } from 'nori-io';
 import { checkOthersReachable } from '../adapters/membership/own-addresses.js';
 import type { ClusterDirectory } from '../core/cluster/cluster-directory.js';
 import { cannotReuseId, type JoinPermit, JoinRequest } from '../core/cluster/join-request.js';
+import { LeaderLocator } from '../core/leaders/leader-locator.js';
 import { MetaClient } from '../core/meta/meta-client.js';
 import { MetaGroup } from '../core/meta/meta-group.js';
 import { SHARD_COUNT } from '../domain/cluster/groups.js';
@@ -40,12 +41,26 @@ export const requestJoin = async (
       if (event.type === 'refused' && event.by === 'peer' && event.reason === 'incarnation') oldMember = event.peer;
     },
   });
+  const leaders = new LeaderLocator({
+    nodeId: config.nodeId,
+    clock,
+    log: none,
+    calls: () => transport,
+    membersOf: () => [],
+  });
   const request = new JoinRequest({
     clock,
     logger,
     clusterId,
     directory,
-    client: new MetaClient({ clock, meta: await emptyMeta(clock), control: none, log: none, calls: transport }),
+    client: new MetaClient({
+      clock,
+      meta: await emptyMeta(clock),
+      leaders,
+      control: none,
+      log: none,
+      calls: transport,
+    }),
     reachable: () => transport.reachable(),
     incarnation,
     stored: dataDir.identity,

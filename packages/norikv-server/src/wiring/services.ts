@@ -58,7 +58,7 @@ export const startServices = async (node: JoinedNode) => {
   const txns = subsystems.add(serveTransactions(node));
   const txnViews = subsystems.add(serveTxnViews(node, txns));
   const snapshots = subsystems.add(serveSnapshots(node, cuts));
-  const { peers, features } = cluster;
+  const { peers, leaders, features } = cluster;
   node.service.open({
     router,
     store: node.opened.store,
@@ -73,7 +73,7 @@ export const startServices = async (node: JoinedNode) => {
     decommission: (nodeId, isLeaving) => cluster.decommission(nodeId, isLeaving),
     check: integrity.check,
   });
-  forwarder.connect(peers, { groupOf: (key) => router.groupOf(key), randomBytes });
+  forwarder.connect(peers, { leaders, groupOf: (key) => router.groupOf(key), randomBytes });
   subsystems.add({ close: { waiters: () => forwarder.polls.close() } });
   return { integrity, backups, watches, txns, txnViews, snapshots };
 };

@@ -32,7 +32,7 @@ export const serveSnapshots = (node: JoinedNode, cuts: Cuts): Served<SnapshotSer
     peers,
     remote: snapshotCaller(routedCalls(calls, relayCaller(calls), clock)),
     isMember: (memberId) => meta.state.nodes.has(memberId) || calls.reachable().includes(memberId),
-    leaderOf: (group) => opened.log.leaderOf(group)?.nodeId,
+    leaders: cluster.leaders,
     newId: () => toHex(node.randomBytes(12)),
     codec: snapshotViewCodec,
     perUserMax: config.maxSnapshotsPerUser ?? PER_USER_DEFAULT,

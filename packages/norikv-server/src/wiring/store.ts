@@ -12,6 +12,7 @@ import { Ballast } from '../adapters/storage/ballast.js';
 import { LsmStorage } from '../adapters/storage/lsm-storage.js';
 import { LOG_BYTES_MAX } from '../core/store/maintenance.js';
 import { Store } from '../core/store/store.js';
+import type { GroupId } from '../domain/cluster/groups.js';
 import { MULTI_SHARD_LIMITS, SINGLE_SHARD_LIMITS } from '../domain/dedup/dedup-limits.js';
 import type { ClusterTime } from '../ports/cluster-time.js';
 import type { LogHistory } from '../ports/log-history.js';
@@ -73,7 +74,7 @@ export interface StoreCluster {
   readonly transport: (log: string) => PeerTransport;
   readonly placement: Placement;
   readonly meta?: ReplicatedStateMachine;
-  readonly onLeadersChanged: () => void;
+  readonly onLeadersChanged: (group: GroupId) => void;
   /** The feature level that all nodes have. */
   readonly level: () => number;
   /** How long the log is retained for a node that is down. Default: 0. */

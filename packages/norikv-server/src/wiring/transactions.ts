@@ -1,6 +1,5 @@
 import { txnCaller, txnHandler } from '../adapters/peer/txn-calls.js';
 import { txnViewCodec, viewCaller, viewHandler } from '../adapters/peer/view-calls.js';
-import { FailoverWatch } from '../core/forwarding/failover-watch.js';
 import { CrossGroupTxns } from '../core/txn/cross-group-txns.js';
 import { TxnViews } from '../core/views/txn-views.js';
 import { NodeError } from '../domain/node-error.js';
@@ -13,21 +12,14 @@ export const NO_PEERS: PeerCalls = {
   call: () => Promise.reject(new NodeError('UNAVAILABLE', 'This node has no peers.')),
 };
 
-export const serveTransactions = ({
-  opened,
-  cluster,
-  service: node,
-  clock,
-  meter,
-}: JoinedNode): Served<CrossGroupTxns> => {
+export const serveTransactions = ({ opened, cluster, clock, meter }: JoinedNode): Served<CrossGroupTxns> => {
   const { peers } = cluster;
   const txns = new CrossGroupTxns({
     store: opened.store,
     clock,
     meter,
     peers,
-    leaderOf: (group) => opened.log.leaderOf(group),
-    failovers: new FailoverWatch(node, peers, clock),
+    leaders: cluster.leaders,
     remote: txnCaller(cluster.calls ?? NO_PEERS),
   });
   cluster.serve(PEER_METHOD.transactions, txnHandler(txns.calls));
@@ -47,7 +39,7 @@ export const serveTxnViews = (node: JoinedNode, txns: CrossGroupTxns): Served<Tx
     store: opened.store,
     peers: cluster.peers,
     codec: txnViewCodec,
-    leaderOf: (group) => opened.log.leaderOf(group),
+    leaders: cluster.leaders,
     remote: viewCaller(cluster.calls ?? NO_PEERS),
   });
   cluster.serve(PEER_METHOD.transactionViews, viewHandler(views.calls));

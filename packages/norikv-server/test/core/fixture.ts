@@ -8,8 +8,8 @@ import type { PeerTransport } from 'nori-raft';
 import { VirtualClock } from 'nori-testkit';
 import { loadKeyHasher } from 'norikv-protocol';
 import { noPeers } from '../../src/adapters/raft/no-peers.js';
-import { FailoverWatch } from '../../src/core/forwarding/failover-watch.js';
 import { RequestForwarder } from '../../src/core/forwarding/request-forwarder.js';
+import { LeaderLocator } from '../../src/core/leaders/leader-locator.js';
 import { LockService } from '../../src/core/locks/lock-service.js';
 import { Router } from '../../src/core/requests/router.js';
 import { KvService } from '../../src/core/service/kv-service.js';
@@ -140,7 +140,7 @@ export const openFixture = async (options: FixtureOptions = {}): Promise<Fixture
 };
 
 /** This node has the only replica of every group. */
-const ALONE: GroupPeers = {
+export const ALONE: GroupPeers = {
   nodeId: 'n1',
   reachable: () => [],
   membersOf: () => ['n1'],
@@ -148,6 +148,16 @@ const ALONE: GroupPeers = {
   scanPart: () => Promise.reject(new Error('there are no other nodes')),
   readIndexes: () => Promise.reject(new Error('there are no other nodes')),
   forward: () => Promise.reject(new Error('there are no other nodes')),
+};
+
+/** It gets no events from `log`, and makes no calls of its own. */
+export const locatorOf = (
+  { nodeId, reachable, membersOf }: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>,
+  log: Store['log'] | undefined,
+  clock: StoreEnvironment['clock'],
+): LeaderLocator => {
+  const calls = { reachable, call: () => Promise.reject(new Error('not part of this fixture')) };
+  return new LeaderLocator({ nodeId, clock, log: () => log, calls: () => calls, membersOf });
 };
 
 export const locksOf = (store: Store, clock: StoreEnvironment['clock']): LockService =>
@@ -160,8 +170,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
   const router = new Router(await loadKeyHasher(), evenRanges(SHARD_COUNT, groupCount));
   const service = new KvService({ clock, status: unused, cluster: unused });
   const forwarder = new RequestForwarder(service, clock, noopMeter);
-  const failovers = new FailoverWatch(service, ALONE, clock);
-  const alone = { peers: ALONE, leaderOf: () => undefined, remote: unused, failovers };
+  const alone = { peers: ALONE, leaders: locatorOf(ALONE, store.log, clock), remote: unused };
   const txns = new CrossGroupTxns({ store, clock, meter: noopMeter, ...alone });
   service.open({
     crossGroup: txns,

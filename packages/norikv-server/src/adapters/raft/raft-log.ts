@@ -12,6 +12,7 @@ import type { LogHistory } from '../../ports/log-history.js';
 import type { Logger } from '../../ports/logger.js';
 import type { Placement } from '../../ports/placement.js';
 import type {
+  KnownLeader,
   LogStats,
   PeerLag,
   ProposedEntry,
@@ -69,7 +70,7 @@ export interface RaftLogDependencies {
   /** The state machine of the meta group. Default: the node has none. */
   readonly meta?: ReplicatedStateMachine | undefined;
   /** Called when this node learns that the leader of a group has changed. */
-  readonly onLeadersChanged: () => void;
+  readonly onLeadersChanged: (group: GroupId) => void;
 }
 
 /**
@@ -343,8 +344,7 @@ export class RaftLog implements ReplicatedLog {
     return expected !== undefined && expected !== this.#deps.nodeId;
   }
 
-  /** The group's leader, as known to the local replica. */
-  leaderOf(group: GroupId): { readonly nodeId: string; readonly term: number } | undefined {
+  leaderOf(group: GroupId): KnownLeader | undefined {
     const replica = this.#multi.group(group);
     const nodeId = replica?.leaderNode;
     return replica === undefined || nodeId === undefined ? undefined : { nodeId, term: replica.term };
@@ -453,7 +453,7 @@ export class RaftLog implements ReplicatedLog {
     this.#led[group] = 0;
     this.#controls.delete(group);
     await this.#store.drop(group);
-    this.#deps.onLeadersChanged();
+    this.#deps.onLeadersChanged(group);
   }
 
   get refusal(): NodeError | undefined {
@@ -491,7 +491,7 @@ export class RaftLog implements ReplicatedLog {
         this.#wakeHeldWrites();
       }
       if (event.leader !== 0) this.#leaderWaiters.settle(group);
-      this.#deps.onLeadersChanged();
+      this.#deps.onLeadersChanged(group);
     } else if (event.type === 'raft.snapshot_installed') {
       (event.groupId === META_GROUP ? this.#metaSnapshots : this.#dataSnapshots).inc();
     } else if (event.type === 'raft.group_failed') {

@@ -16,9 +16,9 @@ export class PeerCallHandlers {
   }
 
   /** @throws NodeError `UNIMPLEMENTED` for an unknown method, `UNAVAILABLE` until its handler is installed */
-  handle(method: number, body: Uint8Array): Promise<Uint8Array> {
+  handle(method: number, body: Uint8Array, from: string): Promise<Uint8Array> {
     const handler = this.#handlers.get(method);
-    if (handler !== undefined) return handler(body);
+    if (handler !== undefined) return handler(body, from);
     return Promise.reject(
       peerCallOf(method) === undefined
         ? new NodeError('UNIMPLEMENTED', `Unknown peer call method ${method}.`)

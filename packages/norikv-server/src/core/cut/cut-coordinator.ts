@@ -1,5 +1,5 @@
 import type { Clock } from 'nori-io';
-import type { GroupId } from '../../domain/cluster/groups.js';
+import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { type CutStep, decodeLogEnds, encodeCutStep, type LogEnd } from '../../domain/peer-calls/cut-step.js';
 import { QUORUM_TIMEOUT_MS, SLOW_FAILOVER_MS } from '../../domain/timing.js';
@@ -8,7 +8,7 @@ import type { ClusterTime } from '../../ports/cluster-time.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { UserDirectory } from '../../ports/users.js';
-import { sleep } from '../time/waiting.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { CONFIRM_MS_MAX, type CutParticipant, PAUSE_MS_MAX } from './cut-participant.js';
 import { CutReports } from './cut-reports.js';
 
@@ -27,6 +27,7 @@ export interface CutCoordinatorDependencies {
   /** This node's own. */
   readonly participant: CutParticipant;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable' | 'membersOf'>;
+  readonly leaders: LeaderLocator;
   /** Undefined: there are no other nodes. */
   readonly calls: PeerCalls | undefined;
   readonly clock: Clock;
@@ -61,8 +62,6 @@ export interface CutCoordinatorDependencies {
 export class CutCoordinator {
   readonly #deps: CutCoordinatorDependencies;
   #attempts = 0;
-  /** The groups for which {@link CutCoordinator.leaders} last found none. */
-  #leaderless: readonly GroupId[] = [];
 
   constructor(deps: CutCoordinatorDependencies) {
     this.#deps = deps;
@@ -70,11 +69,12 @@ export class CutCoordinator {
 
   /** See `BackupSource.startGroups`. */
   async startGroups(): Promise<void> {
-    const { clock, peers } = this.#deps;
+    const { clock, peers, leaders } = this.#deps;
     let missing: readonly GroupId[] = [];
     let fewestMissing = Number.POSITIVE_INFINITY;
     let deadlineMs = 0;
     for (let round = 0; ; round++) {
+      const { revision } = leaders;
       const located = await this.#locate(missing);
       if (located.isComplete) return;
       missing = located.missing();
@@ -83,18 +83,18 @@ export class CutCoordinator {
         deadlineMs = clock.monotonic() + START_IDLE_MS;
       }
       if (clock.monotonic() >= deadlineMs) throw located.missingError((group) => peers.membersOf(group));
-      await this.#backOff(round);
+      await this.#backOff(round, revision);
     }
   }
 
   /**
-   * Locates the leaders, and starts the groups that the previous call has missed.
+   * Locates the leaders, and starts the groups that have no known leader.
    * @throws NodeError unless every group has a leader
    */
   async leaders(): Promise<ReadonlyMap<string, readonly LogEnd[]>> {
-    const located = await this.#locate(this.#leaderless);
-    this.#leaderless = located.missing();
-    if (!located.isComplete) throw located.missingError((group) => this.#deps.peers.membersOf(group));
+    const { leaders, peers } = this.#deps;
+    const located = await this.#locate(this.#groups().filter((group) => leaders.leaderOf(group) === undefined));
+    if (!located.isComplete) throw located.missingError((group) => peers.membersOf(group));
     return located.byLeader();
   }
 
@@ -133,20 +133,40 @@ export class CutCoordinator {
     return { timeMs, positions: new Map(ends.map(({ group, term, index }) => [group, { term, index }])) };
   }
 
+  #groups(): GroupId[] {
+    return Array.from({ length: this.#deps.groupCount() }, (_, at) => groupIdAt(at));
+  }
+
+  /** A member that does not respond delays this only until the groups that are missing have new leaders. */
   #locate(start: readonly GroupId[]): Promise<CutReports> {
-    const { peers } = this.#deps;
-    return this.gather([peers.nodeId, ...peers.reachable()], (nodeId) =>
-      this.#call(nodeId, { kind: 'locate', start }, CALL_TIMEOUT_MS),
-    );
+    const { peers, leaders } = this.#deps;
+    const ask = (nodeId: string) => this.#call(nodeId, { kind: 'locate', start }, CALL_TIMEOUT_MS);
+    const reports = new CutReports(this.#deps.groupCount());
+    return new Promise((resolve) => {
+      const gather = (nodeIds: readonly string[]) => this.gather(nodeIds, ask, reports);
+      const finish = (): void => {
+        stop();
+        resolve(reports);
+      };
+      const stop = leaders.onChange((changed) => {
+        const winners = reports.missing().flatMap((group) => (changed.has(group) ? leaders.targetOf(group) : []));
+        if (winners.length > 0) void gather([...new Set(winners)]).then(() => reports.isComplete && finish());
+      });
+      void gather([peers.nodeId, ...peers.reachable()]).then(finish);
+    });
   }
 
   /** Resolves as soon as every group is reported, or else when all calls have ended. */
-  gather(nodeIds: readonly string[], report: (nodeId: string) => Promise<readonly LogEnd[]>): Promise<CutReports> {
-    const reports = new CutReports(this.#deps.groupCount());
+  gather(
+    nodeIds: readonly string[],
+    report: (nodeId: string) => Promise<readonly LogEnd[]>,
+    reports = new CutReports(this.#deps.groupCount()),
+  ): Promise<CutReports> {
     return new Promise((resolve) => {
       const calls = nodeIds.map(async (nodeId) => {
         try {
           const ends = await report(nodeId);
+          this.#deps.leaders.noteEnds(nodeId, ends);
           // A report from after the instant of the cut is no part of it.
           if (!reports.isComplete) reports.add(nodeId, ends);
         } catch (error) {
@@ -193,20 +213,21 @@ export class CutCoordinator {
 
   async #retry<T>(deadlineMs: number, work: () => Promise<T>): Promise<T> {
     for (let round = 0; ; round++) {
+      const { revision } = this.#deps.leaders;
       try {
         return await work();
       } catch (error) {
         if (this.#deps.clock.monotonic() >= deadlineMs) throw error;
       }
-      await this.#backOff(round);
+      await this.#backOff(round, revision);
     }
   }
 
   /** @throws NodeError `UNAVAILABLE` if the node is shutting down */
-  async #backOff(round: number): Promise<void> {
-    const { clock, participant } = this.#deps;
+  async #backOff(round: number, revision: number): Promise<void> {
+    const { leaders, participant } = this.#deps;
     if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
-    await sleep(clock, Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round));
+    await leaders.awaitChange(this.#groups(), revision, Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** round));
   }
 }
 

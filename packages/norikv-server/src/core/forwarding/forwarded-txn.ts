@@ -22,7 +22,6 @@ const viewBytes = ({ view, unchanged }: Txn): number =>
 /** A transaction that this node has refused, on its way to the leader. */
 export class ForwardedTxn implements ForwardedRequest {
   readonly group: GroupId;
-  readonly key: Uint8Array;
   readonly bytes: number;
   readonly deadlineMs: number;
   /** The caller's response. */
@@ -34,15 +33,8 @@ export class ForwardedTxn implements ForwardedRequest {
   #reject!: (error: NodeError) => void;
 
   /** @param attempts undefined for a transaction without writes, which can be repeated freely */
-  constructor(
-    request: TxnRequest,
-    group: GroupId,
-    key: Uint8Array,
-    node: KvOperations,
-    attempts: Attempts | undefined,
-  ) {
+  constructor(request: TxnRequest, group: GroupId, node: KvOperations, attempts: Attempts | undefined) {
     this.group = group;
-    this.key = key;
     this.bytes = txnBytes(request.txn) + viewBytes(request.txn);
     this.deadlineMs = request.deadlineMs;
     this.#request = request;

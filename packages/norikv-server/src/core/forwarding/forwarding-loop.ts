@@ -1,10 +1,8 @@
 // Takes a request that this node has refused because it does not lead the group, and sees it through to a response.
 //
-//   forward to the leader ── result, or a final error ───────────────────▶ response
-//     ▲  ▲       ├── it names another leader, or a failover is seen ─┐
-//     │  └───────│───────────────────────────────────────────────────┘
-//     │          └── no leader, no connection or no response ─▶ pause ─▶ try locally ─▶ response
-//     └──────────────────────── another node leads ─────────────────────────┘
+//   LeaderLocator.call ── result, or a final error ─────────────────────────────────────▶ response
+//     ▲       └── no leader, no connection, no response or a failover ─▶ pause ─▶ try locally ─▶ response
+//     └───────────────────────────── another node leads ─────────────────────────────┘
 //
 // The target never forwards the request again (forwarded-request-handler.ts).
 import type { Clock } from 'nori-io';
@@ -13,9 +11,7 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import { asNodeError, type LeaderHint, NodeError } from '../../domain/node-error.js';
 import { decodeResults, type ForwardedResult } from '../../domain/peer-calls/forwarded-operation.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
-import type { KvOperations } from '../../ports/kv.js';
-import { sleep } from '../time/waiting.js';
-import { FailoverWatch } from './failover-watch.js';
+import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
 import { ForwardingBudget, type Reservation } from './forwarding-budget.js';
 
 /** The longest that a request is retried, whatever its deadline. */
@@ -23,16 +19,12 @@ const TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
 /** The delay doubles up to this while calls fail: on a congested link, each retry costs the leader a read. */
 const RETRY_DELAY_MAX_MS = 400;
-/** Leader hints that are followed without a pause. Stale hints can form a cycle. */
-const REDIRECTS_MAX = 2;
 /** Added to the call's timeout, so that the target reports an expired deadline itself. */
 const RESPONSE_SLACK_MS = 1_000;
 
 /** A get, write, scan or transaction, as the forwarder sees it. */
 export interface ForwardedRequest {
   readonly group: GroupId;
-  /** Any key of the group. */
-  readonly key: Uint8Array;
   readonly bytes: number;
   readonly deadlineMs: number;
   isCancelled(): boolean;
@@ -51,8 +43,6 @@ export interface ForwardedRequest {
 interface FailedAttempt {
   /** What the caller gets if there is no time for another attempt. */
   readonly error: NodeError;
-  /** Where to go next without a pause. */
-  readonly redirect?: LeaderHint | undefined;
   readonly isCallFailure?: boolean;
 }
 
@@ -63,6 +53,8 @@ export const isRetryableRefusal = (error: NodeError): boolean =>
 export const missingResult = (): NodeError =>
   new NodeError('INTERNAL', 'The response to a forwarded request lacks a result.');
 
+const cancelled = (): NodeError => new NodeError('CANCELLED', 'The caller cancelled the request. It was not applied.');
+
 const notForwarded = (leader: LeaderHint, why: string): NodeError =>
   new NodeError('NOT_LEADER', `Forwarding the request to node ${leader.id} failed. ${why}`, { leader });
 
@@ -71,13 +63,13 @@ export class ForwardingLoop {
   readonly #clock: Clock;
   readonly #forwarded: Counter;
   readonly #budget = new ForwardingBudget();
-  readonly #failovers: FailoverWatch;
+  readonly #leaders: LeaderLocator;
 
-  constructor(node: KvOperations, peers: GroupPeers, clock: Clock, forwarded: Counter) {
+  constructor(leaders: LeaderLocator, peers: GroupPeers, clock: Clock, forwarded: Counter) {
     this.#peers = peers;
     this.#clock = clock;
     this.#forwarded = forwarded;
-    this.#failovers = new FailoverWatch(node, peers, clock);
+    this.#leaders = leaders;
   }
 
   /** Ends with exactly one response to the request's caller. @param refusal of the first local attempt */
@@ -100,66 +92,63 @@ export class ForwardingLoop {
     const untilMs = Math.min(request.deadlineMs, clock.monotonic() + TIMEOUT_MS);
     let callFailures = 0;
     for (let refusal: NodeError | undefined = first; refusal !== undefined; refusal = await request.tryLocally()) {
-      let failure: FailedAttempt | undefined = { error: refusal, redirect: refusal.leader };
-      for (let calls = 0; calls <= REDIRECTS_MAX; calls++) {
-        if (request.isCancelled())
-          throw new NodeError('CANCELLED', 'The caller cancelled the request. It was not applied.');
-        const leader: LeaderHint | undefined = failure.redirect;
-        if (leader === undefined || !this.#peers.reachable().includes(leader.id)) break;
-        if (calls > 0 && clock.monotonic() >= untilMs) throw failure.error;
-        reservation.moveTo(leader.id);
-        failure = await this.#call(request, leader, untilMs);
-        if (failure === undefined) return;
-      }
+      if (request.isCancelled()) throw cancelled();
+      const { revision } = this.#leaders;
+      const failure: FailedAttempt | undefined = refusal.leader
+        ? await this.#call(request, refusal, reservation, untilMs)
+        : { error: refusal };
+      if (failure === undefined) return;
       reservation.moveTo(undefined);
       const backoffMs = Math.min(RETRY_DELAY_MS * 2 ** callFailures, RETRY_DELAY_MAX_MS);
       const delayMs = failure.isCallFailure ? backoffMs : RETRY_DELAY_MS;
       if (failure.isCallFailure) callFailures++;
       if (clock.monotonic() + delayMs >= untilMs) throw failure.error;
-      await sleep(clock, delayMs);
+      await this.#leaders.awaitChange(request.group, revision, delayMs);
     }
   }
 
   /** Returns undefined once the caller has its response. @throws NodeError a final error for the caller */
-  async #call(request: ForwardedRequest, leader: LeaderHint, untilMs: number): Promise<FailedAttempt | undefined> {
+  async #call(
+    request: ForwardedRequest,
+    refusal: NodeError,
+    reservation: Reservation,
+    untilMs: number,
+  ): Promise<FailedAttempt | undefined> {
+    let target = refusal.leader!.id;
+    /** The latest refusal. Any other error is that of a call. */
+    let refused = refusal;
+    const send = async (nodeId: string): Promise<readonly ForwardedResult[]> => {
+      if (request.isCancelled()) throw cancelled();
+      if (!this.#peers.reachable().includes(nodeId)) throw refused;
+      target = nodeId;
+      reservation.moveTo(nodeId);
+      this.#forwarded.inc();
+      const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
+      const results = decodeResults(
+        await this.#peers.forward(nodeId, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS),
+      );
+      const [result] = results;
+      // UNAVAILABLE includes a leader that is shutting down: another replica is about to take over.
+      if (result?.kind !== 'failed' || (result.error.code !== 'NOT_LEADER' && result.error.code !== 'UNAVAILABLE')) {
+        return results;
+      }
+      refused = result.error;
+      throw refused;
+    };
     let results: readonly ForwardedResult[];
     try {
-      const outcome = await this.#responseOrFailover(request, leader, untilMs);
-      if (!(outcome instanceof Uint8Array)) {
-        request.onUnknownOutcome?.(leader.id, undefined);
-        return { error: notForwarded(outcome, `It has just replaced node ${leader.id} as leader.`), redirect: outcome };
-      }
-      results = decodeResults(outcome);
+      results = await this.#leaders.call(request.group, send);
     } catch (cause) {
+      if (cause === refused) return { error: refused };
       const error = asNodeError(cause);
+      const leader = [refused.leader, refusal.leader].find((it) => it?.id === target) ?? { id: target, address: '' };
       // An older release cannot take forwarded requests. The caller gets the leader hint.
       if (error.code === 'UNIMPLEMENTED') throw notForwarded(leader, 'It runs an older release.');
-      if (error.isLost || error.code === 'INTERNAL') request.onUnknownOutcome?.(leader.id, cause);
+      if (error.isLost || error.code === 'INTERNAL') request.onUnknownOutcome?.(target, cause);
       if (error.code !== 'UNAVAILABLE') throw error;
-      return { error: notForwarded(leader, error.message), isCallFailure: true };
-    }
-    const [result] = results;
-    // UNAVAILABLE includes a leader that is shutting down: another replica is about to take over.
-    if (result?.kind === 'failed' && (result.error.code === 'NOT_LEADER' || result.error.code === 'UNAVAILABLE')) {
-      return { error: result.error, redirect: result.error.leader };
+      return { error: notForwarded(leader, error.message), isCallFailure: !(error instanceof LeaderReplaced) };
     }
     request.settle(results);
     return undefined;
-  }
-
-  /** Resolves with the response, or with the group's new leader if there is one first. */
-  #responseOrFailover(
-    request: ForwardedRequest,
-    leader: LeaderHint,
-    untilMs: number,
-  ): Promise<Uint8Array | LeaderHint> {
-    const leftMs = Math.max(1, Math.ceil(untilMs - this.#clock.monotonic()));
-    this.#forwarded.inc();
-    const response = this.#peers.forward(leader.id, request.encode(leftMs), leftMs + RESPONSE_SLACK_MS);
-    return new Promise((resolve, reject) => {
-      const watched = { key: request.key, term: leader.term ?? 0, onFailover: resolve };
-      const unwatch = this.#failovers.add(request.group, leader.id, watched);
-      void response.then(resolve, reject).then(unwatch);
-    });
   }
 }

@@ -17,6 +17,7 @@ import type {
   WriteRequest,
 } from '../../ports/kv.js';
 import type { Trace } from '../../ports/trace.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { proposalBytes } from '../proposals/proposal.js';
 import { ForwardedPolls } from './forwarded-polls.js';
 import { ForwardedTxn, homeKeyOf } from './forwarded-txn.js';
@@ -26,6 +27,7 @@ import { Attempts, WriteAttempts } from './write-attempts.js';
 
 /** What forwarding needs besides the peers. */
 export interface ForwardingDependencies {
+  readonly leaders: LeaderLocator;
   readonly groupOf: (key: Uint8Array) => GroupId;
   readonly randomBytes: (length: number) => Uint8Array;
 }
@@ -145,9 +147,9 @@ export class RequestForwarder implements KvOperations {
   }
 
   /** Enables forwarding. Until then every request is served locally. */
-  connect(peers: GroupPeers, { groupOf, randomBytes }: ForwardingDependencies): void {
+  connect(peers: GroupPeers, { leaders, groupOf, randomBytes }: ForwardingDependencies): void {
     this.#forwarding = {
-      loop: new ForwardingLoop(this.#node, peers, this.#clock, this.#forwarded),
+      loop: new ForwardingLoop(leaders, peers, this.#clock, this.#forwarded),
       keys: new IdempotencyKeys(randomBytes),
       groupOf,
     };
@@ -174,7 +176,6 @@ export class RequestForwarder implements KvOperations {
     const refused = (error: NodeError): void => {
       const request: ForwardedRequest = {
         group: forwarding.groupOf(key),
-        key,
         bytes: key.length,
         deadlineMs,
         isCancelled: () => false,
@@ -204,12 +205,10 @@ export class RequestForwarder implements KvOperations {
 
   #forwardedWrite(request: WriteRequest, arrivedMs: number, { keys, groupOf }: Forwarding): ForwardedRequest {
     const { operations, deadlineMs, trace } = request;
-    const { key } = operations[0]!;
-    const group = groupOf(key);
+    const group = groupOf(operations[0]!.key);
     const attempts = new WriteAttempts(request, arrivedMs, this.#clock, () => keys.assign(group));
     return {
       group,
-      key,
       bytes: proposalBytes(request),
       deadlineMs,
       isCancelled: () => request.cancelled,
@@ -241,11 +240,10 @@ export class RequestForwarder implements KvOperations {
       const refusal = asNodeError(cause);
       if (!isRetryableRefusal(refusal)) throw refusal;
       const { txn, identity } = request;
-      const key = homeKeyOf(txn, forwarding.groupOf);
-      const group = forwarding.groupOf(key);
+      const group = forwarding.groupOf(homeKeyOf(txn, forwarding.groupOf));
       const assignKey = () => forwarding.keys.assign(group);
       const attempts = txn.writes.length === 0 ? undefined : new Attempts(identity, arrivedMs, this.#clock, assignKey);
-      const forwarded = new ForwardedTxn(request, group, key, this.#node, attempts);
+      const forwarded = new ForwardedTxn(request, group, this.#node, attempts);
       const forward = (): Promise<TxnResult> => {
         forwarding.loop.forward(forwarded, refusal);
         return forwarded.result;
@@ -277,7 +275,6 @@ export class RequestForwarder implements KvOperations {
   ): ForwardedRequest {
     return {
       group,
-      key: query.prefix,
       bytes: 0,
       deadlineMs: query.deadlineMs,
       isCancelled: () => query.signal?.aborted === true,

@@ -7,6 +7,7 @@ import {
   plainVersion,
   registeredVersion,
 } from '../../domain/cluster/features.js';
+import { META_GROUP } from '../../domain/cluster/groups.js';
 import type { MemberId } from '../../domain/cluster/hosts.js';
 import { holdsBelow, levelRefusal, membersWith, type NodeVersion } from '../../domain/cluster/level-gate.js';
 import { decodeMetaCommand, encodeMetaCommand, type MetaCommand } from '../../domain/cluster/meta-command.js';
@@ -20,7 +21,7 @@ import { FAILOVER_MS } from '../../domain/timing.js';
 import type { GroupControl } from '../../ports/group-control.js';
 import { PEER_METHOD, type PeerCalls } from '../../ports/peer-calls.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
-import { sleep } from '../time/waiting.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { MetaGroup, MetaProposal } from './meta-group.js';
 
 const CALL_TIMEOUT_MS = FAILOVER_MS;
@@ -29,6 +30,7 @@ const RETRY_DELAY_MS = 200;
 export interface MetaClientDependencies {
   readonly clock: Clock;
   readonly meta: MetaGroup;
+  readonly leaders: LeaderLocator;
   /** Undefined: this node has no replica of the meta group yet. */
   readonly control: () => GroupControl | undefined;
   readonly log: () => ReplicatedLog | undefined;
@@ -64,13 +66,14 @@ export class MetaClient {
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaResponse> {
     const fenced = this.#fenceErrorFor(command);
     if (fenced !== undefined) throw fenced;
-    const { clock, self } = this.#deps;
+    const { clock, leaders, self } = this.#deps;
     // The leader may not know of this node's hold yet.
     if (self !== undefined && holdsBelow(self().version, levelNeededBy(command))) throw this.#levelRefusalOf(command);
     const deadlineMs = clock.monotonic() + timeoutMs;
-    for (let attempt = 0; ; attempt++) {
+    for (;;) {
+      const { revision } = leaders;
       try {
-        const response = await this.#attempt(command, attempt);
+        const response = await this.#attempt(command);
         const retry = withHigherHold(command, response.result);
         return retry === undefined ? response : this.propose(retry, deadlineMs - clock.monotonic());
       } catch (error) {
@@ -85,29 +88,19 @@ export class MetaClient {
             cause: error,
           });
         }
-        await sleep(clock, RETRY_DELAY_MS);
+        await leaders.awaitChange(META_GROUP, revision, RETRY_DELAY_MS);
       }
     }
   }
 
-  async #attempt(command: MetaCommand, attempt: number): Promise<MetaResponse> {
-    const control = this.#deps.control();
-    if (control?.leads === true) return { result: await this.#proposeLocally(command), state: this.#deps.meta.state };
-    const { calls } = this.#deps;
-    const reachable = calls?.reachable() ?? [];
-    if (calls === undefined || reachable.length === 0) {
-      throw new NodeError('UNAVAILABLE', 'No other node of the cluster is reachable.');
-    }
-    const leader = control?.leaderNode;
-    const target = leader !== undefined && reachable.includes(leader) ? leader : reachable[attempt % reachable.length]!;
+  async #attempt(command: MetaCommand): Promise<MetaResponse> {
+    const { control, meta, calls, leaders } = this.#deps;
+    if (control()?.leads === true) return { result: await this.#proposeLocally(command), state: meta.state };
+    if (!calls?.reachable().length) throw new NodeError('UNAVAILABLE', 'No other node of the cluster is reachable.');
     const body = encodeMetaCommand(command);
-    try {
-      return decodeResponse(await calls.call(target, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
-    } catch (error) {
-      const hint = error instanceof NodeError ? error.leader?.id : undefined;
-      if (hint === undefined || hint === target || !reachable.includes(hint)) throw error;
-      return decodeResponse(await calls.call(hint, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS));
-    }
+    return decodeResponse(
+      await leaders.call(META_GROUP, (nodeId) => calls.call(nodeId, PEER_METHOD.proposeMeta, body, CALL_TIMEOUT_MS)),
+    );
   }
 
   async #proposeLocally(command: MetaCommand): Promise<MetaResult> {

@@ -1,4 +1,3 @@
-import type { GroupId } from '../../domain/cluster/groups.js';
 import { NO_VERSION } from '../../domain/kv/read.js';
 import type { TxnSuccess } from '../../domain/kv/txn.js';
 import type { View } from '../../domain/kv/view.js';
@@ -18,12 +17,13 @@ import type {
 import type { SnapshotViews } from '../../ports/views.js';
 import type { CutCoordinator } from '../cut/cut-coordinator.js';
 import type { CutParticipant } from '../cut/cut-participant.js';
+import { type LeaderLocator, LeaderReplaced } from '../leaders/leader-locator.js';
 import type { HealthCounters } from '../monitoring/health-input.js';
 import type { SnapshotHealth } from '../monitoring/snapshot-checks.js';
 import { resultOfVerdict } from '../proposals/txn-result.js';
 import { evaluateTxn } from '../state-machine/txn-evaluation.js';
 import type { Store } from '../store/store.js';
-import { sleep, within } from '../time/waiting.js';
+import { within } from '../time/waiting.js';
 import { CommitFreezes, STEP_MS_MAX } from './commit-freezes.js';
 import { FIRST_PAGE_SPARED_MS, HeldCuts, type HeldCutsDependencies, invalidView } from './held-cuts.js';
 import { Mirrors } from './mirrors.js';
@@ -33,8 +33,6 @@ import { SnapshotScans } from './snapshot-scans.js';
 
 /** Long enough for two elections. */
 const OPEN_MS_MAX = SLOW_FAILOVER_MS;
-/** How often a waiting caller checks whether the coordinator has been replaced. */
-const FAILOVER_POLL_MS = 250;
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 250;
 /** A disk is low if its free space is below both. */
@@ -52,7 +50,7 @@ export interface SnapshotServiceDependencies extends HeldCutsDependencies {
   /** The other members. */
   readonly remote: SnapshotMembers;
   readonly isMember: (memberId: string) => boolean;
-  readonly leaderOf: (group: GroupId) => string | undefined;
+  readonly leaders: LeaderLocator;
   readonly codec: SnapshotViewCodec;
   /** Returns an ID that cannot be guessed. */
   readonly newId: () => string;
@@ -74,9 +72,6 @@ export class SnapshotService implements SnapshotViews {
   readonly #pinners: PinnerCalls;
   readonly #mirrors: Mirrors;
   readonly #scans: SnapshotScans;
-  /** For a member that has no replica of the coordinating group. */
-  #lastCoordinator: string | undefined;
-  #locating: Promise<string> | undefined;
 
   constructor(deps: SnapshotServiceDependencies) {
     const members: SnapshotMembers = (id, timeoutMs) => (id === deps.nodeId ? this.member : deps.remote(id, timeoutMs));
@@ -113,12 +108,13 @@ export class SnapshotService implements SnapshotViews {
   }
 
   async open(user: string, deadlineMs: number, implicit = false): Promise<Uint8Array> {
-    const { clock, codec, participant, newId } = this.#deps;
+    const { clock, codec, participant, leaders, newId } = this.#deps;
     const untilMs = clock.monotonic() + Math.min(OPEN_MS_MAX, DEADLINE_SHARE * (deadlineMs - clock.monotonic()));
     let cause = new NodeError('UNAVAILABLE', 'The leaders of the Raft groups did not respond in time. Retry.');
     let handle = { id: newId(), user, implicit };
     for (let round = 0; clock.monotonic() < untilMs; round++) {
       if (participant.isClosed) throw new NodeError('UNAVAILABLE', 'The node is shutting down. Retry on another node.');
+      const { revision } = leaders;
       try {
         const view = await this.#attempt(handle, untilMs);
         if (view !== undefined) return codec.encode(view);
@@ -128,8 +124,8 @@ export class SnapshotService implements SnapshotViews {
         // A short delay means that an abandoned scan's snapshot is about to make room.
         if (cause.code === 'RESOURCE_EXHAUSTED' && !(cause.retryAfterMs! <= FIRST_PAGE_SPARED_MS)) throw cause;
       }
-      this.#lastCoordinator = undefined;
-      await sleep(clock, Math.max(1, Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic())));
+      const pauseMs = Math.min(RETRY_MS_MIN * 2 ** round, RETRY_MS_MAX, untilMs - clock.monotonic());
+      await leaders.awaitChange(COORDINATING_GROUP, revision, Math.max(1, pauseMs));
     }
     if (cause.code === 'RESOURCE_EXHAUSTED') throw cause;
     const code = cause.code === 'QUORUM_UNAVAILABLE' ? cause.code : 'UNAVAILABLE';
@@ -138,36 +134,27 @@ export class SnapshotService implements SnapshotViews {
 
   /** Undefined: the time is up, or the coordinator has been replaced without responding. The handle is then spent. */
   async #attempt(handle: Handle, untilMs: number): Promise<SnapshotView | undefined> {
-    const { leaderOf, clock } = this.#deps;
+    const { leaders, clock } = this.#deps;
     const leftMs = (): number => Math.max(0, Math.ceil(untilMs - clock.monotonic()));
-    const coordinator =
-      leaderOf(COORDINATING_GROUP) ??
-      this.#lastCoordinator ??
-      (await within(clock, leftMs(), (this.#locating ??= this.#locate())));
-    if (coordinator === undefined) return undefined;
-    // The call outlasts its caller, so that a view that comes too late can be closed.
-    const member = this.#members(coordinator, leftMs() + STEP_MS_MAX);
-    const opening = member.open({ handle, timeoutMs: leftMs() });
-    while (leftMs() > 0 && (leaderOf(COORDINATING_GROUP) ?? coordinator) === coordinator) {
-      const view = await within(clock, Math.min(FAILOVER_POLL_MS, leftMs()), opening);
-      if (view === undefined) continue;
-      this.#lastCoordinator = coordinator;
-      return view;
-    }
-    opening.then(
-      (late) => this.#pinners.close(late, ''),
-      () => {},
-    );
-    return undefined;
-  }
-
-  async #locate(): Promise<string> {
+    let opening!: Promise<SnapshotView>;
+    const call = leaders.call(COORDINATING_GROUP, (nodeId) => {
+      // The call outlasts its caller, so that a view that comes too late can be closed.
+      opening = this.#members(nodeId, leftMs() + STEP_MS_MAX).open({ handle, timeoutMs: leftMs() });
+      return opening;
+    });
     try {
-      const leaders = [...(await this.#deps.coordinator.leaders())];
-      return leaders.find(([, ends]) => ends.some(({ group }) => group === COORDINATING_GROUP))![0];
-    } finally {
-      this.#locating = undefined;
+      const view = await within(clock, leftMs(), call);
+      if (view !== undefined) return view;
+    } catch (error) {
+      if (!(error instanceof LeaderReplaced)) throw error;
     }
+    call
+      .catch(() => opening)
+      .then(
+        (late) => this.#pinners.close(late, ''),
+        () => {},
+      );
+    return undefined;
   }
 
   read(view: View, { txn, deadlineMs }: TxnRequest): Promise<TxnSuccess> {

@@ -5,19 +5,23 @@ import type { TxnResult } from '../../domain/kv/txn.js';
 import type { SplitTxn } from '../../domain/txn/parts.js';
 import { nameOf } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
+import type { GroupPeers } from '../../ports/group-peers.js';
 import type { TxnRequest } from '../../ports/kv.js';
 import type { LockInDoubt, MemberTxnCalls, Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { TxnStore } from '../store/store.js';
 import { ContentionMonitor } from './contention-monitor.js';
 import { type CommitInView, Coordinator } from './coordinator.js';
-import { LeaderCalls, type LeaderCallsDependencies } from './leader-calls.js';
+import { LeaderCalls } from './leader-calls.js';
 import { Participant } from './participant.js';
 import { Resolver } from './resolver.js';
 import { resolveGroups, SharedResolveCalls } from './shared-resolve-calls.js';
 
 const TICK_MS = 100;
 
-export interface CrossGroupTxnsDependencies extends Omit<LeaderCallsDependencies, 'callsOf'> {
+export interface CrossGroupTxnsDependencies {
+  readonly peers: Pick<GroupPeers, 'nodeId' | 'reachable'>;
+  readonly leaders: LeaderLocator;
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly meter: Meter;
@@ -49,20 +53,20 @@ export class CrossGroupTxns {
   #onCommitted: ((group: GroupId, part: PreparedPart) => void) | undefined;
 
   constructor(deps: CrossGroupTxnsDependencies) {
-    const { store, clock, meter, peers, remote, leaderOf } = deps;
+    const { store, clock, meter, peers, remote, leaders } = deps;
     const members = new Map<string, TxnCalls>();
     const callsOf = (nodeId: string): TxnCalls => {
       if (nodeId === peers.nodeId) return this.calls;
       if (!members.has(nodeId)) members.set(nodeId, new SharedResolveCalls(remote(nodeId), clock));
       return members.get(nodeId)!;
     };
-    const leaders = new LeaderCalls({ ...deps, callsOf });
+    const calls = new LeaderCalls(leaders, callsOf);
     const preparedBytes = (): number => this.#preparedBytes;
     this.#store = store;
     this.#clock = clock;
-    this.#resolver = new Resolver({ store, clock, participants: leaders });
-    this.#coordinator = new Coordinator({ store, clock, participants: leaders, resolver: this.#resolver });
-    this.#participant = new Participant({ store, clock, homes: leaders, leaderOf, preparedBytes });
+    this.#resolver = new Resolver({ store, leaders, participants: calls });
+    this.#coordinator = new Coordinator({ store, clock, participants: calls, resolver: this.#resolver });
+    this.#participant = new Participant({ store, clock, homes: calls, leaders, preparedBytes });
     this.contention = new ContentionMonitor(deps);
     this.calls = {
       prepare: (request) => this.#participant.prepare(request),

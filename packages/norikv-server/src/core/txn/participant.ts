@@ -8,13 +8,12 @@ import { type AttemptId, nameOf, type Vote } from '../../domain/txn/step.js';
 import type { PreparedPart } from '../../domain/txn/txn-table.js';
 import type { Inquiry, PrepareRequest, Resolution, TxnCalls } from '../../ports/txn-calls.js';
 import type { KeyWaiter } from '../contention/group-waiters.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { isWithdrawn, type PrepareProposal } from '../proposals/proposal.js';
 import { tooManyPrepared } from '../proposals/respond.js';
 import type { PrepareOutcome } from '../state-machine/entry-steps.js';
 import type { TxnStore } from '../store/store.js';
-import { sleepUnref } from '../time/waiting.js';
 import { DeferredResolves } from './deferred-resolves.js';
-import type { KnownLeader } from './leader-calls.js';
 
 /** The age of a lock at which its home is asked about it. */
 const INQUIRE_AFTER_MS = 500;
@@ -28,7 +27,7 @@ export interface ParticipantDependencies {
   readonly store: TxnStore;
   readonly clock: Clock;
   readonly homes: Pick<TxnCalls, 'inquire'>;
-  readonly leaderOf: (group: GroupId) => KnownLeader | undefined;
+  readonly leaders: LeaderLocator;
   /** The size of the prepared parts in all groups of this node. */
   readonly preparedBytes: () => number;
 }
@@ -169,7 +168,8 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
   }
 
   async #inquire(group: GroupId, home: GroupId, parts: readonly PreparedPart[]): Promise<void> {
-    const { homes, clock, store } = this.#deps;
+    const { homes, leaders, store } = this.#deps;
+    const { revision } = leaders;
     const inquiries = parts.map(({ attempt, index }): Inquiry => ({ attempt, group, index }));
     try {
       const { decisions, term } = await homes.inquire(home, inquiries);
@@ -186,7 +186,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
     } catch {
       // A later round asks again, and the health check reports a lasting failure.
     }
-    await sleepUnref(clock, INQUIRE_AGAIN_MS);
+    await leaders.awaitChange(home, revision, INQUIRE_AGAIN_MS);
     for (const part of parts) this.#inquired.delete(part);
   }
 
@@ -196,6 +196,6 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
 
   /** Whether the attempt's coordinator is gone. Its waiting prepares would otherwise lock a key one after the other. */
   #isOutdated({ home, term }: AttemptId): boolean {
-    return term < (this.#homeTerms.get(home) ?? 0) || term < (this.#deps.leaderOf(home)?.term ?? 0);
+    return term < (this.#homeTerms.get(home) ?? 0) || term < (this.#deps.leaders.leaderOf(home)?.term ?? 0);
   }
 }

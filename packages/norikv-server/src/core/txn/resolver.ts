@@ -1,16 +1,15 @@
-import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { AttemptId } from '../../domain/txn/step.js';
 import type { CommitRecord } from '../../domain/txn/txn-table.js';
 import type { Resolution, TxnCalls } from '../../ports/txn-calls.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { TxnStore } from '../store/store.js';
-import { sleepUnref } from '../time/waiting.js';
 
 const RETRY_AFTER_MS = 200;
 
 export interface ResolverDependencies {
   readonly store: TxnStore;
-  readonly clock: Clock;
+  readonly leaders: LeaderLocator;
   readonly participants: Pick<TxnCalls, 'resolve'>;
 }
 
@@ -44,11 +43,14 @@ export class Resolver {
     const { attempt, prepares } = record;
     if (this.#states.has(record)) return;
     this.#states.set(record, 'resolving');
+    const { leaders } = this.#deps;
+    const { revision } = leaders;
     try {
       await Promise.all(prepares.map(({ group, index }) => this.#send(group, { attempt, index, commits: true })));
       this.#states.set(record, 'resolved');
     } catch {
-      await sleepUnref(this.#deps.clock, RETRY_AFTER_MS);
+      const groups = prepares.map(({ group }) => group);
+      await leaders.awaitChange(groups, revision, RETRY_AFTER_MS);
       this.#states.delete(record);
     }
   }

@@ -8,20 +8,19 @@ import type { AttemptId } from '../../domain/txn/step.js';
 import type { Baseline } from '../../domain/txn/view.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { Conflict, GroupsRange, ValidateRequest, Validation, ViewCalls } from '../../ports/view-calls.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
-import type { LeaderCallsDependencies } from '../txn/leader-calls.js';
 
 /** How long views wait for a member, once. After that it is silent until it responds. */
 const SILENT_AFTER_MS = 500;
 /** A commit holds its locks meanwhile. */
 const VALIDATE_MS_MAX = SLOW_FAILOVER_MS;
-/** How often a slow validation checks whether its callee has been replaced as leader. */
-const FAILOVER_CHECK_MS = 250;
 const REROUTES_MAX = 2;
 const RETRY_AFTER_MS = 50;
 
-export interface ViewLeadersDependencies extends Pick<LeaderCallsDependencies, 'leaderOf'> {
+export interface ViewLeadersDependencies {
+  readonly leaders: LeaderLocator;
   readonly store: Store;
   readonly clock: Clock;
   readonly groups: readonly GroupId[];
@@ -50,8 +49,6 @@ const notValidated = (cause: NodeError): NodeError =>
 export class ViewLeaders {
   readonly #deps: ViewLeadersDependencies;
   readonly #peers = new Map<MemberId, Peer>();
-  /** For the groups without a local replica: the member that last reported leading each. */
-  readonly #hints = new Map<GroupId, MemberId>();
   #round: Promise<unknown> = Promise.resolve();
   #nextRound: Promise<readonly Baseline[]> | undefined;
 
@@ -72,12 +69,12 @@ export class ViewLeaders {
   }
 
   async #collect(): Promise<readonly Baseline[]> {
-    const { groups, peers, clock } = this.#deps;
+    const { groups, peers, leaders, clock } = this.#deps;
     const asked = new Map<MemberId, Peer>();
     // The responses may show that a hint was outdated. The second pass then finds that group's leader.
     for (let pass = 0; pass < 2; pass++) {
       const responses: Promise<void>[] = [];
-      for (const member of groups.flatMap((group) => this.#leaderOf(group) ?? peers.membersOf(group))) {
+      for (const member of groups.flatMap((group) => leaders.leaderOf(group)?.nodeId ?? peers.membersOf(group))) {
         if (member === peers.nodeId || asked.has(member)) continue;
         const peer = this.#peers.get(member) ?? { baseline: undefined, isAsked: false, isSilent: false };
         this.#peers.set(member, peer);
@@ -87,7 +84,10 @@ export class ViewLeaders {
       }
       if (responses.length === 0) break;
       await within(clock, SILENT_AFTER_MS, Promise.all(responses));
-      for (const peer of asked.values()) peer.isSilent ||= peer.isAsked;
+      for (const [member, peer] of asked) {
+        peer.isSilent ||= peer.isAsked;
+        if (peer.isSilent) leaders.noteLed(member, []);
+      }
     }
     return [...asked.values()].flatMap(({ baseline }) => baseline ?? []);
   }
@@ -101,21 +101,7 @@ export class ViewLeaders {
     peer.isAsked = false;
     peer.isSilent = response === undefined;
     peer.baseline = response?.baseline;
-    for (const [group, leader] of this.#hints) if (leader === member) this.#hints.delete(group);
-    for (const group of response?.led ?? []) this.#hints.set(group, member);
-  }
-
-  #leaderOf(group: GroupId): MemberId | undefined {
-    const known = this.#deps.leaderOf(group)?.nodeId;
-    if (known !== undefined) return known;
-    const hint = this.#hints.get(group);
-    return hint === undefined || this.#peers.get(hint)!.isSilent ? undefined : hint;
-  }
-
-  /** Without a known leader, the expected one starts the group, or the local replica waits for an election. */
-  #targetOf(group: GroupId): MemberId {
-    const { store, peers } = this.#deps;
-    return this.#leaderOf(group) ?? store.log.notLeader(group).leader?.id ?? peers.nodeId;
+    this.#deps.leaders.noteLed(member, response?.led ?? []);
   }
 
   /**
@@ -153,7 +139,7 @@ export class ViewLeaders {
     const shares = new Map<MemberId, Share>();
     for (const [index, { groups, start, end }] of ranges.entries()) {
       for (const group of groups) {
-        const member = this.#targetOf(group);
+        const member = this.#deps.leaders.targetOf(group);
         const share: Share = shares.get(member) ?? new Map();
         shares.set(member, share);
         if (share.get(index)?.groups.push(group) === undefined) share.set(index, { groups: [group], start, end });
@@ -162,19 +148,10 @@ export class ViewLeaders {
     return shares;
   }
 
-  async #call(member: MemberId, request: ValidateRequest): Promise<Validation> {
-    const { callsOf, peers, clock } = this.#deps;
-    const call = callsOf(member).validate(request);
-    if (member === peers.nodeId) return call;
-    for (;;) {
-      const validation = await within(clock, FAILOVER_CHECK_MS, call);
-      if (validation !== undefined) return validation;
-      void this.remoteBaselines();
-      const hasMoved = (group: GroupId): boolean => (this.#leaderOf(group) ?? member) !== member;
-      if (request.ranges.some(({ groups }) => groups.some(hasMoved))) {
-        throw new NodeError('UNAVAILABLE', `Node ${member} no longer leads its Raft groups.`);
-      }
-    }
+  #call(member: MemberId, request: ValidateRequest): Promise<Validation> {
+    const { callsOf, leaders } = this.#deps;
+    const groups = request.ranges.length === 1 ? request.ranges[0]!.groups : request.ranges.flatMap((it) => it.groups);
+    return leaders.unlessReplaced(groups, member, callsOf(member).validate(request));
   }
 }
 

@@ -70,6 +70,8 @@ export const PEER_CALLS = {
   snapshots: { method: 24, isRead: true, service: SnapshotsService },
   /** The baselines and validations of callback transactions. */
   transactionViews: { method: 25, isRead: true, service: TransactionViewsService },
+  /** Request: the groups that the caller has begun to lead, as the log ends of cut-step.ts. Response: empty. */
+  announceLeader: { method: 26 },
 } as const satisfies Readonly<Record<string, PeerCall>>;
 
 const BY_METHOD: ReadonlyMap<number, PeerCall> = new Map(Object.values(PEER_CALLS).map((call) => [call.method, call]));

@@ -1,4 +1,5 @@
 // Cuts of real stores and Raft logs. The tests control how the steps travel between the nodes.
+
 import { Rng } from 'nori-testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CutCoordinator, type CutCoordinatorDependencies } from '../../../src/core/cut/cut-coordinator.js';
@@ -12,6 +13,7 @@ import { UserTable } from '../../../src/domain/users/user-table.js';
 import type { Cut } from '../../../src/ports/backup.js';
 import type { PeerCalls } from '../../../src/ports/peer-calls.js';
 import { NodeClock } from '../../simulation/node-clock.js';
+import { locatorOf } from '../fixture.js';
 import { localTime } from '../local-time.js';
 import { StoreCluster } from '../store-cluster.js';
 
@@ -50,6 +52,7 @@ const coordinatorOn = (nodeId: string, overrides: Partial<CutCoordinatorDependen
   new CutCoordinator({
     participant: participants.get(nodeId)!,
     peers: { nodeId, reachable: () => NODES.filter((other) => other !== nodeId), membersOf },
+    leaders: locatorOf({ nodeId, reachable: () => NODES, membersOf }, cluster.node(nodeId).log, cluster.clock),
     calls,
     clock: cluster.clock,
     time: localTime(cluster.clock),

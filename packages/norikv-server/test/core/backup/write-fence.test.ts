@@ -10,6 +10,7 @@ import type { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
+import { ALONE, locatorOf } from '../fixture.js';
 
 const newFile = async (): Promise<AtomicFile> => {
   const fs = new MemoryFileSystem();
@@ -72,6 +73,7 @@ test('a fenced meta leader refuses changes of users, also from other nodes, but 
   const client = new MetaClient({
     clock: systemClock,
     meta: await MetaGroup.open(await newFile(), systemClock),
+    leaders: locatorOf(ALONE, undefined, systemClock),
     control: () => ({ leads: true }) as GroupControl,
     log: () => ({ propose }) as unknown as ReplicatedLog,
     calls: undefined,

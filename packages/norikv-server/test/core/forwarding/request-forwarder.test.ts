@@ -1,9 +1,11 @@
 // Requests at a node that does not lead their group: forwarding, retries, and at-most-once writes.
+
 import { noopMeter } from 'nori-observe';
 import { Rng, VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { ForwardedRequestHandler } from '../../../src/core/forwarding/forwarded-request-handler.js';
 import { RequestForwarder } from '../../../src/core/forwarding/request-forwarder.js';
+import { LeaderLocator } from '../../../src/core/leaders/leader-locator.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import type { TxnResult } from '../../../src/domain/kv/txn.js';
 import { NodeError } from '../../../src/domain/node-error.js';
@@ -23,6 +25,7 @@ const notLeader = (id?: string, term?: number): NodeError =>
   new NodeError('NOT_LEADER', 'another one', id ? { leader: { id, address: '', ...(term && { term }) } } : {});
 const changing = new NodeError('UNAVAILABLE', 'changing', { retryAfterMs: 50 });
 const identity: WriteIdentity = { clientId: 'ab'.repeat(16), sequence: 1, floor: 1, ageMs: 0 };
+const GROUP = asGroupId(utf8('k')[0]!);
 const REJECTED: TxnResult = { ok: false, reason: 'bounds', index: 0, current: { term: 1, index: 2 } };
 
 /** A node that responds with the given results in order, and then repeats the last one. */
@@ -31,13 +34,17 @@ class FakeNode {
   readonly txns: TxnRequest[] = [];
   /** It takes requests and never responds. */
   isFrozen = false;
+  refusal = notLeader();
   constructor(public answers: (NodeError | 'done')[]) {}
 
   #answer(done: () => void, fail: (error: NodeError) => void): void {
     if (this.isFrozen) return;
     const next = this.answers.length > 1 ? this.answers.shift()! : this.answers[0]!;
     if (next === 'done') done();
-    else fail(next);
+    else {
+      this.refusal = next;
+      fail(next);
+    }
   }
 
   get(_key: Uint8Array, _how: string, _deadlineMs: number, sink: ResultSink, tag: number): void {
@@ -70,6 +77,7 @@ class FakeNode {
 interface Simulation {
   readonly clock: VirtualClock;
   readonly node: RequestForwarder;
+  readonly leaders: LeaderLocator;
   readonly asked: string[];
 }
 
@@ -97,8 +105,12 @@ const makeSimulation = (
   } as unknown as GroupPeers;
   const node = new RequestForwarder(own as unknown as KvOperations, clock, noopMeter);
   const rng = new Rng(1);
-  node.connect(peers, { groupOf: (key) => asGroupId(key[0]!), randomBytes: (length) => rng.bytes(length) });
-  return { clock, node, asked };
+  const calls = { reachable: peers.reachable, call: () => Promise.reject(changing) };
+  // The local replica knows what its latest refusal has said.
+  const log = { leaderOf: () => undefined, notLeader: () => own.refusal, awaitLeader: () => undefined };
+  const leaders = new LeaderLocator({ ...peers, clock, log: () => log, calls: () => calls });
+  node.connect(peers, { leaders, groupOf: (key) => asGroupId(key[0]!), randomBytes: (length) => rng.bytes(length) });
+  return { clock, node, leaders, asked };
 };
 
 /** Runs an operation to completion in virtual time. */
@@ -233,25 +245,13 @@ test.each([
   const sim = makeSimulation(own, { n2, n3 });
   sim.clock.setTimer(1_000, () => {
     own.answers = [afterwards];
+    sim.leaders.note(GROUP, afterwards === 'done' ? 'n1' : 'n3', 2);
   });
   expect(await Promise.all([read(sim), write(sim)])).toEqual(['v', 'written 4, written 5']);
   expect(sim.clock.monotonic()).toBeLessThan(1_500);
   const retry = (afterwards === 'done' ? own : n3).writes.at(-1)!.identity!;
   expect({ ...retry, ageMs: 0 }).toEqual(n2.writes[0]!.identity);
   expect(retry.ageMs).toBeGreaterThanOrEqual(1_000);
-});
-
-test('a node without a replica learns of a failover from another replica', async () => {
-  const n3 = new FakeNode([notLeader('n2', 1)]);
-  const n4 = new FakeNode([notLeader('n2', 1)]);
-  const sim = makeSimulation(new FakeNode([notLeader('n2')]), { n2: frozen(), n3, n4 });
-  sim.clock.setTimer(1_000, () => {
-    n3.answers = [notLeader('n4', 2)];
-    n4.answers = ['done'];
-  });
-  expect(await write(sim, identity)).toBe('written 4, written 5');
-  expect(sim.clock.monotonic()).toBeLessThan(1_500);
-  expect(n4.writes).toHaveLength(1);
 });
 
 test("follows the target's hint when the placement names the wrong leader", async () => {
@@ -264,6 +264,7 @@ test("follows the target's hint when the placement names the wrong leader", asyn
 test('does not take a hint from an earlier term for a failover', async () => {
   const n3 = frozen();
   const sim = makeSimulation(new FakeNode([notLeader('n2', 1)]), { n2: new FakeNode([notLeader('n3', 2)]), n3 });
+  sim.clock.setTimer(1_000, () => sim.leaders.note(GROUP, 'n2', 1));
   expect(await write(sim)).toBe('nothing');
   expect(n3.writes).toHaveLength(1);
 });
@@ -294,13 +295,14 @@ test.each([
   const sim = makeSimulation(own, { n2, n3 });
   sim.clock.setTimer(1_000, () => {
     own.answers = [afterwards];
+    sim.leaders.note(GROUP, afterwards === 'done' ? 'n1' : 'n3', 2);
   });
   expect(await txn(sim, INCREMENT)).toBe('bounds');
   const [first, retry] = [n2.txns[0]!, (afterwards === 'done' ? own : n3).txns.at(-1)!];
   expect(first.identity).toMatchObject({ sequence: 1, ageMs: 0 });
   expect([retry.txn, { ...retry.identity, ageMs: 0 }]).toEqual([first.txn, first.identity]);
   expect(retry.identity!.ageMs).toBeGreaterThanOrEqual(1_000);
-  own.answers = [notLeader('n3', 2)];
+  own.answers = [notLeader('n3', 3)];
   await txn(sim, INCREMENT);
   expect(n3.txns.at(-1)!.identity).toMatchObject({ sequence: 2, floor: 2 });
 });

@@ -10,7 +10,7 @@ import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import type { LockWait, Txn, TxnFailure, TxnResult, TxnSuccess } from '../../../src/domain/kv/txn.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { TxnRequest } from '../../../src/ports/kv.js';
-import { ALL_FEATURES, get, locksOf, put, remove, utf8 } from '../fixture.js';
+import { ALL_FEATURES, get, locatorOf, locksOf, put, remove, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -48,7 +48,11 @@ const start = async (holderTtlMs?: number) => {
     const others = { features: ALL_FEATURES, watch: unused, decommission: unused, check: unused };
     services[at]!.open({ router, store, peers, locks, ...others });
     const forwarder = new RequestForwarder(services[at]!, clock, noopMeter);
-    forwarder.connect(peers, { groupOf: (of) => router.groupOf(of), randomBytes: (length) => new Uint8Array(length) });
+    forwarder.connect(peers, {
+      leaders: locatorOf(peers, store.log, clock),
+      groupOf: (of) => router.groupOf(of),
+      randomBytes: (length) => new Uint8Array(length),
+    });
     return { locks, forwarder };
   });
   let sequence = 0;

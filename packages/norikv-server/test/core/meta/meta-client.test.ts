@@ -1,4 +1,5 @@
 // A command that a member cannot read must never enter the log, because that member would exit.
+
 import { systemClock } from 'nori-io';
 import { expect, test, vi } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
@@ -7,6 +8,7 @@ import { META_GROUP } from '../../../src/domain/cluster/groups.js';
 import { encodeMetaCommand, type MetaCommand } from '../../../src/domain/cluster/meta-command.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import type { ReplicatedLog } from '../../../src/ports/replicated-log.js';
+import { ALONE, locatorOf } from '../fixture.js';
 
 // Pretend that a command needs a higher feature level than the nodes have.
 vi.mock('../../../src/domain/cluster/features.js', async (original) => {
@@ -29,6 +31,7 @@ test('refuses a command at once while a member is too old for it', async () => {
   const client = new MetaClient({
     clock: systemClock,
     meta,
+    leaders: locatorOf(ALONE, undefined, systemClock),
     control: () => ({ leads: true }) as GroupControl,
     log: () =>
       ({

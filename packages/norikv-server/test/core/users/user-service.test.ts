@@ -1,4 +1,5 @@
 // The service on a real meta group, whose log is a stand-in that commits at once. The cluster simulation covers faults.
+
 import { VirtualClock } from 'nori-testkit';
 import { expect, test } from 'vitest';
 import { MetaClient } from '../../../src/core/meta/meta-client.js';
@@ -13,6 +14,7 @@ import { NodeError } from '../../../src/domain/node-error.js';
 import type { GroupControl } from '../../../src/ports/group-control.js';
 import type { ProposedEntry, ReplicatedLog } from '../../../src/ports/replicated-log.js';
 import { add, bootstrapCommands, token } from '../../domain/users/samples.js';
+import { ALONE, locatorOf } from '../fixture.js';
 
 const NEW = registeredVersion('0.1.0');
 const ADD_SHOP = { expectedRevision: 0, changeId: 1, change: add('shop', [token(1, 0)]) };
@@ -43,7 +45,14 @@ const start = async (versions: readonly string[] = [NEW], stored?: Uint8Array) =
     },
   } as unknown as ReplicatedLog;
   const control = () => ({ leads: true }) as GroupControl;
-  const client = new MetaClient({ clock, meta, control, log: () => log, calls: undefined });
+  const client = new MetaClient({
+    clock,
+    meta,
+    leaders: locatorOf(ALONE, undefined, clock),
+    control,
+    log: () => log,
+    calls: undefined,
+  });
   const service = new UserService(clock, () => 1234);
   service.open({ nodeId: 'n1', meta, client, log: () => log, calls: () => undefined });
   /** Lets virtual time pass until `call` has settled. */

@@ -20,7 +20,13 @@ export interface ServedIntegrity {
 /** Starts the background work, and serves the calls of other nodes. */
 export const serveIntegrity = async (node: JoinedNode): Promise<Served<ServedIntegrity>> => {
   const { config, opened, cluster } = node;
-  const repair = new ReplicaRepair({ ...node, ...opened, peers: cluster.peers, calls: cluster.calls });
+  const repair = new ReplicaRepair({
+    ...node,
+    ...opened,
+    peers: cluster.peers,
+    leaders: cluster.leaders,
+    calls: cluster.calls,
+  });
   // Before the source serves, so that it never sends a replica that is known to have diverged.
   const check = await serveCheck({
     ...node,

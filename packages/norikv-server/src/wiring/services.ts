@@ -63,6 +63,7 @@ export const startServices = async (node: JoinedNode) => {
     router,
     store: node.opened.store,
     peers,
+    leaders,
     features,
     snapshots,
     locks,

@@ -52,6 +52,7 @@ export const serveWatches = (node: JoinedNode): Served<{ service: WatchService; 
     clusterId: hexToBytes(cluster.clusterId),
     client: new ReplicaClient({ server, clock, peers: cluster.peers, routes }),
     routes,
+    leaders: cluster.leaders,
     operations: forwarder,
     features,
     allowsTimedCursors: allMembersHave(cluster, TIMED_CURSORS_LEVEL),

@@ -178,6 +178,7 @@ const serviceOf = async (store: Store, clock: StoreEnvironment['clock'], groupCo
     router,
     store,
     peers: ALONE,
+    leaders: alone.leaders,
     features: ALL_FEATURES,
     locks: locksOf(store, clock),
     watch: unused,

@@ -7,6 +7,7 @@ import type { DamagedReplica } from '../../ports/integrity.js';
 import type { PeerCalls } from '../../ports/peer-calls.js';
 import type { PausedReplica, ReplicaRebuild } from '../../ports/replica-rebuild.js';
 import type { ReplicatedLog } from '../../ports/replicated-log.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Damage } from '../store/replica-damage.js';
 import type { Store } from '../store/store.js';
 import { abortable, sleep, within } from '../time/waiting.js';
@@ -21,11 +22,11 @@ const PROBE_INTERVAL_MAX_MS = 2_000;
 const RETRY_MAX_MS = 30_000;
 /** How long a copy waits for the leadership transfer, and then for this node's last proposals. */
 const HANDOVER_MS = ELECTION_TIMEOUT_MS;
-const HANDOVER_POLL_MS = 20;
 
 export interface RepairJobDependencies {
   readonly store: Pick<Store, 'damage' | 'position' | 'snapshots' | 'storage'>;
   readonly log: ReplicatedLog;
+  readonly leaders: LeaderLocator;
   readonly rebuild: ReplicaRebuild;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
   /** Undefined: there are no other nodes. */
@@ -160,11 +161,11 @@ export class RepairJob implements Damage {
 
   /** A write that this node proposed as leader gets its result only if it is applied here before the pause. */
   async #awaitHandover(): Promise<void> {
-    const { log, rebuild, clock } = this.#deps;
+    const { log, leaders, rebuild, clock } = this.#deps;
     const { signal } = this.#abort;
     const untilMs = clock.monotonic() + HANDOVER_MS;
     while (log.notLeader(this.group).leader === undefined && clock.monotonic() < untilMs) {
-      await sleep(clock, HANDOVER_POLL_MS, signal);
+      await abortable(leaders.awaitChange(this.group, leaders.revision, untilMs - clock.monotonic()), signal);
     }
     if (rebuild.isHalted(this.group)) return;
     const applied = log.readBarrier(this.group).catch(() => {});

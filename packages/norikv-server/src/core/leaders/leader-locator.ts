@@ -138,7 +138,7 @@ export class LeaderLocator {
         return response;
       } catch (cause) {
         const { code, leader } = asNodeError(cause);
-        if (code === 'NOT_LEADER' || code === 'UNAVAILABLE') this.#forget(group, target);
+        if (code === 'NOT_LEADER' || code === 'UNAVAILABLE') this.forget(group, target);
         if (code !== 'NOT_LEADER' || leader === undefined || redirects === REDIRECTS_MAX) throw cause;
         if (leader.id !== this.#deps.nodeId && !this.#reachable().includes(leader.id)) throw cause;
         if (leader.term !== undefined) this.note(group, leader.id, leader.term);
@@ -201,9 +201,15 @@ export class LeaderLocator {
     }
   }
 
+  /** A member has not served the group. What the local replica knows stays. */
+  forget(group: GroupId, nodeId: MemberId | undefined): void {
+    const entry = this.#table.get(group);
+    if (entry?.source === 'peer' && entry.nodeId === nodeId) entry.source = 'none';
+  }
+
   /** A member has reported all groups that it leads, without their terms. None: it may also have stayed silent. */
   noteLed(nodeId: MemberId, led: readonly GroupId[]): void {
-    for (const group of this.#table.keys()) this.#forget(group, nodeId);
+    for (const group of this.#table.keys()) this.forget(group, nodeId);
     for (const group of led) this.note(group, nodeId);
   }
 
@@ -219,11 +225,6 @@ export class LeaderLocator {
 
   #reachable(): readonly MemberId[] {
     return this.#deps.calls()?.reachable() ?? [];
-  }
-
-  #forget(group: GroupId, nodeId: MemberId): void {
-    const entry = this.#table.get(group);
-    if (entry?.source === 'peer' && entry.nodeId === nodeId) entry.source = 'none';
   }
 
   #change(group: GroupId, { nodeId, term }: KnownLeader, source: Entry['source']): void {

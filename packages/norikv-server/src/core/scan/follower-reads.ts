@@ -6,12 +6,9 @@ import {
   type LeaderConsistency,
   type ReadIndex,
 } from '../../domain/peer-calls/read-indexes.js';
-import { ELECTION_TIMEOUT_MS } from '../../domain/timing.js';
 import { ReplicaCatchUp } from './replica-catch-up.js';
-import { BARRIER_MS_MAX, type PartContext } from './scan-part.js';
+import { BARRIER_MS_MAX, type CoordinatorContext } from './scan-part.js';
 
-/** How long a member is assumed to lead a group after it has reported its read index. Shorter than a failover. */
-const LEADER_KNOWN_MS = ELECTION_TIMEOUT_MS;
 /** How long a node of an older version is not asked again. */
 const UNSUPPORTED_MS = 5_000;
 
@@ -32,7 +29,7 @@ interface Rounds {
  *
  * A *round* has two steps:
  *
- *  1. Ask the recent leaders of the groups for their read indexes (read-index-server.ts), or every reachable member if
+ *  1. Ask the leaders of the groups for their read indexes (read-index-server.ts), or every reachable member if
  *     a leader is unknown. Unlike Raft's own ReadIndex, this takes one call per member, uses the leaders' leases, and
  *     wakes no quiesced group.
  *  2. Wait briefly for the local replicas that have not applied their index (replica-catch-up.ts).
@@ -46,27 +43,20 @@ interface Rounds {
  *  - At most one round per consistency level is in flight.
  */
 export class FollowerReads {
-  readonly #context: PartContext;
+  readonly #context: CoordinatorContext;
   readonly #rounds: Readonly<Record<LeaderConsistency, Rounds>> = {
     lease: { running: undefined, next: undefined, groups: [] },
     linearizable: { running: undefined, next: undefined, groups: [] },
   };
   readonly #catchUp: ReplicaCatchUp;
-  readonly #leaders = new Map<GroupId, { readonly memberId: string; readonly untilMs: number }>();
   /** By node: until when it is taken to be of an older version. */
   readonly #unsupportedUntilMs = new Map<string, number>();
   /** The nodes whose last call timed out. A round still asks them, but does not wait for them. */
   readonly #silent = new Set<string>();
 
-  constructor(context: PartContext) {
+  constructor(context: CoordinatorContext) {
     this.#context = context;
     this.#catchUp = new ReplicaCatchUp(context.store, context.clock);
-  }
-
-  /** The member that has recently reported the group's read index. It may no longer lead. */
-  recentLeaderOf(group: GroupId, nowMs: number): string | undefined {
-    const leader = this.#leaders.get(group);
-    return leader !== undefined && nowMs < leader.untilMs ? leader.memberId : undefined;
   }
 
   /** Returns a round whose read indexes the leaders report after this call. */
@@ -85,8 +75,9 @@ export class FollowerReads {
 
   #start(consistency: LeaderConsistency, open: Set<GroupId>): Promise<readonly ReadIndex[]> {
     const rounds = this.#rounds[consistency];
+    const { leaders } = this.#context;
     const round = this.#collect(consistency, open).then(async (indexes) => {
-      for (const group of open) this.#leaders.delete(group);
+      for (const group of open) leaders.forget(group, leaders.leaderOf(group)?.nodeId);
       await this.#catchUp.wait(indexes);
       rounds.running = undefined;
       return indexes;
@@ -97,7 +88,7 @@ export class FollowerReads {
 
   /** Resolves when every group in `open` has an index, or every node has responded, has failed or is silent. */
   #collect(consistency: LeaderConsistency, open: Set<GroupId>): Promise<readonly ReadIndex[]> {
-    const { peers, clock } = this.#context;
+    const { peers, leaders, clock } = this.#context;
     const request = encodeReadIndexRequest(consistency);
     const indexes: ReadIndex[] = [];
     const ask = async (nodeId: string): Promise<void> => {
@@ -106,9 +97,8 @@ export class FollowerReads {
       try {
         const response = await peers.readIndexes(nodeId, request, BARRIER_MS_MAX);
         this.#silent.delete(nodeId);
-        const leader = { memberId: nodeId, untilMs: sentMs + LEADER_KNOWN_MS };
         for (const each of decodeReadIndexes(response)) {
-          this.#leaders.set(each.group, leader);
+          leaders.note(each.group, nodeId);
           if (open.delete(each.group)) indexes.push(each);
         }
       } catch (error) {
@@ -118,9 +108,8 @@ export class FollowerReads {
       }
     };
     return new Promise((resolve) => {
-      const nowMs = clock.monotonic();
-      const leaders = new Set(Array.from(open, (group) => this.recentLeaderOf(group, nowMs)));
-      const nodes = peers.reachable().filter((nodeId) => leaders.has(undefined) || leaders.has(nodeId));
+      const known = new Set(Array.from(open, (group) => leaders.leaderOf(group)?.nodeId));
+      const nodes = peers.reachable().filter((nodeId) => known.has(undefined) || known.has(nodeId));
       const awaited = new Set(nodes.filter((nodeId) => !this.#silent.has(nodeId)));
       if (awaited.size === 0) resolve([]);
       for (const nodeId of nodes) {

@@ -14,7 +14,7 @@ import type { ScanQuery } from '../../ports/kv.js';
 import { shareOf } from './part-limits.js';
 import type { ScanCoverage } from './scan-coverage.js';
 import { joinParts, type Part } from './scan-merge.js';
-import type { PartContext } from './scan-part.js';
+import type { CoordinatorContext } from './scan-part.js';
 import { readPart } from './scan-part.js';
 
 /** Long enough for two elections. After that the caller is better off trying another node. */
@@ -38,7 +38,8 @@ export type PartTemplate = Omit<PartRequest, 'groups' | 'timeoutMs' | 'indexes'>
  *
  * It sends the set of open groups to all reachable nodes at once, and each reads those that it leads. The coordinator
  * therefore needs no leader table, and finds a newly elected leader as fast as an old one. Groups that stay open, as
- * after a leader's failure, are requested again from every node without a request in flight, including this one.
+ * after a leader's failure, are requested again from every node without a request in flight, including this one. A
+ * change of leader ends the pause before that.
  *
  * A group is not requested again while a request for it is in flight and not overdue: under load, that would only add
  * work. Stale reads are the exception, because another replica can serve them instead of the slow one.
@@ -47,7 +48,7 @@ export class ScanGathering {
   readonly #parts: Part[] = [];
   /** The resume keys of the parts that reached their share of the page. */
   readonly #fullAt = new Set<Uint8Array>();
-  readonly #context: PartContext;
+  readonly #context: CoordinatorContext;
   readonly #query: ScanQuery;
   readonly #template: PartTemplate;
   readonly #coverage: ScanCoverage;
@@ -68,7 +69,7 @@ export class ScanGathering {
   #done = false;
   #wake: () => void = () => {};
 
-  constructor(context: PartContext, query: ScanQuery, template: PartTemplate, coverage: ScanCoverage) {
+  constructor(context: CoordinatorContext, query: ScanQuery, template: PartTemplate, coverage: ScanCoverage) {
     this.#context = context;
     this.#query = query;
     this.#template = template;
@@ -163,6 +164,10 @@ export class ScanGathering {
       (part) => {
         this.#inFlight.delete(nodeId);
         if (!this.#done) this.#accept(nodeId, part);
+        // The plan took this worker for their leader.
+        if (this.#hasDelegated && part.served.size < groups.size) {
+          for (const group of groups) if (!part.served.has(group)) this.#context.leaders.forget(group, nodeId);
+        }
         if (this.#coverage.openCount === 0 || this.#mustAskLeaders) this.#wake();
       },
       (error: unknown) => {
@@ -216,6 +221,8 @@ export class ScanGathering {
    * @throws NodeError `UNAVAILABLE`, `DEADLINE_EXCEEDED`, `CANCELLED`, `UNIMPLEMENTED`, `CORRUPTION`
    */
   async finish(): Promise<Part> {
+    const { leaders } = this.#context;
+    let { revision } = leaders;
     let waitMs = ROUND_MIN_MS;
     while (this.#coverage.openCount > 0) {
       if (!this.#mustAskLeaders) await this.#wait(waitMs);
@@ -223,28 +230,33 @@ export class ScanGathering {
       if (this.#query.signal?.aborted === true) throw new NodeError('CANCELLED', 'The scan was cancelled.');
       if (this.#corruption !== undefined) throw this.#corruption;
       if (this.#context.clock.monotonic() >= this.#untilMs) throw this.#failure();
-      if (this.#isMerelyLate()) continue;
+      const hasNewLeader = revision !== leaders.revision;
+      if (!hasNewLeader && this.#isMerelyLate()) continue;
+      revision = leaders.revision;
       this.#hasDelegated = false;
       this.request();
       this.#readLocally();
-      waitMs = Math.min(2 * waitMs, ROUND_MAX_MS);
+      waitMs = hasNewLeader ? ROUND_MIN_MS : Math.min(2 * waitMs, ROUND_MAX_MS);
     }
     if (this.#olderNodeId !== undefined) throw expiryUnsupported(`Node ${this.#olderNodeId}`);
     return joinParts(this.#parts, this.#template.reverse);
   }
 
   #wait(ms: number): Promise<void> {
-    const { clock } = this.#context;
+    const { clock, leaders } = this.#context;
     const { signal } = this.#query;
     return new Promise((resolve) => {
       const done = () => {
         timer.cancel();
+        unsubscribe?.();
         signal?.removeEventListener('abort', done);
         this.#wake = () => {};
         resolve();
       };
       const timer = clock.setTimer(Math.max(1, Math.min(ms, this.#untilMs - clock.monotonic())), done);
       signal?.addEventListener('abort', done);
+      // Every page has the first, short wait.
+      const unsubscribe = ms > ROUND_MIN_MS ? leaders.onChange(done) : undefined;
       this.#wake = done;
     });
   }

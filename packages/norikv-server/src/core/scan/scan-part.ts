@@ -15,6 +15,7 @@ import {
 import { HEARTBEAT_ROUND_MS } from '../../domain/timing.js';
 import type { GroupPeers } from '../../ports/group-peers.js';
 import type { ReadConsistency, ReadFreshness } from '../../ports/kv.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import type { Store } from '../store/store.js';
 import { within } from '../time/waiting.js';
@@ -36,6 +37,11 @@ export interface PartContext {
   readonly store: Store;
   readonly peers: GroupPeers;
   readonly clock: Clock;
+}
+
+/** What the node that coordinates a page needs. */
+export interface CoordinatorContext extends PartContext {
+  readonly leaders: LeaderLocator;
 }
 
 /**

@@ -2,13 +2,11 @@
 import { type GroupId, groupIdAt } from '../../domain/cluster/groups.js';
 import { hostOf } from '../../domain/cluster/hosts.js';
 import type { ScanQuery } from '../../ports/kv.js';
-import type { FollowerReads } from './follower-reads.js';
 import { isAvoided } from './scan-damage.js';
-import { isFreshEnough, type PartContext } from './scan-part.js';
+import { type CoordinatorContext, isFreshEnough } from './scan-part.js';
 
 /** What a plan depends on. A *sibling* is another worker of this node. */
-export interface PlanContext extends PartContext {
-  readonly followerReads: FollowerReads;
+export interface PlanContext extends CoordinatorContext {
   /** By sibling whose part has timed out: until when no plan relies on it. */
   readonly avoidedUntilMs: Map<string, number>;
 }
@@ -32,7 +30,7 @@ export type ScanPlan =
  * @throws NodeError `CORRUPTION` if no node can serve the group of a hash tag
  */
 export const planScan = (query: ScanQuery, context: PlanContext): ScanPlan => {
-  const { router, store, peers, clock, followerReads, avoidedUntilMs } = context;
+  const { router, store, peers, leaders, clock, avoidedUntilMs } = context;
   const { consistency, maxStalenessMs } = query;
   const isStale = consistency === 'stale_ok';
   const only = router.groupOfPrefix(query.prefix);
@@ -65,7 +63,7 @@ export const planScan = (query: ScanQuery, context: PlanContext): ScanPlan => {
     if (!delegations.has(sibling)) delegations.set(sibling, []);
     delegations.get(sibling)!.push(group);
     // A sibling that leads the group passes its own read barrier.
-    if (members.length > 1 && followerReads.recentLeaderOf(group, nowMs) !== sibling) followed.push(group);
+    if (members.length > 1 && leaders.leaderOf(group)?.nodeId !== sibling) followed.push(group);
   }
   return { kind: 'replicas', followed, delegations };
 };

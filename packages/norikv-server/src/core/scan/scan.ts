@@ -14,7 +14,7 @@ import { ScanCoverage } from './scan-coverage.js';
 import { readAroundDamage } from './scan-damage.js';
 import { type PartTemplate, ScanGathering } from './scan-gathering.js';
 import { blockedAfterMs } from './scan-locks.js';
-import { BARRIER_MS_MAX, type PartContext, readableGroups, selectReadable } from './scan-part.js';
+import { BARRIER_MS_MAX, type CoordinatorContext, readableGroups, selectReadable } from './scan-part.js';
 import { type Delegations, type PlanContext, planScan, type ScanPlan } from './scan-plan.js';
 import { encodeToken, NO_TOKEN, pageLimit, rangeOf } from './scan-range.js';
 import {
@@ -37,13 +37,14 @@ const DELEGATING_SIBLINGS_MAX = 11;
 
 /** What the coordinator of a scan needs. */
 export interface ScanContext extends PlanContext {
+  readonly followerReads: FollowerReads;
   readonly allGroups: readonly GroupId[];
   readonly admission: ScanAdmission;
   readonly delegatingAdmission: ScanAdmission;
 }
 
 /** Adds the state that the scans of one node share. */
-export const scanContextOf = <Context extends PartContext>(context: Context): Context & ScanContext => ({
+export const scanContextOf = <Context extends CoordinatorContext>(context: Context): Context & ScanContext => ({
   ...context,
   allGroups: Array.from({ length: context.router.groupCount }, (_, at) => groupIdAt(at)),
   admission: new ScanAdmission(context.clock),

@@ -20,6 +20,7 @@ import type {
   TxnRequest,
   WriteRequest,
 } from '../../ports/kv.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { LockService } from '../locks/lock-service.js';
 import { txnProposal } from '../proposals/proposal.js';
 import { failRequest } from '../proposals/respond.js';
@@ -49,6 +50,7 @@ export interface KvBackend extends ViewBackend {
   readonly router: Router;
   readonly store: Store;
   readonly peers: GroupPeers;
+  readonly leaders: LeaderLocator;
   readonly locks: LockService;
   readonly crossGroup: Pick<CrossGroupTxns, 'run'>;
   readonly watch: (query: WatchQuery) => ChangeFeed;

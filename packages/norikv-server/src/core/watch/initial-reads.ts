@@ -14,7 +14,7 @@ import type { KvOperations, ScanPage, ScanQuery } from '../../ports/kv.js';
 import { PEER_METHOD } from '../../ports/peer-calls.js';
 import { missingResult } from '../forwarding/forwarding-loop.js';
 import type { Router } from '../requests/router.js';
-import type { LeaderTracker } from './leader-tracker.js';
+import type { LeaderConfirmations } from './leader-confirmations.js';
 import type { PeerRoutes } from './peer-routes.js';
 
 export interface InitialReadsDependencies {
@@ -23,7 +23,7 @@ export interface InitialReadsDependencies {
   /** Undefined: there are no other nodes. */
   readonly routes: PeerRoutes | undefined;
   readonly peers: Pick<GroupPeers, 'nodeId' | 'membersOf'>;
-  readonly leaders: LeaderTracker;
+  readonly leaders: LeaderConfirmations;
   readonly router: Router;
   readonly clock: Clock;
 }

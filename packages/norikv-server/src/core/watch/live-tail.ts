@@ -3,8 +3,9 @@ import type { GroupId } from '../../domain/cluster/groups.js';
 import type { TimedPosition } from '../../domain/kv/timed-position.js';
 import type { ChangeFilter, GroupChanges, GroupRead } from '../../domain/peer-calls/read-changes.js';
 import { KeyRanges, NO_RANGES } from '../../domain/watch/key-ranges.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
+import { LeaderConfirmations } from './leader-confirmations.js';
 import { isRecent, type LeaderProgress, progressOf } from './leader-progress.js';
-import { LeaderTracker } from './leader-tracker.js';
 import { RangeIndex } from './range-index.js';
 import { type EntryWindow, RecentEntries } from './recent-entries.js';
 import type { ReplicaClient } from './replica-client.js';
@@ -71,7 +72,7 @@ const covers = (filter: ChangeFilter, other: ChangeFilter): boolean =>
  * - A response is used only if it starts where its window ends. Late and repeated responses are harmless.
  */
 export class LiveTail {
-  readonly leaders: LeaderTracker;
+  readonly leaders: LeaderConfirmations;
   readonly #client: ReplicaClient;
   readonly #clock: Clock;
   readonly #recent = new RecentEntries();
@@ -91,10 +92,10 @@ export class LiveTail {
   #sweeps = 0;
   #isPollScheduled = false;
 
-  constructor(client: ReplicaClient, clock: Clock) {
+  constructor(client: ReplicaClient, locator: LeaderLocator, clock: Clock) {
     this.#client = client;
     this.#clock = clock;
-    this.leaders = new LeaderTracker(client, clock, () => {
+    this.leaders = new LeaderConfirmations(client, locator, clock, () => {
       this.#schedulePolls();
       this.#wakeAll();
     });

@@ -6,6 +6,7 @@ import { asNodeError, NodeError } from '../../domain/node-error.js';
 import { FAILOVER_MS } from '../../domain/timing.js';
 import type { ChangeFeed, WatchQuery } from '../../ports/change-feed.js';
 import type { KvOperations } from '../../ports/kv.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import type { Router } from '../requests/router.js';
 import { InitialReads } from './initial-reads.js';
 import { LiveTail } from './live-tail.js';
@@ -32,6 +33,7 @@ export interface WatchServiceDependencies {
   readonly router: Router;
   readonly clusterId: Uint8Array;
   readonly client: ReplicaClient;
+  readonly leaders: LeaderLocator;
   /** Undefined: there are no other nodes. */
   readonly routes: PeerRoutes | undefined;
   /** Reads the initial state, from whichever nodes lead. */
@@ -66,7 +68,7 @@ const unavailable = (why: string): NodeError =>
  *     │           └───── while it catches up ────▲
  *     └────▶ InitialState ─▶ gets and scans
  *
- * One timer, which runs only while there are watches, drives the search for leaders and renews the pins. Every replica
+ * One timer, which runs only while there are watches, has the leaders confirmed and renews the pins. Every replica
  * pins the history that the initial states need, so that a new leader has it too. The live tail needs no pins: its
  * leader caches the latest entries, and replicas retain those of the last seconds for each other.
  */
@@ -90,7 +92,7 @@ export class WatchService {
     this.#planner = new WatchPlanner(router, clusterId);
     this.#openGauge = meter.gauge('kv_watches', {}, { help: 'Open watches that this node serves.' });
     this.#openGauge.set(0);
-    const tail = new LiveTail(client, clock);
+    const tail = new LiveTail(client, deps.leaders, clock);
     this.#context = {
       router,
       clusterId,

@@ -1,4 +1,5 @@
 // The exchange between a repairing replica and its sources, on real stores in virtual time.
+
 import { noopMeter } from 'nori-observe';
 import { Rng } from 'nori-testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -15,6 +16,7 @@ import {
 } from '../../../src/domain/peer-calls/repair-step.js';
 import { silentLogger } from '../../../src/ports/logger.js';
 import type { PeerCalls } from '../../../src/ports/peer-calls.js';
+import { ALONE, locatorOf } from '../fixture.js';
 import { MIB, StoreCluster } from '../store-cluster.js';
 
 const GROUP = asGroupId(1);
@@ -58,6 +60,7 @@ beforeEach(async () => {
       ...cluster.node(nodeId),
       ...{ peers: { nodeId, membersOf: () => HOSTS }, calls, nowMs: () => cluster.clock.now() },
       ...{ clock: cluster.clock, meter: noopMeter, logger: silentLogger },
+      leaders: locatorOf(ALONE, cluster.node(nodeId).log, cluster.clock),
     });
     repairs.set(nodeId, repair);
     startSource(nodeId);

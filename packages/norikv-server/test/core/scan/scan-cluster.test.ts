@@ -12,7 +12,7 @@ import { NodeError } from '../../../src/domain/node-error.js';
 import { decodePartRequest, decodePartResponse, encodePartRequest } from '../../../src/domain/peer-calls/scan-part.js';
 import type { GroupPeers } from '../../../src/ports/group-peers.js';
 import type { ScanQuery } from '../../../src/ports/kv.js';
-import { locksOf, type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
+import { locatorOf, locksOf, type PutOptions, put, scanQuery, text, utf8 } from '../fixture.js';
 import { StoreCluster } from '../store-cluster.js';
 
 const GROUPS = 15;
@@ -81,6 +81,7 @@ const start = async (nodeCount: number, level?: number, { workers = 1, gatheredO
   for (const [nodeId, service] of services)
     service.open({
       ...contextOf(nodeId),
+      leaders: locatorOf(peersOf(nodeId), cluster.node(nodeId).log, clock),
       features: { requireTransactions: unused, allowReadOnlyTransactions: unused },
       locks: locksOf(cluster.node(nodeId).store, clock),
       watch: unused,
@@ -202,10 +203,10 @@ describe('a node with a replica of every group', () => {
     expect(calls).toMatchObject({ indexes: 2, parts: 0 });
   });
 
-  test('asks only the recent leader for read indexes', async () => {
+  test('asks only the leader for read indexes', async () => {
     const { calls, complete, scanRemote } = await start(3, undefined, { gatheredOn: 2 });
     for (let i = 0; i < 3; i++) await complete(scanRemote());
-    expect(calls).toMatchObject({ indexes: 2 + 1 + 1, parts: 0 });
+    expect(calls).toMatchObject({ indexes: 3, parts: 0 });
   });
 
   test('requests parts from an older node, and asks it for read indexes again later', async () => {

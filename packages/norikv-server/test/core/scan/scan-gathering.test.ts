@@ -18,7 +18,7 @@ import {
   type PartRequest,
   type PartResponse,
 } from '../../../src/domain/peer-calls/scan-part.js';
-import { scanQuery, text, utf8 } from '../fixture.js';
+import { ALONE, locatorOf, scanQuery, text, utf8 } from '../fixture.js';
 
 const SHARDS = 16;
 let router: Router;
@@ -64,6 +64,7 @@ const gather = async (scripts: Readonly<Record<string, Script>>, deadlineInMs = 
     router,
     store: idle,
     clock: systemClock,
+    leaders: locatorOf(ALONE, undefined, systemClock),
     peers: {
       nodeId: 'n1',
       reachable: () => Object.keys(scripts),

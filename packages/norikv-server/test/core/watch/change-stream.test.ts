@@ -7,6 +7,7 @@ import { ResponseBudget } from '../../../src/core/watch/response-budget.js';
 import { asGroupId } from '../../../src/domain/cluster/groups.js';
 import { NodeError } from '../../../src/domain/node-error.js';
 import { NO_RANGES } from '../../../src/domain/watch/key-ranges.js';
+import { ALONE, locatorOf } from '../fixture.js';
 
 test('a stream fails with COMPACTED if the last replica that might have its history is removed', async () => {
   const clock = new VirtualClock();
@@ -27,7 +28,12 @@ test('a stream fails with COMPACTED if the last replica that might have its hist
     peers: { nodeId: 'leader', membersOf: () => hosts },
     routes: { call: removeFollower, probe: () => new Promise(() => {}) },
   });
-  const context = { tail: new LiveTail(client, clock), client, budget: new ResponseBudget(clock), clock };
+  const context = {
+    tail: new LiveTail(client, locatorOf(ALONE, undefined, clock), clock),
+    client,
+    budget: new ResponseBudget(clock),
+    clock,
+  };
   const stream = new ChangeStream(
     context,
     { onWake: () => {} },

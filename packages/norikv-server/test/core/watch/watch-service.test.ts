@@ -7,6 +7,7 @@ import { ReplicaClient } from '../../../src/core/watch/replica-client.js';
 import { WatchService } from '../../../src/core/watch/watch-service.js';
 import { evenRanges, SHARD_COUNT } from '../../../src/domain/cluster/groups.js';
 import { queryOf } from '../../wiring/watcher.js';
+import { ALONE, locatorOf } from '../fixture.js';
 
 const unused = (): never => {
   throw new Error('not part of this test');
@@ -25,6 +26,7 @@ test('counts the open watches, and refuses those beyond the limit until one is c
       peers: { nodeId: 'n1', membersOf: () => [] },
       routes: undefined,
     }),
+    leaders: locatorOf(ALONE, undefined, new VirtualClock()),
     routes: undefined,
     confirmUsers: unused,
     hasOutdatedUsers: () => false,

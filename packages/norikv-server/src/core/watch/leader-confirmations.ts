@@ -1,5 +1,6 @@
 import type { Clock } from 'nori-io';
 import type { GroupId } from '../../domain/cluster/groups.js';
+import type { LeaderLocator } from '../leaders/leader-locator.js';
 import { NEVER } from './leader-progress.js';
 import type { ReplicaClient } from './replica-client.js';
 
@@ -10,20 +11,25 @@ const UNREACHABLE_TICKS = 20;
 
 interface Tracked {
   users: number;
-  leader: string | undefined;
+  /** The node of the last confirmation, unless the locator has reported another since. */
+  confirmedBy: string | undefined;
   /** Ticks rather than time, so that a pause of this process does not count against the group. */
   age: number;
   /** When the request for the last confirmation was sent. */
   confirmedMs: number;
+  changedMs: number;
 }
 
 /**
- * Knows the leaders of the watched groups. It has each leader confirm its groups several times a second, with one call
- * per node. If a leader denies that or stays silent, it asks all replicas. This one rule covers leaders that are
- * deposed, stopped, frozen or isolated, whether or not this node has a replica.
+ * Has the leaders of the watched groups confirm them several times a second, with one call per node. That proves how
+ * recent a watch is, and shows which groups are unreachable.
+ *
+ * The {@link LeaderLocator} names the leader. If it knows none, or that one does not confirm, all replicas are asked.
+ * Unlike the locator's own calls, these are relayed around a link that is down, so a confirmation outranks its table.
  */
-export class LeaderTracker {
+export class LeaderConfirmations {
   readonly #client: ReplicaClient;
+  readonly #locator: LeaderLocator;
   readonly #clock: Clock;
   readonly #onChange: () => void;
   readonly #groups = new Map<GroupId, Tracked>();
@@ -32,21 +38,25 @@ export class LeaderTracker {
   #isAskScheduled = false;
 
   /** @param onChange a group has a new leader, or has become reachable or unreachable */
-  constructor(client: ReplicaClient, clock: Clock, onChange: () => void) {
+  constructor(client: ReplicaClient, locator: LeaderLocator, clock: Clock, onChange: () => void) {
     this.#client = client;
     this.#clock = clock;
     this.#onChange = onChange;
+    this.#locator = locator;
+    locator.onChange((groups) => this.#follow(groups));
   }
 
   /** Undefined while it is being searched for. */
   leaderOf(group: GroupId): string | undefined {
-    return this.#groups.get(group)?.leader;
+    const tracked = this.#groups.get(group);
+    if (tracked === undefined || tracked.age >= UNREACHABLE_TICKS) return undefined;
+    return tracked.confirmedBy ?? this.#locator.leaderOf(group)?.nodeId;
   }
 
   /** A time such that the node has applied every write of the group that was acknowledged before it. */
   confirmedMs(group: GroupId, nodeId: string): number {
     const tracked = this.#groups.get(group);
-    return tracked?.leader === nodeId ? tracked.confirmedMs : NEVER;
+    return tracked?.confirmedBy === nodeId ? tracked.confirmedMs : NEVER;
   }
 
   isUnreachable(group: GroupId): boolean {
@@ -61,13 +71,13 @@ export class LeaderTracker {
     return (this.#groups.get(group)?.users ?? 0) > 0;
   }
 
-  /** Tracks the groups until each call has been matched by {@link LeaderTracker.release}. */
+  /** Tracks the groups until each call has been matched by {@link LeaderConfirmations.release}. */
   retain(groups: readonly GroupId[]): void {
     for (const group of groups) {
       const tracked = this.#groups.get(group);
       if (tracked !== undefined) tracked.users++;
       else {
-        this.#groups.set(group, { users: 1, leader: undefined, age: 0, confirmedMs: NEVER });
+        this.#groups.set(group, { users: 1, confirmedBy: undefined, age: 0, confirmedMs: NEVER, changedMs: NEVER });
         this.#scheduleAsk();
       }
     }
@@ -82,14 +92,25 @@ export class LeaderTracker {
     let isChanged = false;
     for (const [group, tracked] of this.#groups) {
       if (tracked.users === 0) this.#groups.delete(group);
-      else if (++tracked.age === UNREACHABLE_TICKS) {
-        tracked.leader = undefined;
-        isChanged = true;
-      }
+      else if (++tracked.age === UNREACHABLE_TICKS) isChanged = true;
     }
     this.#askAll();
     if (isChanged) this.#onChange();
     return this.#groups.size > 0;
+  }
+
+  #follow(groups: ReadonlySet<GroupId>): void {
+    let isChanged = false;
+    for (const group of groups) {
+      const tracked = this.#groups.get(group);
+      if (tracked === undefined || tracked.confirmedBy === this.#locator.leaderOf(group)?.nodeId) continue;
+      tracked.confirmedBy = undefined;
+      tracked.changedMs = this.#clock.monotonic();
+      isChanged = true;
+    }
+    if (!isChanged) return;
+    this.#scheduleAsk();
+    this.#onChange();
   }
 
   #scheduleAsk(): void {
@@ -104,8 +125,9 @@ export class LeaderTracker {
 
   #askAll(): void {
     const byNode = new Map<string, GroupId[]>();
-    for (const [group, { leader, age }] of this.#groups) {
-      if (leader !== undefined && age < CONFIRM_TICKS) continue;
+    for (const [group, { confirmedBy, age }] of this.#groups) {
+      if (confirmedBy !== undefined && age < CONFIRM_TICKS) continue;
+      const leader = this.leaderOf(group);
       const nodes = leader !== undefined && age < SEARCH_TICKS ? [leader] : this.#client.membersOf(group);
       for (const nodeId of nodes) {
         if (this.#asked.has(nodeId)) continue;
@@ -125,13 +147,14 @@ export class LeaderTracker {
     let isChanged = false;
     for (const group of groups) {
       const tracked = this.#groups.get(group);
-      if (tracked === undefined) continue;
+      if (tracked === undefined || sentMs < tracked.changedMs) continue;
       if (led.has(group)) {
-        isChanged ||= tracked.leader !== nodeId;
-        tracked.leader = nodeId;
+        isChanged ||= this.leaderOf(group) !== nodeId;
+        tracked.confirmedBy = nodeId;
         tracked.age = 0;
         tracked.confirmedMs = sentMs;
-      } else if (tracked.leader === nodeId) tracked.age = Math.max(tracked.age, SEARCH_TICKS);
+        this.#locator.note(group, nodeId);
+      } else if (this.leaderOf(group) === nodeId) tracked.age = Math.max(tracked.age, SEARCH_TICKS);
     }
     if (isOutdated) this.#askAll();
     if (isChanged) this.#onChange();

@@ -60,6 +60,8 @@ export interface VirtualNode {
   failure?: Error & { readonly code?: string };
   /** Cuts the power. Returns what is left of the disk. */
   kill(): MemoryFileSystem;
+  /** Stops the process, whose connections stay open. */
+  freeze(): void;
 }
 
 export const isReady = (node: VirtualNode): boolean => node.failure === undefined && !!node.service?.status().ready;
@@ -117,6 +119,7 @@ export class VirtualCluster {
       get isRunning() {
         return !clock.hasEnded;
       },
+      freeze: () => clock.stop(),
       kill: () => {
         if (remains !== undefined) return remains;
         clock.end();

@@ -105,7 +105,7 @@ export class NodeProcess {
     this.ready = new Promise((resolve) =>
       child.stdout!.setEncoding('utf8').on('data', (text: string) => {
         this.#stdout += text;
-        if (/^norikv ready .*\n/m.test(this.#stdout)) resolve();
+        if (/norikv ready .*\n/.test(this.#stdout)) resolve();
       }),
     );
     this.exited = new Promise((resolve) =>
@@ -163,7 +163,7 @@ export class NodeProcess {
   }
 
   #field(name: string): string {
-    const value = new RegExp(` ${name}=(\\S+)`).exec(this.readyLine)?.[1];
+    const value = new RegExp(` ${name}=(\\S+)`).exec(/norikv ready .*/.exec(this.#stdout)?.[0] ?? '')?.[1];
     if (value === undefined) throw new Error(`The ready line has no ${name}: ${this.readyLine}`);
     return value;
   }

@@ -20,6 +20,7 @@ import {
   unblocksReads,
 } from './proposal.js';
 import { failRequest } from './respond.js';
+import { SharedRounds } from './shared-rounds.js';
 
 const RETRY_AFTER_MS = 50;
 /** A paced write is refused if its expected wait exceeds this share of the time to its deadline, or the maximum. */
@@ -69,7 +70,7 @@ export interface ProposalQueueDependencies {
 /** What other subsystems use of the {@link ProposalQueue}. */
 export type Proposer = Pick<
   ProposalQueue,
-  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'readOnlyReason' | 'allowsSharedLocks'
+  'write' | 'barrier' | 'advanceTime' | 'propose' | 'pause' | 'beforeBatch' | 'readOnlyReason' | 'allowsSharedLocks'
 >;
 
 /**
@@ -77,7 +78,8 @@ export type Proposer = Pick<
  *
  * A write first waits until its group has a known leader. It then joins the group's queue, unless this node is not the
  * leader, the replica is damaged, the disk is full, the queues are full, or pacing would delay it too long. Whenever
- * the log accepts proposals, a microtask packs the queued writes of all groups into one batch.
+ * the log accepts proposals, a microtask packs the queued writes of all groups into one batch. Only the steps of
+ * two-phase commits may wait for a later one ({@link SharedRounds}).
  *
  * A write that this class fails was never proposed, so it is certain not to be applied. Every proposal to a data group
  * passes through here, so {@link ProposalQueue.pause} holds for all of them.
@@ -100,6 +102,7 @@ export class ProposalQueue {
   readonly #awaitingLeader = new GroupQueues();
   readonly #groupsAwaitingLeader = new Set<GroupId>();
   readonly #clocks: GroupClocks;
+  readonly #rounds: SharedRounds;
   /** Upkeep that is queued or in flight. */
   readonly #upkeep = new Set<UpkeepProposal>();
   #isBatchScheduled = false;
@@ -117,6 +120,8 @@ export class ProposalQueue {
   readonly proposed = { writes: 0, writtenBytes: 0 };
   /** Undefined on a node without peers. */
   fullDisks: FullDisks | undefined;
+  /** Called before each batch is packed. What it proposes joins that batch. */
+  beforeBatch: (() => void) | undefined;
 
   constructor({ log, storage, clock, meter, clocks, screen, level, onWrite }: ProposalQueueDependencies) {
     this.#log = log;
@@ -126,6 +131,7 @@ export class ProposalQueue {
     this.#level = level;
     this.#screen = screen;
     this.#onWrite = onWrite;
+    this.#rounds = new SharedRounds(clock, () => this.wake());
     this.#pendingGauge = meter.gauge('kv_pending_writes', undefined, { help: 'Writes queued for the Raft log.' });
   }
 
@@ -251,6 +257,7 @@ export class ProposalQueue {
       failRequest(request, refusal);
       return;
     }
+    this.#rounds.onQueued(request, this.#pending.requests === 0);
     this.#enqueue(this.#pending, group, request);
     this.#pendingGauge.set(this.#pending.requests);
     this.#scheduleBatch();
@@ -297,6 +304,7 @@ export class ProposalQueue {
 
   #scheduleBatch(): void {
     if (this.#isBatchScheduled || !this.#log.accepting || this.#waitingForStorage || this.#waitingForTime) return;
+    if (this.#rounds.isWaiting) return;
     this.#isBatchScheduled = true;
     queueMicrotask(() => {
       this.#isBatchScheduled = false;
@@ -308,6 +316,8 @@ export class ProposalQueue {
     if (this.#pauses > 0 || !this.#log.accepting || this.#pending.requests === 0) return;
     if (this.#storage.stalled && !this.#proceedWhileStalled()) return;
     if (!this.#clocks.cluster.isConfirmed() && !this.#proceedWithoutTime()) return;
+    this.beforeBatch?.();
+    this.#rounds.onProposed();
     const nowMs = this.#clocks.cluster.now() || UNKNOWN_TIME_MS;
     const monotonicMs = this.#clock.monotonic();
     let hasTaken = false;
@@ -380,6 +390,11 @@ export class ProposalQueue {
     this.#pendingGauge.set(this.#pending.requests);
     for (const request of waiting) failRequest(request, error);
     this.#checkDrained();
+  }
+
+  /** Called when an entry that this node proposed has been applied. */
+  onApplied(): void {
+    this.#rounds.onApplied();
   }
 
   /** Called when the log has capacity again. */

@@ -11,7 +11,7 @@ import type { ApplyResult } from '../state-machine/group-state-machine.js';
 import type { StoreListener } from './store-listener.js';
 
 export interface ResponderDependencies {
-  readonly writes: Pick<ProposalQueue, 'write'>;
+  readonly writes: Pick<ProposalQueue, 'write' | 'onApplied'>;
   readonly waits: Pick<LockedKeyQueue, 'add'>;
   readonly overtaken: Pick<OvertakenWrites, 'complete'>;
   readonly listeners: readonly StoreListener[];
@@ -43,6 +43,7 @@ export class Responder {
       else if (each === 'locked') this.writeWhenUnlocked(this.#lockedIn.get(results)!, requests[i] as ClientProposal);
       else respond(requests[i]!, each);
     }
+    this.#deps.writes.onApplied();
     for (const listener of this.#deps.listeners) listener.onProposalApplied?.(requests, results);
   }
 

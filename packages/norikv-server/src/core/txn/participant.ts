@@ -53,7 +53,7 @@ export class Participant implements Pick<TxnCalls, 'prepare' | 'resolve'> {
 
   constructor(deps: ParticipantDependencies) {
     this.#deps = deps;
-    this.#deferred = new DeferredResolves(deps.clock, deps.store.waits);
+    this.#deferred = new DeferredResolves(deps.clock, deps.store.waits, deps.store.writes);
   }
 
   async prepare(request: PrepareRequest): Promise<Vote | 'busy'> {

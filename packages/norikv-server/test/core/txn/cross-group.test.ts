@@ -415,15 +415,27 @@ describe('a locked key', () => {
     expect(new Set(await Promise.all(gets))).toEqual(new Set([undefined]));
   });
 
-  test('is unlocked after 5 ms, or as soon as a request needs it', async () => {
-    const { node, clock, prepare, isPending } = await open();
-    const first = (await prepare(A, { writes: [putOf(A, 'first')] })).end(true, 4);
-    expect(await isPending(first)).toBe(true);
+  test('is unlocked after 5 ms, with the next batch of any group, or as soon as a request needs it', async () => {
+    const { node, store, clock, prepare } = await open();
+    const proposes = vi.spyOn(store.log, 'propose');
+    /** Commits a write of A. Its resolve has to wait. */
+    const commit = async (value: string, afterMs: number) => {
+      const { end } = await prepare(A, { writes: [putOf(A, value)] });
+      proposes.mockClear();
+      const resolved = end(true, afterMs);
+      await new Promise(setImmediate);
+      expect(proposes).not.toHaveBeenCalled();
+      return { resolved };
+    };
+    const first = await commit('first', 4);
     clock.advance(1);
-    await first;
-    const second = (await prepare(A, { writes: [putOf(A, 'second')] })).end(true, 0);
-    expect(await isPending(second)).toBe(true);
-    expect((await get(node, A)).value).toBe('second');
+    await first.resolved;
+    const second = await commit('second', 0);
+    await put(node, B, 'other');
+    await second.resolved;
+    expect(proposes.mock.calls.map(([batch]) => batch.map(({ group }) => group).sort())).toEqual([[1, 2]]);
+    await commit('third', 0);
+    expect((await get(node, A)).value).toBe('third');
   });
 
   test('outlives its expiry if the transaction renews it', async () => {

@@ -235,7 +235,17 @@ const CUT_MUTANTS: readonly DirectedMutant[] = [
   ),
 ];
 
+const WATCH_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'last-initial-page-dropped',
+    testsOf('core/watch/initial-state')('without its last page'),
+    'A watch that wakes while the last page of its initial state arrives goes on without that page.',
+    patch('core/watch/initial-state', 'if (this.#isReading) return false;', ''),
+  ),
+];
+
 export const DIRECTED_MUTANTS: readonly DirectedMutant[] = [
+  ...WATCH_MUTANTS,
   ...LEASE_MUTANTS,
   ...EXPIRY_MUTANTS,
   ...LOCK_MUTANTS,

@@ -69,6 +69,8 @@ export class InitialState implements PacedReader {
   /** Whether every key has been taken. */
   get isComplete(): boolean {
     const { keys, prefixes } = this.#ranges;
+    // A read advances the counts a few microtasks before it stores its rows.
+    if (this.#isReading) return false;
     return this.#rows.length === 0 && this.#keysRead === keys.length && this.#prefixesRead === prefixes.length;
   }
 

@@ -72,6 +72,19 @@ test('refuses to append to a closed file, to that of another layer, and to a pla
   expect(readFile(fs, '/plain')).toEqual(TEXT);
 });
 
+test.each([
+  ['close', (file) => file.close()],
+  ['closeSync', (file) => file.closeSync()],
+  ['reset', (file) => file.encryption.reset()],
+])('%s retires the salt for all handles of a file', async (_, retire) => {
+  const { fs } = await setUp();
+  const creator = await fs.open('/new', 'create');
+  const other = await fs.open('/new', 'write');
+  await other.write([TEXT], 0);
+  await retire(creator);
+  await expect(other.write([TEXT], TEXT.length)).rejects.toMatchObject(REFUSED);
+});
+
 test('a reset changes the key stream, and preallocation reveals none', async () => {
   const { base, fs } = await setUp();
   const before = readFile(base, '/old').subarray(64);

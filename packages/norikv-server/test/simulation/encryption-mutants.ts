@@ -3,9 +3,16 @@ import { type DirectedMutant, directed, patch, testsOf } from './mutant.js';
 
 const nodes = testsOf('wiring/encryption.integration');
 const monitor = testsOf('core/monitoring/encryption-monitor');
+const layer = testsOf('../../nori-io/test/encryption/encrypted-file-system');
 const DATA_DIR = 'adapters/storage/data-dir';
 const SURVEY = 'adapters/storage/key-survey';
 const MONITOR = 'core/monitoring/encryption-monitor';
+
+const inLayer = (find: string, replace: string) => ({
+  file: '../nori-io/src/encryption/encrypted-file-system.ts',
+  find,
+  replace,
+});
 
 export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
   directed(
@@ -49,6 +56,18 @@ export const ENCRYPTION_MUTANTS: readonly DirectedMutant[] = [
     find: 'await copy.datasync();',
     replace: '',
   }),
+  directed(
+    'salt-outlives-a-close',
+    layer('retires the salt'),
+    'A file takes data after its creator has closed it synchronously.',
+    inLayer('this.#layer.writable.delete(this.#salt);\n    this.#file.closeSync();', '{} this.#file.closeSync();'),
+  ),
+  directed(
+    'salt-outlives-a-reset',
+    layer('retires the salt'),
+    'Another handle of a file goes on writing under the salt from before a reset.',
+    inLayer('writable.delete(this.#salt);\n    const salt', 'const salt'),
+  ),
   directed(
     'small-files-keep-key',
     nodes('a rotation'),

@@ -67,6 +67,13 @@ export const SHARED_LOCK_MUTANTS: readonly DirectedMutant[] = [
     patch('domain/txn/txn-table', 'else if (wasExclusive)', 'else if (false)'),
   ),
   directed(
+    'second-shared-key-expires',
+    oneStore('the later of two expiries'),
+    'After one shared key has expired, another one expires under its locker.',
+    patch('domain/txn/txn-table', 'else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs);', ''),
+    patch('domain/txn/txn-table', 'mustPrecedeExpiries(this, this.#nextExpiryMs);', '0;'),
+  ),
+  directed(
     'event-at-the-first-resolve',
     oneStore('postpones the expiry'),
     'An expired key gets its event while it still has lockers.',

@@ -111,6 +111,22 @@ test('a call follows an earlier return at the same virtual time', async () => {
   expect(() => histories.check()).toThrow('Not strictly serializable');
 });
 
+test('only a transaction that may have committed lets a key outlive its TTL', async () => {
+  const checkAfter = async (kind) => {
+    let nowMs = 0;
+    const sim = { profile: { spansGroups: true }, clock: { monotonic: () => nowMs }, shared: { clocks: { ms: 0 } } };
+    const histories = new TxnHistories(sim);
+    const send = (request, result) => histories.send({ send: async () => result }, histories.current, request);
+    await send(put('a', '1', 10), { kind: 'written', version: version(1) });
+    await send({ kind: 'txn', txn: { reads: ['a'], writes: [B] } }, { kind });
+    nowMs = 100;
+    await send({ kind: 'get', key: 'a' }, { kind: 'value', ...HAS_A });
+    histories.check();
+  };
+  await checkAfter('unknown');
+  await expect(checkAfter('failed')).rejects.toThrow('Not strictly serializable');
+});
+
 const scanned = async (returned, options) => {
   const scan = () => returned.map((key) => ({ key: Buffer.from(key) }));
   const reader = new ViewReader({ scan }, { tag: 'h', prefix: '', keys: ['a', 'b', 'c', 'd'] }, () => 0);

@@ -305,11 +305,11 @@ export class TxnHistories {
     return this.put(key, ttlOf(rng));
   }
 
-  /** The transactions that may have locked a key by then. A lock postpones its expiry. */
+  /** The transactions that may have locked a key by then. A lock postpones its expiry, unless it fails. */
   #lockersOf(key: string, untilAt: number): Operation<Input, Output>[] {
     if (!this.#sim.profile.spansGroups) return [];
-    return this.#operations.filter(({ input, callAt }) => {
-      if (!('txn' in input) || callAt > untilAt) return false;
+    return this.#operations.filter(({ input, output, callAt }) => {
+      if (!('txn' in input) || output === FAILED || callAt > untilAt) return false;
       // The commit of a callback is a `txn` with a check for each get. Its ranges postpone nothing.
       const isCommit = input.request === 'transact' && input.txn.writes !== undefined;
       if (input.request !== 'txn' && !isCommit) return false;
@@ -343,7 +343,7 @@ export class TxnHistories {
       return expiring.map(({ key, ttlMs }) => {
         const dueAt = returnAt! + ttlMs! + toleranceMs;
         const lockers = this.#lockersOf(key, dueAt + toleranceMs);
-        const isOpen = output === UNKNOWN || lockers.some((locker) => typeof locker.output === 'symbol');
+        const isOpen = output === UNKNOWN || lockers.some((locker) => locker.output === UNKNOWN);
         return {
           process: 0,
           input: { tag: input.tag, id: input.id, expires: key },

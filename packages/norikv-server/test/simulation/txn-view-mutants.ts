@@ -25,6 +25,18 @@ export const TXN_VIEW_MUTANTS: readonly DirectedMutant[] = [
     patch(VIEWS, 'return page;', `return ${SCAN};`),
   ),
   directed(
+    'suspended-cursor',
+    views('its block is not cached'),
+    'A validation ends at its first cache miss.',
+    patch(DETECTOR, '(cursor.valid || cursor.isSuspended) && walk', 'cursor.valid && walk'),
+  ),
+  directed(
+    'uncached-key',
+    views('its block is not cached'),
+    'A key whose block is not cached counts as unchanged.',
+    patch(DETECTOR, "write === 'not_cached') return write;", "write === 'not_cached') return undefined;"),
+  ),
+  directed(
     'by-version',
     views('with an older version'),
     'A write is dated by its version, and not by when it was applied.',

@@ -275,6 +275,17 @@ describe('on one node', () => {
     expect(await run({ ...parts, writes: [touchOf('none')] })).toMatchObject({ ...CHANGED, index: 1 });
   });
 
+  test.each([
+    ['a range', SEATS],
+    // With a hash tag, the range has one group, and is validated by a get.
+    ['one key', { start: utf8('seat:{t}'), end: utf8('seat:{t}\0') }],
+  ])('an insert into %s is a change, although its block is not cached', async (_, range) => {
+    const view = await open();
+    await write(putOf('seat:{t}', ''));
+    await compact();
+    expect(await run({ view, unchanged: [range], writes: [putOf('result', '')] })).toMatchObject(CHANGED);
+  });
+
   test('a key that another transaction only checks is no conflict', async () => {
     const view = await open();
     hold(LeaderCalls.prototype, 'prepare', 'after');

@@ -1,3 +1,4 @@
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../../domain/cluster/groups.js';
 import type { NodeError } from '../../domain/node-error.js';
 import { nameOf } from '../../domain/txn/step.js';
@@ -64,6 +65,23 @@ const frontOf = (prepares: ReadonlySet<KeyWaiter>, key: string): KeyWaiter[] => 
     if (!canShare || front.length === FRONT_MAX) break;
   }
   return front;
+};
+
+const mustBeNew = (waiter: KeyWaiter, queues: ReadonlyMap<string, KeyQueue>): void => {
+  mustHold('a waiter names each key once', new Set(waiter.keys).size === waiter.keys.length);
+  const queue = queues.get(waiter.keys[0]!);
+  const isQueued = queue?.plain.has(waiter) || queue?.prepares.has(waiter) || queue?.backlog.has(waiter);
+  mustHold('a waiter queues once', !isQueued);
+};
+
+const mustBeQueuedEverywhere = (prepare: KeyWaiter, queues: ReadonlyMap<string, KeyQueue>): void => {
+  const isQueued = (key: string): boolean => queues.get(key)!.prepares.has(prepare);
+  mustHold('a prepare joins the queues of all its keys at once', prepare.keys.every(isQueued));
+};
+
+const mustCoexist = (reserving: ReadonlySet<KeyWaiter>, newest: KeyWaiter, key: string): void => {
+  const isShared = shares(newest, key) && shares(firstOf(reserving)!, key);
+  mustHold('only prepares that share a key reserve it together', reserving.size === 1 || isShared, reserving.size);
 };
 
 /**
@@ -164,6 +182,7 @@ export class GroupWaiters {
 
   add(waiter: KeyWaiter): void {
     const { keys, mode, holdsLocks, covers } = waiter;
+    globalThis.NORI_CHECKS && mustBeNew(waiter, this.#queues);
     if (covers !== undefined) this.#ranges.add(waiter);
     for (const key of keys) {
       if (!this.#queues.has(key)) {
@@ -187,6 +206,8 @@ export class GroupWaiters {
       if (plain.size + prepares.size + backlog.size === 0) this.#queues.delete(key);
       else this.#changed.add(key);
     }
+    globalThis.NORI_CHECKS &&
+      mustHold('turns end with their waiters', this.#queues.size + this.#ranges.size > 0 || !this.#turnNumbers.size);
   }
 
   /** A prepare has its result. */
@@ -234,6 +255,7 @@ export class GroupWaiters {
       if (!prepares.has(next) || this.#areTaken(next) || !this.#isFirst(next, 'prepares')) continue;
       if (!this.#turnNumbers.has(next)) this.#turnNumbers.set(next, ++this.#lastTurnNumber);
       if (this.#mustYield(next)) continue;
+      globalThis.NORI_CHECKS && mustBeQueuedEverywhere(next, this.#queues);
       this.#reserve(next);
       this.#run(next);
     }
@@ -293,6 +315,7 @@ export class GroupWaiters {
   #reserve(prepare: KeyWaiter): void {
     for (const key of prepare.keys) {
       this.#reserved.set(key, (this.#reserved.get(key) ?? new Set<KeyWaiter>()).add(prepare));
+      globalThis.NORI_CHECKS && mustCoexist(this.#reserved.get(key)!, prepare, key);
     }
   }
 

@@ -1,3 +1,4 @@
+import { mustHold } from 'nori-observe/invariants';
 import type { GroupId } from '../cluster/groups.js';
 import type { ByteReader } from '../codec/byte-reader.js';
 import { keyText } from '../codec/byte-text.js';
@@ -129,6 +130,7 @@ export class TxnTable {
 
   /** Makes the shared locks of the keys exclusive that have expired by the group's time. The encoding is unaffected. */
   advanceTo(timeMs: number): void {
+    globalThis.NORI_CHECKS && mustPrecedeExpiries(this, this.#nextExpiryMs);
     if (timeMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = Number.POSITIVE_INFINITY;
     for (const key of this.#sharers.keys()) {
@@ -157,6 +159,11 @@ export class TxnTable {
   }
 
   addPart(part: PreparedPart): void {
+    globalThis.NORI_CHECKS && mustBeLockable(this, part);
+    this.#insertPart(part);
+  }
+
+  #insertPart(part: PreparedPart): void {
     this.#parts.set(nameOf(part.attempt), part);
     for (const key of part.keys) {
       const expiresAtMs = part.shared?.get(key);
@@ -168,6 +175,7 @@ export class TxnTable {
   }
 
   removePart(part: PreparedPart): void {
+    globalThis.NORI_CHECKS && mustHaveItsLocks(this, part);
     this.#parts.delete(nameOf(part.attempt));
     for (const key of part.keys) {
       const wasExclusive = this.#locks.delete(key);
@@ -178,9 +186,15 @@ export class TxnTable {
       else if (wasExclusive) this.#locks.set(key, this.lockerOf(key)!);
     }
     this.#partBytes -= partBytes(part);
+    globalThis.NORI_CHECKS && mustLeaveNothing(this);
   }
 
   addRecord(record: CommitRecord): void {
+    globalThis.NORI_CHECKS && mustHold('an attempt commits once', !this.#records.has(nameOf(record.attempt)));
+    this.#insertRecord(record);
+  }
+
+  #insertRecord(record: CommitRecord): void {
     this.#records.set(nameOf(record.attempt), record);
     this.#recordBytes += recordBytes(record);
   }
@@ -191,6 +205,7 @@ export class TxnTable {
     if (record === undefined) return;
     this.#records.delete(name);
     this.#recordBytes -= recordBytes(record);
+    globalThis.NORI_CHECKS && mustLeaveNothing(this);
   }
 
   /** Appends the table, as part of the group's applied state (docs/formats/applied-state.md). */
@@ -202,11 +217,40 @@ export class TxnTable {
   /** @throws RangeError if the bytes are not what {@link TxnTable.encode} writes */
   static decode(from: ByteReader, hasSharedLocks: boolean): TxnTable {
     const table = new TxnTable();
-    for (const part of decodeList(from, hasSharedLocks ? decodeSharingPart : decodePart)) table.addPart(part);
-    for (const record of decodeList(from, decodeRecord)) table.addRecord(record);
+    for (const part of decodeList(from, hasSharedLocks ? decodeSharingPart : decodePart)) table.#insertPart(part);
+    for (const record of decodeList(from, decodeRecord)) table.#insertRecord(record);
     return table;
   }
 }
+
+const mustBeLockable = (table: TxnTable, { attempt, keys, shared, index }: PreparedPart): void => {
+  mustHold('an attempt has one part in a group', !table.parts.has(nameOf(attempt)), index);
+  for (const key of keys) {
+    const locker = table.lockerOf(key);
+    if (locker === undefined) continue;
+    const canShare = !table.locks.has(key) && shared?.has(key) === true;
+    mustHold('only shared locks coexist', canShare, locker.index, index);
+    mustHold('lockers see one expiry', shared!.get(key) === locker.shared!.get(key), locker.index, index);
+  }
+};
+
+const mustHaveItsLocks = ({ parts, locks, sharers }: TxnTable, part: PreparedPart): void => {
+  const isLocker = (key: string): boolean => sharers.get(key)?.has(part) ?? locks.get(key) === part;
+  const isIntact = parts.get(nameOf(part.attempt)) === part && part.keys.every(isLocker);
+  mustHold('a part keeps its locks until its resolve', isIntact, part.index);
+};
+
+const mustPrecedeExpiries = (table: TxnTable, nextExpiryMs: number): void => {
+  for (const key of table.sharers.keys()) {
+    const expiresAtMs = table.locks.has(key) ? 0 : table.lockerOf(key)!.shared!.get(key)!;
+    mustHold('no expiry is passed over', expiresAtMs === 0 || nextExpiryMs <= expiresAtMs, nextExpiryMs, expiresAtMs);
+  }
+};
+
+const mustLeaveNothing = ({ parts, locks, sharers, records, partBytes, recordBytes }: TxnTable): void => {
+  mustHold('locks end with their parts', parts.size > 0 || partBytes + locks.size + sharers.size === 0, partBytes);
+  mustHold('bytes end with their records', records.size > 0 || recordBytes === 0, recordBytes);
+};
 
 /** A view would keep its whole buffer alive. */
 export const copyOfChange = (change: Change): Change => ({

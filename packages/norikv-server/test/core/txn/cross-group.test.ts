@@ -573,6 +573,21 @@ describe('a shared lock', () => {
     expect(events).toEqual([`expire ${A}`]);
   });
 
+  test('postpones the later of two expiries too', async () => {
+    const { node, prepare, pass, isPending } = await open();
+    const later = keysIn(1).at(-1)!;
+    await Promise.all([put(node, A, 'lease', { ttlMs: 100 }), put(node, later, 'lease', { ttlMs: 300 })]);
+    const { end } = await prepare(A, { reads: [A, later] });
+    await pass(200);
+    // This entry makes the first lock exclusive.
+    await put(node, keysIn(1).at(-2)!, '');
+    await pass(200);
+    const read = get(node, later);
+    expect(await isPending(read)).toBe(true);
+    await end(false);
+    expect(await read).toBeUndefined();
+  });
+
   test.each([
     ['get', (node) => get(node, A), undefined],
     ['scan', (node) => scanAll(node), []],

@@ -16,6 +16,8 @@ export interface Patch {
 const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 const WORKSPACE = fileURLToPath(new URL('../../../..', import.meta.url));
 
+export const pathOf = (file: Patch['file']): string => join(PACKAGE, file);
+
 /** Applies patches to a file's text. @throws Error when a patch does not match exactly once */
 export const patched = (text: string, patches: readonly Patch[]): string =>
   patches.reduce((before, { file, find, replace }) => {
@@ -33,7 +35,7 @@ const patching = (patches: readonly Patch[], applied: Set<string>, simulator?: S
       return { path: join(WORKSPACE, 'packages', name, 'src', `${entry}.ts`) };
     });
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const own = patches.filter(({ file }) => join(PACKAGE, file) === path);
+      const own = patches.filter(({ file }) => pathOf(file) === path);
       if (own.length === 0) return undefined;
       applied.add(relative(PACKAGE, path));
       return { contents: patched(readFileSync(path, 'utf8'), own), loader: 'ts' };
@@ -85,11 +87,23 @@ export const buildSimulator = (
   simulator: Simulator = 'core',
 ): Promise<void> => {
   const entryPoints = [join(PACKAGE, 'test/mutants', WORKERS[simulator])];
-  return bundle({ entryPoints, outfile, sourcemap: 'inline' }, patches, simulator);
+  return bundle({ entryPoints, outfile }, patches, simulator);
 };
 
-/** Like {@link buildSimulator}, for a test file. The bundle imports vitest, and finds the files beside the test. */
+/** Turns everything after the imports of a test file into a function. */
+const deferTests = (testFile: string): Patch => {
+  const find = readFileSync(testFile, 'utf8');
+  const last = [...find.matchAll(/^import [^;]*;$/gm)].at(-1)!;
+  const end = last.index + last[0].length;
+  const replace = `${find.slice(0, end)} export const declareTests = async () => { ${find.slice(end)} };`;
+  return { file: relative(PACKAGE, testFile), find, replace };
+};
+
+/**
+ * Like {@link buildSimulator}, for a test file. The bundle imports vitest, finds the files beside the test, and exports
+ * `declareTests`, which may be called repeatedly.
+ */
 export const buildTest = (outfile: string, patches: readonly Patch[], testFile: string): Promise<void> => {
   const define = { 'import.meta.url': JSON.stringify(pathToFileURL(testFile)) };
-  return bundle({ entryPoints: [testFile], outfile, external: ['vitest'], define }, patches);
+  return bundle({ entryPoints: [testFile], outfile, external: ['vitest'], define }, [...patches, deferTests(testFile)]);
 };

@@ -1,10 +1,11 @@
 // Puts each known bug into the source and checks that the simulation finds it. See README.md.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { test, vi } from 'vitest';
+import { afterAll, beforeAll, test, vi } from 'vitest';
+import { switchMutants } from '../../../nori-raft/test/mutants/switch-mutants.js';
 import { WORLD_MUTANTS } from './mutants.js';
 import { PROFILES, placementOf, seedsOf } from './profiles.js';
-import { runSeeds, SEED_TIMEOUT_MS } from './run-seeds.js';
+import { runSeeds, runSeedsOn, SEED_TIMEOUT_MS, SeedRunner, simulationPatches } from './run-seeds.js';
 
 const { env } = process;
 /** `all`, or ids. */
@@ -15,16 +16,29 @@ const SEEDS_FILE = new URL('./mutant-seeds.json', import.meta.url);
 
 const recorded: Record<string, number> = JSON.parse(readFileSync(SEEDS_FILE, 'utf8'));
 
-// Each mutant runs in a thread of its own.
+const mutants = WORLD_MUTANTS.filter(({ id }) => SELECTED.includes('all') || SELECTED.includes(id));
+const switched = switchMutants(
+  mutants.map(({ patches }) => patches),
+  simulationPatches(),
+);
+let runner: SeedRunner;
+
+beforeAll(() => {
+  runner = new SeedRunner(switched.patches);
+});
+afterAll(() => runner.close());
+
 vi.setConfig({ maxConcurrency: availableParallelism(), testTimeout: (SEEDS_MAX + 1) * SEED_TIMEOUT_MS });
 
-for (const { id, profile, placement = 'spread', what, patches } of WORLD_MUTANTS) {
-  if (!SELECTED.includes('all') && !SELECTED.includes(id)) continue;
+for (const [mutant, { id, profile, placement = 'spread', what, patches }] of mutants.entries()) {
   test.concurrent(`${id}: ${what}`, async ({ expect }) => {
     const known = recorded[id];
     const isSuitable = (seed: number): boolean => 'settings' in PROFILES[profile] || placementOf(seed) === placement;
     const seeds = new Set([...(known === undefined ? [] : [known]), ...seedsOf([profile], 1, SEEDS_MAX, isSuitable)]);
-    const results = await runSeeds({ patches, seeds: [...seeds], workers: Number(env.NORI_WORLD_WORKERS ?? 1) });
+    const run = { seeds: [...seeds], workers: Number(env.NORI_WORLD_WORKERS ?? 1) };
+    const results = await (switched.isSwitched[mutant]
+      ? runSeedsOn(runner, { ...run, mutant })
+      : runSeeds(run, patches));
     const found = results.find(({ violation }) => violation !== undefined);
     expect(found, `survived ${results.length} seeds of ${profile}`).toBeDefined();
     if (found!.seed === known) return;

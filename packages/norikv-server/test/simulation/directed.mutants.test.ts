@@ -12,7 +12,8 @@ const tests = mutants.map((mutant) => mutant.test);
 const files = [...new Set(tests.map(({ file }) => file))];
 const runs = [
   ...mutants.map(({ test: { file, name }, patches }) => ({ file, names: [name], patches })),
-  // A test that also fails without the patches would prove nothing.
+  // A test that also fails without the patches would prove nothing. These runs come last, so that they also show if a
+  // mutant has spoiled the thread for those after it.
   ...files.map((file) => ({
     file,
     names: tests.flatMap((each) => (each.file === file ? each.name : [])),

@@ -1,5 +1,5 @@
-// Runs directed tests on patched source. Each run is bundled, and all share one vitest process: starting vitest and
-// transforming the server for each mutant would take much longer than the tests.
+// Runs directed tests on patched source. All runs share one vitest process, and most runs of a file share a bundle and a
+// thread: bundling the server and warming it up take much longer than a test.
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { JsonTestResults } from 'vitest/node';
 import { buildTest, type Patch } from '../../../nori-raft/test/mutants/build.js';
+import { switchMutants } from '../../../nori-raft/test/mutants/switch-mutants.js';
 
 const TESTS = fileURLToPath(new URL('..', import.meta.url));
 /** Below this folder, the bundles find vitest, and vitest loads them without transforming them. */
@@ -26,20 +27,50 @@ export interface DirectedResult {
   readonly failed: { readonly name: string; readonly message: string } | undefined;
 }
 
-const loaderOf = (at: number): string => `
-  import { aroundEach, describe } from 'vitest';
-  let last;
-  aroundEach((run, { task, skip }) => {
-    if (last?.result.state === 'fail') skip();
-    last = task;
-    return run();
+/** Consecutive runs of one file in one thread. The position of each is the number of its mutant. */
+interface Batch {
+  readonly file: string;
+  readonly patches: readonly Patch[];
+  /** Positions among all runs. Undefined: that mutant has a batch of its own. */
+  readonly runs: readonly (number | undefined)[];
+}
+
+const batchesOf = (runs: readonly DirectedRun[]): Batch[] =>
+  [...new Set(runs.map(({ file }) => file))].flatMap((file) => {
+    const own = [...runs.keys()].filter((at) => runs[at].file === file);
+    const { patches, isSwitched } = switchMutants(own.map((at) => runs[at].patches));
+    const apart = own.filter((_, i) => !isSwitched[i]).map((at) => ({ file, patches: runs[at].patches, runs: [at] }));
+    if (apart.length === own.length) return apart;
+    return [{ file, patches, runs: own.map((at, i) => (isSwitched[i] ? at : undefined)) }, ...apart];
   });
-  describe('${at}', () => import('./${at}.mjs'));`;
+
+const loaderOf = (bundle: string, { runs }: Batch): string => `
+  import { aroundAll, aroundEach, describe } from 'vitest';
+  import { declareTests } from './${bundle}';
+  for (const [mutant, at] of ${JSON.stringify(runs)}.entries()) {
+    if (at === null) continue;
+    describe(String(at), () => {
+      let last;
+      globalThis.NORI_MUTANT = mutant;
+      aroundAll((run) => {
+        globalThis.NORI_MUTANT = mutant;
+        return run();
+      });
+      aroundEach((run, { task, skip }) => {
+        if (last?.result.state === 'fail') skip();
+        last = task;
+        return run();
+      });
+      return declareTests();
+    });
+  }`;
 
 const escaped = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
-const resultOf = ({ assertionResults: tests, message }: JsonTestResults['testResults'][number]): DirectedResult => {
-  if (tests.length === 0) throw new Error(`A bundled test file did not load: ${message}`);
+const resultOf = (at: number, files: JsonTestResults['testResults']): DirectedResult => {
+  const tests = files.flatMap((file) => file.assertionResults).filter((test) => test.ancestorTitles[0] === `${at}`);
+  if (tests.length === 0)
+    throw new Error(`A bundled test file did not load: ${files.map(({ message }) => message).join(' ')}`);
   const failed = tests.find(({ status }) => status === 'failed');
   return {
     passed: tests.filter(({ status }) => status === 'passed').map(({ fullName }) => fullName),
@@ -47,14 +78,14 @@ const resultOf = ({ assertionResults: tests, message }: JsonTestResults['testRes
   };
 };
 
-/** Resolves with one result for each run. */
+/** Resolves with one result for each run. Those of a file that share a thread keep their order. */
 export const runDirected = async (runs: readonly DirectedRun[], timeoutMs: number): Promise<DirectedResult[]> => {
   mkdirSync(join(MODULES, '.cache'), { recursive: true });
   const dir = mkdtempSync(join(MODULES, '.cache', 'mutants-'));
   try {
-    for (const [at, { file, patches }] of runs.entries()) {
-      await buildTest(join(dir, `${at}.mjs`), patches, join(TESTS, file));
-      writeFileSync(join(dir, `${at}.test.mjs`), loaderOf(at));
+    for (const [at, batch] of batchesOf(runs).entries()) {
+      await buildTest(join(dir, `${at}.mjs`), batch.patches, join(TESTS, batch.file));
+      writeFileSync(join(dir, `${at}.test.mjs`), loaderOf(`${at}.mjs`, batch));
     }
     const outputFile = join(dir, 'report.json');
     const test = {
@@ -73,7 +104,7 @@ export const runDirected = async (runs: readonly DirectedRun[], timeoutMs: numbe
     });
     if (!existsSync(outputFile)) throw error;
     const { testResults }: JsonTestResults = JSON.parse(readFileSync(outputFile, 'utf8'));
-    return runs.map((_, at) => resultOf(testResults.find(({ name }) => name.endsWith(`/${at}.test.mjs`))!));
+    return runs.map((_, at) => resultOf(at, testResults));
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

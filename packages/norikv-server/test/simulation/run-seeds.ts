@@ -1,4 +1,5 @@
 // Bundles the simulation, with a mutant's patches if there are any, and runs seeds in worker threads.
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { buildSimulator, type Patch } from '../../../nori-raft/test/mutants/build.js';
 import { patch } from './mutant.js';
 import { sizePatches } from './scaled-sizes.js';
-import type { SeedResult, SeedWork } from './seeds-worker.js';
+import type { SeedJob, SeedResult } from './seeds-worker.js';
 import { SMALL_SWEEP_PATCHES } from './small-sweeps.js';
 import { TABLE_OPTIONS_PATCH } from './small-tables.js';
 
@@ -23,42 +24,79 @@ const SHORT_VIEW_PAGES = patch(
 /** For test timeouts. A seed takes a few seconds. */
 export const SEED_TIMEOUT_MS = 60_000;
 
-export interface SeedRun extends SeedWork {
-  readonly patches?: readonly Patch[];
+/** What the simulation changes in the source, with and without a mutant. */
+export const simulationPatches = (): Patch[] => [
+  ...sizePatches(),
+  ...SMALL_SWEEP_PATCHES,
+  TABLE_OPTIONS_PATCH,
+  FREQUENT_TRIMS,
+  SHORT_VIEW_PAGES,
+];
+
+/** One bundle, with a thread for each concurrent run. Threads are reused, because their first seed is twice as slow. */
+export class SeedRunner {
+  readonly #dir = mkdtempSync(join(tmpdir(), 'norikv-world-'));
+  readonly #bundle = join(this.#dir, 'world.mjs');
+  readonly #threads: Worker[] = [];
+  readonly #idle: Worker[] = [];
+  readonly #built: Promise<void>;
+
+  constructor(patches: readonly Patch[]) {
+    this.#built = buildSimulator(this.#bundle, patches, 'world');
+  }
+
+  async run(job: SeedJob): Promise<SeedResult> {
+    await this.#built;
+    const thread = this.#idle.pop() ?? this.#startThread();
+    thread.postMessage(job);
+    const [result] = await once(thread, 'message');
+    this.#idle.push(thread);
+    return result;
+  }
+
+  #startThread(): Worker {
+    const thread = new Worker(this.#bundle, { resourceLimits: { maxYoungGenerationSizeMb: 96 } });
+    this.#threads.push(thread);
+    return thread;
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#built, ...this.#threads.map((thread) => thread.terminate())]);
+    rmSync(this.#dir, { recursive: true, force: true });
+  }
+}
+
+export interface SeedRun extends Omit<SeedJob, 'seed'> {
+  readonly seeds: readonly number[];
   /** Default: 1. */
   readonly workers?: number;
+  /** Default: all workers stop after the first failing seed. */
+  readonly keepsGoing?: boolean;
   readonly onResult?: (result: SeedResult) => void;
 }
 
 /** Resolves with the results in the order of their seeds. */
-export const runSeeds = async ({ patches = [], workers = 1, onResult, ...work }: SeedRun): Promise<SeedResult[]> => {
-  const dir = mkdtempSync(join(tmpdir(), 'norikv-world-'));
-  const threads: Worker[] = [];
-  try {
-    const bundle = join(dir, 'world.mjs');
-    const scaling = [...sizePatches(), ...SMALL_SWEEP_PATCHES, TABLE_OPTIONS_PATCH, FREQUENT_TRIMS, SHORT_VIEW_PAGES];
-    await buildSimulator(bundle, [...patches, ...scaling], 'world');
-    const results: SeedResult[] = [];
-    // Seeds differ widely in cost, so each worker takes the next one when it is free.
-    const next = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    const runWorker = (): Promise<unknown> =>
-      new Promise((resolve, reject) => {
-        const worker = new Worker(bundle, {
-          workerData: { work, next },
-          resourceLimits: { maxYoungGenerationSizeMb: 96 },
-        });
-        threads.push(worker);
-        worker.on('message', (result: SeedResult) => {
-          results.push(result);
-          onResult?.(result);
-        });
-        worker.once('error', reject);
-        worker.once('exit', resolve);
-      });
-    await Promise.all(Array.from({ length: Math.min(workers, work.seeds.length) }, runWorker));
-    return results.sort((a, b) => a.seed - b.seed);
-  } finally {
-    await Promise.all(threads.map((worker) => worker.terminate()));
-    rmSync(dir, { recursive: true, force: true });
-  }
+export const runSeedsOn = async (
+  runner: SeedRunner,
+  { seeds, workers = 1, keepsGoing = false, onResult, ...job }: SeedRun,
+): Promise<SeedResult[]> => {
+  const results: SeedResult[] = [];
+  // Seeds differ widely in cost, so each worker takes the next one when it is free.
+  const left = [...seeds];
+  const work = async (): Promise<void> => {
+    while (left.length > 0) {
+      const result = await runner.run({ ...job, seed: left.shift()! });
+      if (result.violation !== undefined && !keepsGoing) left.length = 0;
+      results.push(result);
+      onResult?.(result);
+    }
+  };
+  await Promise.all(Array.from({ length: workers }, work));
+  return results.sort((a, b) => a.seed - b.seed);
+};
+
+/** Like {@link runSeedsOn}, with a bundle of its own. */
+export const runSeeds = (run: SeedRun, patches: readonly Patch[] = []): Promise<SeedResult[]> => {
+  const runner = new SeedRunner([...patches, ...simulationPatches()]);
+  return runSeedsOn(runner, run).finally(() => runner.close());
 };

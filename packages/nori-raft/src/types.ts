@@ -118,7 +118,10 @@ export interface Message {
   /** In a rejected `append-response`, the index that the leader should probe next. */
   readonly rejectHint: number;
   readonly snapshot: Snapshot | undefined;
-  /** The round number of a heartbeat or its response, or the token of a read index request or its response. */
+  /**
+   * The round number of a heartbeat or its response, the token of a read index request or its response, or the rank of
+   * a pre-vote's sender.
+   */
   readonly context: number;
   /**
    * Protects leases from delayed leadership transfers. In messages that a leader replicates with, the number of

@@ -1,4 +1,5 @@
 // Starting an election. candidate.ts counts the votes.
+import type { Message } from '../types.js';
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
 
@@ -37,19 +38,26 @@ export function requestVotes(r: Replica, type: 'pre-vote' | 'vote', transfer: nu
   if (type === 'pre-vote') r.becomePreCandidate();
   else r.becomeCandidate();
   const term = type === 'pre-vote' ? r.term + 1 : r.term;
-  const { lastIndex, lastTerm } = r.log;
-  const { voters, votersOutgoing } = r.config;
   for (const { id } of r.progress) {
-    if (!voters.includes(id) && !votersOutgoing.includes(id)) continue;
+    if (!isVoter(r, id)) continue;
     if (id === r.id) {
       // The own vote counts once it is durable, like any other.
       r.sendAfterAppend(blankMessage(type === 'vote' ? 'vote-response' : 'pre-vote-response', id, id, term));
       continue;
     }
-    const m = blankMessage(type, r.id, id, term);
-    m.index = lastIndex;
-    m.logTerm = lastTerm;
-    m.transfer = transfer;
-    r.send(m);
+    r.send(voteRequest(r, type, id, transfer));
   }
+}
+
+export function isVoter({ config }: Replica, id: number): boolean {
+  return config.voters.includes(id) || config.votersOutgoing.includes(id);
+}
+
+export function voteRequest(r: Replica, type: 'pre-vote' | 'vote', to: number, transfer: number): Message {
+  const m = blankMessage(type, r.id, to, type === 'pre-vote' ? r.term + 1 : r.term);
+  m.index = r.log.lastIndex;
+  m.logTerm = r.log.lastTerm;
+  m.context = r.succession?.rank ?? 0;
+  m.transfer = transfer;
+  return m;
 }

@@ -25,6 +25,12 @@ export interface Candidacy {
   readonly declinesTransfers: boolean;
   /** Campaign only as the sole voter, on request, or after several election timeouts without a leader. */
   readonly avoidsElections: boolean;
+  /**
+   * A non-negative integer. With it and `preVote`, the first election after a leader's loss has no random wait: it
+   * starts after exactly `electionTicks`, and among the most complete logs the highest rank wins. Default: all election
+   * timeouts are random.
+   */
+  readonly rank?: number;
 }
 
 /** Lets a driver limit a leader's appends across groups. Called synchronously; must not change the core. */

@@ -19,6 +19,14 @@ export interface Payload {
   readonly data: Uint8Array;
 }
 
+/** A replica's part in the first election after its leader was lost; see succession.ts. */
+interface Succession {
+  /** Fixed for the election, so that two replicas never disagree on their order. */
+  readonly rank: number;
+  /** The best request that this replica has granted. */
+  readonly favourite: Message | undefined;
+}
+
 /** Effectively never, but still a small integer that V8 stores without allocation. */
 const NEVER_TICKS = 2 ** 30;
 const NO_DATA = new Uint8Array(0);
@@ -64,6 +72,9 @@ export class Replica implements Membership {
   leaderlessTimeouts = 0;
   heartbeatElapsed = 0;
   randomizedElectionTicks = 0;
+  /** Whether the first election after a leader's loss is ranked. */
+  readonly isRanked: boolean;
+  succession: Succession | undefined;
   /** The latest times from the caller. Promises not to vote use the monotonic clock, leases the lease clock. */
   nowMs: number;
   leaseNowMs = -Infinity;
@@ -105,6 +116,7 @@ export class Replica implements Membership {
     this.#random = random;
     this.#onHeartbeat = sendHeartbeat;
     this.candidacy = resolved.candidacy;
+    this.isRanked = options.preVote && resolved.candidacy !== undefined && 'rank' in resolved.candidacy;
     this.flow = resolved.flow;
     this.nowMs = lease?.nowMs ?? 0;
     this.log = new ReplicaLog(storage, options.applyingBytesMax);
@@ -214,6 +226,7 @@ export class Replica implements Membership {
     this.transfersGivenUp = 0;
     this.roundsWithoutLease = 0;
     this.votes = undefined;
+    this.succession = undefined;
     const last = this.log.lastIndex;
     for (const pr of this.progress) pr.reset(pr.id === this.id ? last : 0, last + 1);
     this.pendingConfIndex = 0;
@@ -230,7 +243,10 @@ export class Replica implements Membership {
   setLeader(id: number): void {
     if (this.leader === id) return;
     this.leader = id;
-    if (id !== 0) this.leaderlessTimeouts = 0;
+    if (id !== 0) {
+      this.leaderlessTimeouts = 0;
+      this.succession = undefined;
+    }
     for (const tokens of this.forwardedReads.values()) this.#failReads(tokens);
     this.forwardedReads.clear();
     if (this.newReads.length > 0) {
@@ -338,11 +354,17 @@ export class Replica implements Membership {
     return entries;
   }
 
+  /** The ticks without a leader's message after which this replica campaigns. */
+  get timeoutTicks(): number {
+    return this.isRanked && this.leader !== 0 ? this.options.electionTicks : this.randomizedElectionTicks;
+  }
+
   get ticksUntilDue(): number {
     const { electionTicks, heartbeatTicks } = this.options;
     // There are no followers to send heartbeats to, and no quorum to lose.
     if (this.isAlone) return NEVER_TICKS;
-    if (this.role !== 'leader') return Math.max(1, this.randomizedElectionTicks - this.electionElapsed);
+    if (this.succession !== undefined) return 1;
+    if (this.role !== 'leader') return Math.max(1, this.timeoutTicks - this.electionElapsed);
     return Math.max(1, Math.min(heartbeatTicks - this.heartbeatElapsed, electionTicks - this.electionElapsed));
   }
 

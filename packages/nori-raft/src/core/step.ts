@@ -8,20 +8,27 @@ import { broadcastHeartbeat, checkQuorumActive, stepLeader } from './leader.js';
 import { blankMessage } from './message.js';
 import { abortTransfer } from './reconfigure.js';
 import type { Replica } from './replica.js';
+import { beginSuccession, tickSuccession } from './succession.js';
 import { mustIgnoreVote, rejectVote, stepVote } from './voting.js';
 
 export function tick(r: Replica): void {
   if (r.role === 'leader') tickLeader(r);
-  else {
-    r.electionElapsed++;
-    if (r.isPromotable && r.electionElapsed >= r.randomizedElectionTicks) {
-      r.electionElapsed = 0;
-      r.leaderlessTimeouts++;
-      campaign(r, 0);
-      // A follower that may not campaign has still timed out on its leader, and must be able to vote for others.
-      if (r.role === 'follower' && r.behaviour.forgetsSilentLeader) r.setLeader(0);
-    }
+  else tickElection(r);
+}
+
+function tickElection(r: Replica): void {
+  r.electionElapsed++;
+  if (r.succession !== undefined) tickSuccession(r);
+  if (!r.isPromotable || r.electionElapsed < r.timeoutTicks) return;
+  if (r.isRanked && r.leader !== 0) {
+    beginSuccession(r);
+    return;
   }
+  r.electionElapsed = 0;
+  r.leaderlessTimeouts++;
+  campaign(r, 0);
+  // A follower that may not campaign has still timed out on its leader, and must be able to vote for others.
+  if (r.role === 'follower' && r.behaviour.forgetsSilentLeader) r.setLeader(0);
 }
 
 function tickLeader(r: Replica): void {

@@ -3,6 +3,7 @@ import { mustHold } from 'nori-observe/invariants';
 import type { Message } from '../types.js';
 import { blankMessage } from './message.js';
 import type { Replica } from './replica.js';
+import { askAgain, isRival, yieldTo } from './succession.js';
 
 /** Whether to ignore a vote request because a leader may be alive. */
 export function mustIgnoreVote(r: Replica, m: Message): boolean {
@@ -22,6 +23,12 @@ export function stepVote(r: Replica, m: Message): void {
     // or a pre-vote for a future term.
     (m.type === 'pre-vote' && m.term > r.term);
   const responseType = m.type === 'vote' ? 'vote-response' : 'pre-vote-response';
+  if (isRival(r, m) && !yieldTo(r, m)) {
+    rejectVote(r, responseType, m.from);
+    // The rival has given up the leader too, so it will not ignore the request again.
+    askAgain(r, m.from);
+    return;
+  }
   if (winsPreVoteTie(r, m)) {
     rejectVote(r, responseType, m.from);
     return;

@@ -104,7 +104,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,
-      candidacy: new GroupCandidacy(host.candidacy, this),
+      candidacy: new GroupCandidacy(host.candidacy, this, o.electionRank),
       flow: this.followers,
       // Heartbeats go straight to the outbox, so an idle group needs no Ready cycle.
       sendHeartbeat: (message) => this.send(message),

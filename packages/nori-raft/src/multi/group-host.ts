@@ -1,10 +1,10 @@
-import type { Candidacy } from '../core/options.js';
 import type { Message } from '../types.js';
 import type { Backlog } from './flow-control/backlog.js';
 import type { CatchUpLimiter } from './flow-control/catch-up-limiter.js';
 import type { DeferredAcks } from './flow-control/deferred-acks.js';
 import type { PeerLags } from './flow-control/peer-lag.js';
 import type { SendWindows } from './flow-control/send-windows.js';
+import type { NodeCandidacy } from './leadership/group-candidacy.js';
 import type { LeaseClock } from './lease/lease-clock.js';
 import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
@@ -34,7 +34,7 @@ export interface GroupHost<Group> {
   readonly absentNodes: AbsentNodes;
   readonly windows: SendWindows;
   readonly lags: PeerLags;
-  readonly candidacy: Candidacy;
+  readonly candidacy: NodeCandidacy;
   readonly catchUpLimiter: CatchUpLimiter;
   readonly snapshotSlots: SnapshotSlots;
   /** Starts sending a snapshot that has a slot. */

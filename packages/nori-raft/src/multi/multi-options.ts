@@ -17,8 +17,17 @@ export interface MultiRaftOptions {
   readonly random: () => number;
   /** Interval between a leader's heartbeats. Default 150. */
   readonly heartbeatMs?: number;
-  /** A follower campaigns after one to two times this long without a message from a leader. Default 1,000. */
+  /**
+   * A follower gives up a leader that has been silent for this long. If that election fails, the next ones follow after
+   * one to two times this long. Default 1,000.
+   */
   readonly electionTimeoutMs?: number;
+  /**
+   * Ranks this node's replica as the successor of a lost leader: an integer below 2^32, of which the highest wins.
+   * Logs, penalties and the preferred leader come first. Must not throw. Default: an order that differs between groups,
+   * which spreads a failed node's groups. One number per node gives them all to one survivor.
+   */
+  readonly electionRank?: (groupId: number, replicaId: number) => number;
   /** Maximum difference in rate between any two nodes' clocks, as a fraction. Default 0.1. */
   readonly maxClockDrift?: number;
   /** Default timeout of proposals and reads. Default 10,000. */
@@ -97,6 +106,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     random: options.random,
     heartbeatMs,
     electionTimeoutMs,
+    electionRank: options.electionRank ?? scatteredRank,
     maxClockDrift: options.maxClockDrift ?? 0.1,
     timeoutMs: options.timeoutMs ?? 10_000,
     entryBytesMax: options.entryBytesMax ?? 2 * MIB,
@@ -162,6 +172,12 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     // One extra tick, because the first may come immediately.
     electionTicks: Math.ceil(electionTimeoutMs / tickMs) + 1,
   };
+}
+
+/** A multiplicative hash. */
+function scatteredRank(groupId: number, replicaId: number): number {
+  const mixed = Math.imul(Math.imul(groupId, 0x9e3779b1) ^ replicaId, 0x85ebca6b);
+  return Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 0;
 }
 
 /** Followers drop what exceeds their `unappliedBytesMax`, and several leaders send to each. */

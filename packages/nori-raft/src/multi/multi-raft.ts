@@ -87,7 +87,7 @@ export class MultiRaft {
   readonly #lags = new PeerLags(this.#groups);
   readonly #transfers: LeaderTransfers;
   readonly #evacuation: ReplicaEvacuation;
-  readonly #candidacy = { declinesTransfers: false, avoidsElections: false };
+  readonly #candidacy = { declinesTransfers: false, avoidsElections: false, penalty: 0 };
   #isHandingOver = false;
   #declinesForPenalty = false;
   #timer: { cancel(): void } | undefined;
@@ -387,8 +387,8 @@ export class MultiRaft {
    * map, as far as possible.
    *
    * A node with a penalty transfers each leadership to a replica with a lower one, and keeps it if there is none. It
-   * gets none back as the preferred leader. Penalties do not affect elections, so they never leave a group without a
-   * leader.
+   * gets none back as the preferred leader. In an election, penalties only order replicas with equal logs, so they never
+   * leave a group without a leader.
    * @param options `declinesTransfers`: also decline transfers to this node, because some peers do not know its penalty
    */
   setLeaderPenalties(
@@ -396,6 +396,7 @@ export class MultiRaft {
     options: { readonly declinesTransfers?: boolean } = {},
   ): void {
     this.#transfers.penalties = new Map(penalties);
+    this.#candidacy.penalty = this.#transfers.penaltyOf(this.options.nodeId);
     this.#declinesForPenalty = options.declinesTransfers ?? false;
     this.#updateCandidacy();
   }
@@ -509,7 +510,7 @@ export class MultiRaft {
   #moveLeaders(nowMs: number): void {
     this.#transfers.tick();
     this.#evacuation.tick();
-    const penalty = this.#transfers.penaltyOf(this.options.nodeId);
+    const { penalty } = this.#candidacy;
     if (this.#candidacy.avoidsElections) this.#transfers.evacuate(this.#groups.values());
     else if (penalty > 0) this.#transfers.evacuate(this.#groups.values(), penalty);
     else this.#balance.tick(nowMs, !this.#host.disk.isFull);

@@ -23,6 +23,8 @@ export interface Placement {
   replicaOf(group: GroupId): ReplicaDescriptor | undefined;
   /** The node that should lead a group while no leader is known. Undefined if there is none. */
   expectedLeader(group: GroupId): string | undefined;
+  /** This node's rank as the successor of a group's lost leader, below 2^32. The highest wins. Default: any order. */
+  readonly electionRank?: (group: GroupId) => number;
   /** A node's client address as host:port. Undefined if it is unknown or the node is down. */
   clientAddressOf(nodeId: MemberId): string | undefined;
 }

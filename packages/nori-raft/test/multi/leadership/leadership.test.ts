@@ -61,7 +61,7 @@ test('leadership does not return to a node that lags or is silent', async () => 
   await c.close();
 });
 
-test('when a node dies, the elections of its groups are spread over an election timeout, and all succeed', async () => {
+test('when a node dies, its groups elect at the same time, and spread over the other nodes', async () => {
   const c = await MultiCluster.start({ groups: GROUPS, preferred: true, electionTimeoutMs: 1000 });
   await c.run(1000);
   await c.node(1).kill();
@@ -77,10 +77,7 @@ test('when a node dies, the elections of its groups are spread over an election 
     }
     expect(c.clock.monotonic() - killedMs).toBeLessThan(4000);
   }
-  // No 250 ms window holds more than half of the elections.
-  for (const atMs of ledAtMs) {
-    expect(ledAtMs.filter((other) => other >= atMs && other < atMs + 250).length).toBeLessThanOrEqual(10);
-  }
+  expect(Math.max(...ledAtMs) - Math.min(...ledAtMs)).toBeLessThan(50);
   // Both remaining nodes won some groups.
   expect(Math.min(c.node(2).multi.stats().leading, c.node(3).multi.stats().leading)).toBeGreaterThan(20);
   await c.close();

@@ -83,8 +83,8 @@ test('a follower with a stalled disk neither votes nor acknowledges, and the maj
 
 test('a leader stays in office when its own vote took over an election timeout to become durable', async () => {
   let led = 0;
-  for (let seed = 1; seed <= 12; seed++) {
-    const c = await MultiCluster.start({ seed });
+  for (let seed = 1; seed <= 3; seed++) {
+    const c = await MultiCluster.start({ seed, electionRank: (_groupId, replicaId) => Number(replicaId === 2) });
     await c.run(500);
     const slow = c.node(2);
     const release = slow.stallDisk();

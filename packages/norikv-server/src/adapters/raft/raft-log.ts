@@ -168,6 +168,7 @@ export class RaftLog implements ReplicatedLog {
     for (const { group, removed } of branded(storage.storedGroups)) {
       if (removed && active.has(group)) await store.drop(group);
     }
+    const { electionRank } = this.#deps.placement;
     this.#multi = await MultiRaft.open({
       nodeId,
       clock,
@@ -177,6 +178,7 @@ export class RaftLog implements ReplicatedLog {
       heartbeatMs: HEARTBEAT_MS,
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       timeoutMs: QUORUM_TIMEOUT_MS,
+      ...(electionRank && { electionRank: (group: number) => electionRank(asGroupId(group)) }),
       snapshotsMax: SNAPSHOTS_MAX,
       ...(snapshotBytesPerSecond === undefined ? {} : { snapshotBytesPerSecond }),
       ...(this.#deps.snapshotRateShare && { snapshotRateShare: this.#deps.snapshotRateShare }),

@@ -2,7 +2,9 @@
 // from the initial members at first, and from the current members later.
 
 import { type GroupId, META_GROUP } from '../../domain/cluster/groups.js';
-import { countHosts, type MemberId } from '../../domain/cluster/hosts.js';
+import { countHosts, hostOf, type MemberId } from '../../domain/cluster/hosts.js';
+import { ringHash } from '../../domain/cluster/layout.js';
+import { gatheredHosts } from '../../domain/cluster/leader-plan.js';
 import type { GroupDescriptor, MetaState } from '../../domain/cluster/meta-state.js';
 import { metaVoters } from '../../domain/cluster/meta-voters.js';
 import type { Placement, ReplicaDescriptor } from '../../ports/placement.js';
@@ -14,6 +16,8 @@ export class MetaPlacement implements Placement {
   readonly #directory: ClusterDirectory;
   /** Ascending. Undefined if this node joined later. */
   readonly #initialMembers: readonly MemberId[] | undefined;
+  /** Whether the preferred leaders were gathered at this epoch of the meta state. */
+  #gathering = { epoch: -1, isGathered: false };
 
   constructor(state: () => MetaState, directory: ClusterDirectory, initialMembers: readonly MemberId[] | undefined) {
     this.#nodeId = directory.nodeId;
@@ -83,6 +87,18 @@ export class MetaPlacement implements Placement {
       : undefined;
     return (initial ?? present[0])?.nodeId;
   }
+
+  /** One host succeeds to all gathered leaderships. Spread ones go to each group's next replica. */
+  readonly electionRank = (group: GroupId): number => {
+    const state = this.#state();
+    if (this.#gathering.epoch !== state.epoch) {
+      this.#gathering = { epoch: state.epoch, isGathered: gatheredHosts(state).length > 0 };
+    }
+    if (group === META_GROUP || this.#gathering.isGathered) return ringHash(hostOf(this.#nodeId));
+    const replicas = state.descriptorOf(group)?.replicas ?? [];
+    const at = replicas.findIndex(({ nodeId }) => nodeId === this.#nodeId);
+    return at < 0 ? 0 : replicas.length - at;
+  };
 
   clientAddressOf(nodeId: MemberId): string | undefined {
     return this.#directory.isGone(nodeId) ? undefined : this.#directory.storesOf(nodeId)[0]?.client;

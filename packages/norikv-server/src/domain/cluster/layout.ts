@@ -8,7 +8,7 @@ import type { MemberId } from './hosts.js';
 import { inSparsestZones, lowest, mayGiveWay, type ZoneOf } from './zones.js';
 
 /** The 32-bit FNV-1a hash that orders the ring. */
-const ringHash = (name: string): number => {
+export const ringHash = (name: string): number => {
   let hash = 0x811c9dc5;
   for (const byte of new TextEncoder().encode(name)) hash = Math.imul(hash ^ byte, 0x01000193) >>> 0;
   return hash;

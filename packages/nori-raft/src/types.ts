@@ -262,6 +262,8 @@ export interface LeaderRest {
   readonly rounds: number;
   /** Start times of the latest of these rounds on the lease clock, oldest first. */
   readonly startsMs: readonly number[];
+  /** With `LeaseOptions.leaseEndMs`, its results for the latest rounds. They take the place of `startsMs`. */
+  readonly leaseEndsMs?: readonly number[];
   readonly followers: readonly FollowerRest[];
 }
 

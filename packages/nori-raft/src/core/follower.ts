@@ -44,7 +44,7 @@ export function stepFollower(r: Replica, m: Message): DropReason | undefined {
 
 /** Appends the leader's entries, or rejects them with a hint of where the logs may match. */
 export function handleAppend(r: Replica, m: Message): DropReason | undefined {
-  r.guard.heard(m.term, m.transfer, r.nowMs);
+  r.guard.heard(m.term, m.transfer, r.nowMs, r.promiseMs);
   const response = blankMessage('append-response', r.id, m.from, r.term);
   const { log } = r;
   if (m.index < log.committed) {
@@ -64,7 +64,7 @@ export function handleAppend(r: Replica, m: Message): DropReason | undefined {
 }
 
 export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined {
-  r.guard.heard(m.term, m.transfer, r.nowMs);
+  r.guard.heard(m.term, m.transfer, r.nowMs, r.promiseMs);
   r.log.commitTo(m.commit);
   const response = blankMessage('heartbeat-response', r.id, m.from, r.term);
   response.context = m.context;
@@ -75,7 +75,7 @@ export function handleHeartbeat(r: Replica, m: Message): DropReason | undefined 
 }
 
 export function handleSnapshot(r: Replica, m: Message): DropReason | undefined {
-  r.guard.heard(m.term, m.transfer, r.nowMs);
+  r.guard.heard(m.term, m.transfer, r.nowMs, r.promiseMs);
   const response = blankMessage('append-response', r.id, m.from, r.term);
   response.index = restore(r, m.snapshot!) ? r.log.lastIndex : r.log.committed;
   r.sendAfterAppend(response);

@@ -10,49 +10,52 @@ export interface ReadBatch {
   readonly remote: readonly { readonly from: number; readonly token: number }[];
 }
 
-/** Limit of start times kept for unacknowledged rounds. */
-const STARTS_MAX = 64;
+/** Limit of lease ends kept for unacknowledged rounds. */
+const ENDS_MAX = 64;
 
 /**
  * A leader's heartbeat rounds, numbered from 1 in each term. A round that a quorum acknowledges proves that this
  * replica was still the leader when the round started. ReadIndex reads wait for such a round, and leases run from its
- * start (SPEC.md, 32).
+ * start (SPEC.md, 32). The acknowledgement of a round counts for all earlier ones, so lease ends must never fall.
  */
 export class HeartbeatRounds {
   /** The last round started; 0: none. */
   last = 0;
+  /** The lease end of that round, or of an earlier one. */
+  lastEndMs = 0;
   /** Last round that a quorum has acknowledged. */
   confirmed = 0;
-  /** Start time of that round, or of the nearest earlier one that was kept. Undefined until a round is confirmed. */
-  confirmedStartMs: number | undefined;
+  /** Lease end of that round, or of the nearest earlier one that was kept. Undefined until a round is confirmed. */
+  confirmedEndMs: number | undefined;
   /**
-   * (round, start time) pairs after `confirmed`, oldest first. With frequent reads and high latency many rounds are in
+   * (round, lease end) pairs after `confirmed`, oldest first. With frequent reads and high latency many rounds are in
    * flight, and only multiples of `#stride` are kept.
    */
-  #starts: readonly number[] = none();
+  #ends: readonly number[] = none();
   #stride = 1;
   #batches: readonly ReadBatch[] = none();
 
-  begin(nowMs: number): number {
+  begin(leaseEndMs: number): number {
     this.last++;
+    this.lastEndMs = leaseEndMs;
     if (this.last % this.#stride === 0) {
-      const isFirst = this.#starts.length === 0;
-      this.#starts = isFirst ? [this.last, nowMs] : withLast(withLast(this.#starts, this.last), nowMs);
+      const isFirst = this.#ends.length === 0;
+      this.#ends = isFirst ? [this.last, leaseEndMs] : withLast(withLast(this.#ends, this.last), leaseEndMs);
     }
-    if (this.#starts.length > 2 * STARTS_MAX) this.#thin();
+    if (this.#ends.length > 2 * ENDS_MAX) this.#thin();
     return this.last;
   }
 
-  /** Counts rounds whose start times were not kept. Acknowledging one confirms an earlier start time. */
+  /** Counts rounds whose lease ends were not kept. Acknowledging one confirms an earlier round's lease. */
   skip(count: number): void {
     this.last += count;
   }
 
-  /** Drops every other start time. Using an earlier one in its place only shortens the lease. */
+  /** Drops every other lease end. Using an earlier one in its place only shortens the lease. */
   #thin(): void {
     this.#stride *= 2;
-    const starts = this.#starts;
-    this.#starts = starts.filter((_, i) => starts[i - (i % 2)]! % this.#stride === 0);
+    const ends = this.#ends;
+    this.#ends = ends.filter((_, i) => ends[i - (i % 2)]! % this.#stride === 0);
   }
 
   /** Queues reads until their round is confirmed. */
@@ -72,12 +75,12 @@ export class HeartbeatRounds {
   confirm(round: number): readonly ReadBatch[] {
     if (round <= this.confirmed) return none();
     this.confirmed = round;
-    const starts = this.#starts;
+    const ends = this.#ends;
     let known = 0;
-    while (known < starts.length && starts[known]! <= round) known += 2;
-    if (known > 0) this.confirmedStartMs = starts[known - 1]!;
-    this.#starts = known === starts.length ? none() : starts.slice(known);
-    if (this.#stride > 1 && this.#starts.length < STARTS_MAX / 2) this.#stride /= 2;
+    while (known < ends.length && ends[known]! <= round) known += 2;
+    if (known > 0) this.confirmedEndMs = ends[known - 1]!;
+    this.#ends = known === ends.length ? none() : ends.slice(known);
+    if (this.#stride > 1 && this.#ends.length < ENDS_MAX / 2) this.#stride /= 2;
     let confirmed: readonly ReadBatch[] = none();
     while (this.#batches.length > 0 && this.#batches[0]!.round <= round) {
       confirmed = withLast(confirmed, this.#batches[0]!);
@@ -93,9 +96,10 @@ export class HeartbeatRounds {
   reset(): readonly number[] {
     const lost = this.#batches.flatMap((batch) => batch.tokens);
     this.last = 0;
+    this.lastEndMs = 0;
     this.confirmed = 0;
-    this.confirmedStartMs = undefined;
-    this.#starts = none();
+    this.confirmedEndMs = undefined;
+    this.#ends = none();
     this.#stride = 1;
     this.#batches = none();
     return lost;

@@ -13,7 +13,7 @@ import { broadcastAppend, sendAppend } from './replicate.js';
 
 /** Starts a heartbeat round. */
 export function broadcastHeartbeat(r: Replica): void {
-  const round = r.rounds.begin(r.leaseNowMs);
+  const round = r.rounds.begin(r.guard.leaseEndMs(r.leaseNowMs));
   for (const pr of r.progress) {
     if (pr.id === r.id) {
       pr.ackedRound = round;

@@ -17,6 +17,12 @@ export interface LeaseOptions {
   readonly maxClockDrift: number;
   /** The current time on the clock that is passed to `tick` and `step`. */
   readonly nowMs: number;
+  /**
+   * For shorter leases: returns the end of the lease of a round that starts at `startMs`, on the lease clock. It must
+   * never fall, and never be further away than the default. Followers must be given a `promiseMs` with each later
+   * message of this leader that lasts until then, at the largest drift. Default: the full length.
+   */
+  readonly leaseEndMs?: (startMs: number) => number;
 }
 
 /** Whether a replica wants to lead. The driver may change it at any time. It never affects voting. */

@@ -32,8 +32,9 @@ export function canQuiesceAsFollower(r: Replica): boolean {
 /** Replays the rounds that the driver started, and their acknowledgements. */
 export function resumeLeader(r: Replica, rest: LeaderRest): void {
   const { ticks, ticksSinceCheck, ticksSinceRound, rounds, startsMs, followers } = rest;
-  r.rounds.skip(rounds - startsMs.length);
-  for (const startMs of startsMs) r.rounds.begin(startMs);
+  const leaseEndsMs = rest.leaseEndsMs ?? startsMs.map((startMs) => startMs + r.guard.leaseMs);
+  r.rounds.skip(rounds - leaseEndsMs.length);
+  for (const endMs of leaseEndsMs) r.rounds.begin(endMs);
   r.electionElapsed = ticksSinceCheck ?? r.electionElapsed + ticks;
   r.heartbeatElapsed = rounds > 0 ? ticksSinceRound : r.heartbeatElapsed + ticks;
   const own = r.progressOf(r.id);
@@ -49,7 +50,7 @@ export function resumeLeader(r: Replica, rest: LeaderRest): void {
 }
 
 /** Replays the last heartbeat that the driver received, at `r.nowMs`. */
-export function resumeFollower(r: Replica): void {
+export function resumeFollower(r: Replica, promiseMs: number | undefined): void {
   r.electionElapsed = 0;
-  r.guard.heardAgain(r.nowMs);
+  r.guard.promise(r.nowMs, promiseMs);
 }

@@ -22,6 +22,7 @@ import { checkMessage } from './check-message.js';
 import { decodeConfChange } from './conf-change-codec.js';
 import { campaign } from './election.js';
 import {
+  broadcastHeartbeat,
   canStartReads,
   releaseCommits,
   reportSnapshot,
@@ -221,6 +222,15 @@ export class RaftCore {
     tick(this.#r);
   }
 
+  /** Makes a leader start a heartbeat round ahead of its timer. Times are as in {@link RaftCore.tick}. */
+  heartbeat(nowMs: number, leaseNowMs: number = nowMs): void {
+    const r = this.#r;
+    if (r.role !== 'leader' || r.isAlone) return;
+    this.#setNow(nowMs, leaseNowMs);
+    r.heartbeatElapsed = 0;
+    broadcastHeartbeat(r);
+  }
+
   /** Ticks until the next heartbeat or election, unless other input comes first. */
   get ticksUntilDue(): number {
     return this.#r.ticksUntilDue;
@@ -258,10 +268,11 @@ export class RaftCore {
   /**
    * Wakes a quiesced follower. `nowMs` is when the driver last acknowledged a heartbeat for it; each must have equalled
    * the last one stepped, except for its round. Call it before any other method.
+   * @param promiseMs how long after `nowMs` the longest of their promises ends; see {@link RaftCore.step}
    */
-  resumeFollower(nowMs: number): void {
+  resumeFollower(nowMs: number, promiseMs?: number): void {
     this.#setNow(nowMs, this.#r.leaseNowMs);
-    resumeFollower(this.#r);
+    resumeFollower(this.#r, promiseMs);
   }
 
   /** Ticks until the leader's next quorum check. */
@@ -286,10 +297,13 @@ export class RaftCore {
 
   /**
    * Handles a message. It never throws because of a message's content. Times are as in {@link RaftCore.tick}.
+   * @param promiseMs if the sender leads, how long not to vote; see `LeaseOptions.leaseEndMs`. Default:
+   * `electionTimeoutMinMs`
    * @returns why the message was dropped, if it was
    */
-  step(message: Message, nowMs: number, leaseNowMs: number = nowMs): DropReason | undefined {
+  step(message: Message, nowMs: number, leaseNowMs: number = nowMs, promiseMs?: number): DropReason | undefined {
     this.#setNow(nowMs, leaseNowMs);
+    this.#r.promiseMs = promiseMs;
     const reason = checkMessage(this.#r, message) ?? step(this.#r, message);
     if (reason !== undefined) this.#dropped[reason] = (this.#dropped[reason] ?? 0) + 1;
     return reason;
@@ -398,7 +412,7 @@ export class RaftCore {
     return leaseNowMs < this.leaseExpiresAtMs ? this.#r.log.committed : undefined;
   }
 
-  /** The duration of a lease from the start of an acknowledged round; 0 if leases are off. */
+  /** The longest duration of a lease from the start of an acknowledged round; 0 if leases are off. */
   get leaseMs(): number {
     return this.#r.guard.leaseMs;
   }
@@ -417,8 +431,14 @@ export class RaftCore {
     const { leaseMs } = r.guard;
     if (leaseMs === 0 || r.role !== 'leader' || r.transferee !== 0 || !r.hasCommittedInTerm) return 0;
     if (this.isSoleVoter) return Number.POSITIVE_INFINITY;
-    if (r.rounds.confirmed <= r.roundsWithoutLease || r.rounds.confirmedStartMs === undefined) return 0;
-    return r.rounds.confirmedStartMs + leaseMs;
+    if (r.rounds.confirmed <= r.roundsWithoutLease || r.rounds.confirmedEndMs === undefined) return 0;
+    return r.rounds.confirmedEndMs;
+  }
+
+  /** The lease expiry of a leader that may rest, once a quorum has acknowledged its last round; 0: no lease. */
+  get pendingLeaseEndMs(): number {
+    const { rounds, roundsWithoutLease, guard } = this.#r;
+    return guard.leaseMs === 0 || rounds.last <= roundsWithoutLease ? 0 : rounds.lastEndMs;
   }
 
   /**

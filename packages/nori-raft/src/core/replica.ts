@@ -78,6 +78,8 @@ export class Replica implements Membership {
   /** The latest times from the caller. Promises not to vote use the monotonic clock, leases the lease clock. */
   nowMs: number;
   leaseNowMs = -Infinity;
+  /** The promise that the message being stepped asks for. Undefined: the longest. */
+  promiseMs: number | undefined;
 
   // Leader only.
   transferee = 0;

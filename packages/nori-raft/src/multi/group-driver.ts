@@ -100,7 +100,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     this.#reader = new GroupLogReader(log, mark, this.#snapshots, host.catchUpLimiter, o.clock);
     this.followers = new Followers(host, this, log);
     this.#core = new RaftCore({
-      ...coreOptions(o, clock.nowMs()),
+      ...coreOptions(o, clock.nowMs(), host.horizon.extend),
       id: options.replicaId,
       storage: this.#reader,
       appliedIndex: mark.index,
@@ -187,6 +187,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (refusal !== undefined) return refusal;
     // Reject now rather than in the next cycle, so that the caller can go to the leader at once.
     if (this.#core.role !== 'leader') return notLeader(this);
+    this.#host.pace.hasRequest = true;
     const refused = this.#suspension ?? checkProposalData(data, this.#host.options) ?? this.machine.refuses?.(data);
     if (refused !== undefined) return refused;
     return this.#host.backlog.takeProposal(data.length) ? undefined : busy();
@@ -197,8 +198,14 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     if (refusal !== undefined) return Promise.reject(refusal);
     if (this.#core.leader === 0) return Promise.reject(notLeader(this));
     if ((this.requests.reads?.size ?? 0) >= READS_MAX) return Promise.reject(busy());
+    this.#noteRead();
     this.#host.scheduler.addRequest(this);
     return this.requests.read(options);
+  }
+
+  #noteRead(): void {
+    const { pace } = this.#host;
+    if (!pace.hasRequest && this.#core.role === 'leader') pace.hasRequest = true;
   }
 
   /** False after the group has ended, while a snapshot is being installed, and while applying is suspended. */
@@ -207,11 +214,13 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   }
 
   leaseRead<T>(read: () => T): { readonly value: T } | undefined {
+    this.#noteRead();
     return this.#isReadable ? this.#freshness.leaseRead(read) : undefined;
   }
 
   /** See {@link Freshness.hadLeaseAt}. */
   hadLeaseAt(latestMs: number): boolean {
+    this.#noteRead();
     return this.#isReadable && this.#freshness.hadLeaseAt(latestMs);
   }
 
@@ -348,6 +357,18 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     }
   }
 
+  /** Starts a round ahead of an awake leader's timer. Called before the groups that are due get this tick. */
+  heartbeat(tick: number, nowMs: number, leaseNowMs: number): void {
+    if (this.quiescence.isQuiesced || this.#core.role !== 'leader' || this.failure !== undefined) return;
+    try {
+      const core = this.quiescence.wakeAndAdvance(tick - 1);
+      core.heartbeat(nowMs, leaseNowMs);
+      if (core.hasReady()) this.#host.scheduler.wake(this);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
   /** The core, woken if it was quiesced. Use `#core` for state that quiescence does not affect. */
   get core(): RaftCore {
     return this.quiescence.isQuiesced ? this.quiescence.woken : this.#core;
@@ -366,6 +387,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
   /**
    * Steps a message from another replica.
    * @param asOfMs for a current heartbeat, a time on the lease clock before it was sent
+   * @param promiseMs the promise that its frame asks for. Default: the longest
    */
   receive(
     from: NodeId,
@@ -374,6 +396,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     nowMs: number,
     leaseNowMs: number,
     asOfMs: number | undefined,
+    promiseMs?: number,
   ): DropReason | undefined {
     if (this.failure !== undefined) return undefined;
     // Backpressure: a leader pauses when its appends are not acknowledged.
@@ -381,7 +404,7 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     const core = this.quiescence.wakeAndAdvance(tick);
     let reason: DropReason | undefined;
     try {
-      reason = core.step(message, nowMs, leaseNowMs);
+      reason = core.step(message, nowMs, leaseNowMs, promiseMs);
     } catch (error) {
       this.fail(error);
       return undefined;

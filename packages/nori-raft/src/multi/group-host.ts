@@ -5,7 +5,9 @@ import type { DeferredAcks } from './flow-control/deferred-acks.js';
 import type { PeerLags } from './flow-control/peer-lag.js';
 import type { SendWindows } from './flow-control/send-windows.js';
 import type { NodeCandidacy } from './leadership/group-candidacy.js';
+import type { HeartbeatPace } from './lease/heartbeat-pace.js';
 import type { LeaseClock } from './lease/lease-clock.js';
+import type { LeaseHorizon } from './lease/lease-horizon.js';
 import type { AbsentNodes } from './log/absent-nodes.js';
 import type { DiskState } from './log/disk-state.js';
 import type { LogQueue } from './log/log-queue.js';
@@ -22,6 +24,8 @@ import type { Outbox } from './wire/outbox.js';
 export interface GroupHost<Group> {
   readonly options: ResolvedMultiOptions;
   readonly clock: LeaseClock;
+  readonly horizon: LeaseHorizon;
+  readonly pace: HeartbeatPace;
   /** Number of the last tick. */
   readonly tick: number;
   readonly scheduler: ReadyScheduler;

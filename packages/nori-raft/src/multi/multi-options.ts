@@ -15,7 +15,10 @@ export interface MultiRaftOptions {
   readonly transport: PeerTransport;
   /** Source of randomness in [0, 1). */
   readonly random: () => number;
-  /** Interval between a leader's heartbeats. Default 150. */
+  /**
+   * Interval between a leader's heartbeats. While a node with up to 128 groups serves requests, it is a third of this.
+   * Default 150.
+   */
   readonly heartbeatMs?: number;
   /**
    * A follower gives up a leader that has been silent for this long. If that election fails, the next ones follow after
@@ -28,6 +31,12 @@ export interface MultiRaftOptions {
    * which spreads a failed node's groups. One number per node gives them all to one survivor.
    */
   readonly electionRank?: (groupId: number, replicaId: number) => number;
+  /**
+   * A lease outlasts the interval between heartbeats by at least this, and by more on slow links and under load. A
+   * crashed leader is replaced when its leases have ended. The election timeout or more gives every lease the maximum
+   * length, which is the election timeout less the clock drift. Default: a tenth of the election timeout.
+   */
+  readonly leaseMarginMs?: number;
   /** Maximum difference in rate between any two nodes' clocks, as a fraction. Default 0.1. */
   readonly maxClockDrift?: number;
   /** Default timeout of proposals and reads. Default 10,000. */
@@ -91,6 +100,7 @@ export type ResolvedMultiOptions = Required<MultiRaftOptions> & {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
+  readonly leaseMsMax: number;
 };
 
 /** @throws RaftError RAFT_INVALID_OPTION */
@@ -106,6 +116,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     random: options.random,
     heartbeatMs,
     electionTimeoutMs,
+    leaseMarginMs: options.leaseMarginMs ?? electionTimeoutMs / 10,
     electionRank: options.electionRank ?? scatteredRank,
     maxClockDrift: options.maxClockDrift ?? 0.1,
     timeoutMs: options.timeoutMs ?? 10_000,
@@ -136,6 +147,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
   for (const name of [
     'heartbeatMs',
     'electionTimeoutMs',
+    'leaseMarginMs',
     'timeoutMs',
     'entryBytesMax',
     'proposalBytesMax',
@@ -171,6 +183,7 @@ export function resolveMultiOptions(options: MultiRaftOptions): ResolvedMultiOpt
     heartbeatTicks: 3,
     // One extra tick, because the first may come immediately.
     electionTicks: Math.ceil(electionTimeoutMs / tickMs) + 1,
+    leaseMsMax: electionTimeoutMs * (1 - resolved.maxClockDrift),
   };
 }
 
@@ -186,7 +199,11 @@ function peerWindowFor(unappliedBytesMax: number): number {
 }
 
 /** The core options that all groups of a node share. */
-export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<RaftOptions, 'id' | 'storage'> {
+export function coreOptions(
+  options: ResolvedMultiOptions,
+  nowMs: number,
+  leaseEndMs: (startMs: number) => number,
+): Omit<RaftOptions, 'id' | 'storage'> {
   const { random, electionTicks, heartbeatTicks, entryBytesMax, uncommittedBytesMax, unappliedBytesMax } = options;
   const { electionTimeoutMs, maxClockDrift } = options;
   return {
@@ -204,6 +221,7 @@ export function coreOptions(options: ResolvedMultiOptions, nowMs: number): Omit<
       electionTimeoutMaxMs: 2 * electionTimeoutMs,
       maxClockDrift,
       nowMs,
+      leaseEndMs,
     },
     commitsWithHeartbeats: true,
   };

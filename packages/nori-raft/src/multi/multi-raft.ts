@@ -10,7 +10,9 @@ import { LeaderBalance } from './leadership/leader-balance.js';
 import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
 import { ReplicaEvacuation } from './leadership/replica-evacuation.js';
 import { EchoClock } from './lease/echo-clock.js';
+import { HeartbeatPace } from './lease/heartbeat-pace.js';
 import { LeaseClock } from './lease/lease-clock.js';
+import { LeaseHorizon } from './lease/lease-horizon.js';
 import { AbsentNodes } from './log/absent-nodes.js';
 import { DiskState } from './log/disk-state.js';
 import { LogQueue } from './log/log-queue.js';
@@ -116,8 +118,9 @@ export class MultiRaft {
     this.#balance = new LeaderBalance(options, this.#transfers);
     this.#evacuation = new ReplicaEvacuation(options.clock, this.#transfers);
     const clock = new LeaseClock(options.clock);
-    const echoClock = new EchoClock(clock, options.random);
-    this.#host = this.#makeHost(clock, new Outbox(options.transport, echoClock));
+    const horizon = new LeaseHorizon(options.leaseMsMax);
+    const echoClock = new EchoClock(clock, horizon, options.random);
+    this.#host = this.#makeHost(clock, horizon, new Outbox(options.transport, echoClock));
     this.#sender = new SnapshotSender(options);
     this.#receiver = new SnapshotReceiver(options, (groupId) => this.#groups.get(groupId));
     this.#inbox = new Inbox(this.#host, {
@@ -128,7 +131,7 @@ export class MultiRaft {
     });
   }
 
-  #makeHost(clock: LeaseClock, outbox: Outbox): GroupHost<GroupDriver> {
+  #makeHost(clock: LeaseClock, horizon: LeaseHorizon, outbox: Outbox): GroupHost<GroupDriver> {
     const multi = this;
     const { options } = this;
     const log: LogQueue = new LogQueue({
@@ -153,6 +156,8 @@ export class MultiRaft {
     return {
       options,
       clock,
+      horizon,
+      pace: new HeartbeatPace(options),
       get tick() {
         return multi.#ticks;
       },
@@ -489,13 +494,19 @@ export class MultiRaft {
 
   #tick(): void {
     if (this.#hasEnded) return;
+    const { clock, disk, deferredAcks, horizon, outbox, pace, quiescenceTable, scheduler } = this.#host;
+    const nowMs = clock.nowMs();
+    pace.noteDelay(nowMs - this.#nextTickMs);
     this.#scheduleTick();
     const tick = ++this.#ticks;
-    const { clock, disk, deferredAcks, outbox, quiescenceTable, scheduler } = this.#host;
-    const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
     disk.poll();
-    quiescenceTable.tick(tick, leaseNowMs, disk.isAlive);
+    pace.tick(this.#groups.size);
+    horizon.setLease(pace.leaseMs);
+    if (pace.isRoundDue || quiescenceTable.roundTickFrom(tick) === tick) {
+      quiescenceTable.startRounds(tick, leaseNowMs, horizon.extend(leaseNowMs), disk.isAlive);
+    }
+    if (pace.isRoundDue) for (const group of this.#groups.values()) group.heartbeat(tick, nowMs, leaseNowMs);
     scheduler.tick(tick, nowMs, leaseNowMs);
     deferredAcks.tick();
     this.#host.windows.tick();

@@ -211,7 +211,7 @@ const READ_MUTANTS: readonly Mutant[] = [
     'lease-from-the-answer',
     [8],
     'The lease runs from the acknowledgements, not from the start of their round.',
-    patch('core/raft-core', 'return r.rounds.confirmedStartMs + leaseMs;', 'return r.nowMs + leaseMs;'),
+    patch('core/raft-core', 'return r.rounds.confirmedEndMs;', 'return r.nowMs + leaseMs;'),
   ),
   mutant(
     'lease-from-the-last-round',
@@ -219,15 +219,15 @@ const READ_MUTANTS: readonly Mutant[] = [
     'The lease runs from the last heartbeat round, acknowledged or not.',
     patch(
       'core/heartbeat-rounds',
-      'this.confirmedStartMs = starts[known - 1]!;',
-      'this.confirmedStartMs = starts[starts.length - 1]!;',
+      'this.confirmedEndMs = ends[known - 1]!;',
+      'this.confirmedEndMs = ends[ends.length - 1]!;',
     ),
   ),
   mutant(
     'votes-despite-a-lease',
     [8],
     'A replica votes although it acknowledged a leader just now.',
-    patch('core/vote-guard', 'return !consented && nowMs - this.#heardAtMs < this.#minMs;', 'return false;'),
+    patch('core/vote-guard', 'return !consented && nowMs < this.#promisedUntilMs;', 'return false;'),
     patch(
       'core/voting',
       'return r.options.checkQuorum && r.leader !== 0 && r.electionElapsed',
@@ -238,7 +238,7 @@ const READ_MUTANTS: readonly Mutant[] = [
     'votes-by-ticks-alone',
     [8],
     'The lease promise is tracked in ticks only, and is lost on a role change.',
-    patch('core/vote-guard', 'return !consented && nowMs - this.#heardAtMs < this.#minMs;', 'return false;'),
+    patch('core/vote-guard', 'return !consented && nowMs < this.#promisedUntilMs;', 'return false;'),
   ),
   mutant(
     'heartbeat-answered-before-durable',

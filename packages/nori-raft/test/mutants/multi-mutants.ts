@@ -520,8 +520,8 @@ const REST_MUTANTS: readonly Mutant[] = [
     "A round acknowledged while quiesced counts from the latest round's start instead of its own.",
     multi(
       'quiescence/quiescence-table',
-      'this.#startsMs.slice(-rounds),',
-      'this.#startsMs.slice(-rounds).map(() => this.#startsMs[this.#startsMs.length - 1]!),',
+      'this.#leaseEndsMs.slice(-rounds),',
+      'this.#leaseEndsMs.slice(-rounds).map(() => this.#leaseEndsMs[this.#leaseEndsMs.length - 1]!),',
     ),
   ),
   mutant(
@@ -596,8 +596,8 @@ const STALENESS_MUTANTS: readonly Mutant[] = [
     "A heartbeat's age is measured from its arrival, ignoring its time in flight.",
     multi(
       'lease/echo-clock',
-      'return ms >= 0 && ms <= this.#clock.leaseNowMs() ? ms : undefined;',
-      'return ms < 0 ? undefined : this.#clock.leaseNowMs();',
+      'return ms <= this.#clock.leaseNowMs() ? ms : undefined;',
+      'return this.#clock.leaseNowMs();',
     ),
   ),
 ];

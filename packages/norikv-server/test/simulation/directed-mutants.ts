@@ -26,7 +26,7 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     'quiesced-follower-votes',
     raftLeases('a quiesced follower'),
     'The heartbeats of a quiesced group do not renew the promise not to vote.',
-    raft('core/quiescence', 'r.guard.heardAgain(r.nowMs);', ''),
+    raft('core/quiescence', 'r.guard.promise(r.nowMs, promiseMs);', ''),
   ),
   directed(
     'scan-without-a-lease',

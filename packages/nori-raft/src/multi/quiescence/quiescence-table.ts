@@ -1,3 +1,4 @@
+import { none } from '../../short-list.js';
 import type { Activity, FollowerRest, LeaderRest } from '../../types.js';
 import { WALL_STEP_MS } from '../lease/lease-clock.js';
 import type { NodeId } from '../ports.js';
@@ -27,13 +28,15 @@ const COUNT = 7;
 const CHECK_TICK = 8;
 /** Number of other voters needed for a majority. */
 const OTHERS = 9;
-/** The lease expiry at the time of quiescing, and the duration of a lease from the start of a round. */
+/** The lease expiry at the time of quiescing, and the one after the round that was last then. */
 const LEASE_BEFORE = 10;
-const LEASE_MS = 11;
+const LEASE_PENDING = 11;
 const LEADER = 5;
 const HEARD_MS = 6;
 const HEARD_TICK = 7;
 const NODE = 8;
+/** The end of the longest promise that the heartbeats asked for. */
+const PROMISED_UNTIL = 9;
 /** The replica has all writes acknowledged before this time. */
 const AS_OF = 12;
 const COLUMNS = 13;
@@ -78,7 +81,7 @@ export interface QuiescedFollower extends Activity {
 /** A leader's lease at the time of quiescing; see `RaftCore`. */
 export interface QuiescedLease {
   readonly leaseExpiresAtMs: number;
-  readonly leaseMs: number;
+  readonly pendingLeaseEndMs: number;
 }
 
 /**
@@ -87,7 +90,7 @@ export interface QuiescedLease {
  *
  * 1. A leader quiesces when all followers have its whole log, all of it is applied, and no request is pending. A
  *    follower quiesces after a heartbeat that left it nothing to do. `QuiescibleCore` copies their state here.
- * 2. `tick` starts a round for each quiesced leader. All rounds start on the same tick, so they share few frames.
+ * 2. `startRounds` starts a round for each quiesced leader. All rounds start on the same tick, so they share few frames.
  * 3. `take` handles a heartbeat that equals the previous one except for its round, and responds to it. For a leader, it
  *    records the response.
  * 4. Any other message, a request, an election timeout or a failed quorum check wakes the replica. The core first
@@ -111,10 +114,10 @@ export class QuiescenceTable {
   #rows = new Float64Array(64 * COLUMNS);
   #followers = new Float64Array(64 * FOLLOWERS);
   #end = 0;
-  /** Start times of the latest rounds, oldest first. */
-  #startsMs: number[] = [];
+  /** Lease ends of the latest rounds, oldest first. */
+  readonly #leaseEndsMs: number[] = [];
   #roundTick = 0;
-  readonly #startsMax: number;
+  readonly #leaseEndsMax: number;
   /** A reusable heartbeat. It is taken out while in use, because a synchronous transport may re-enter. */
   #spare: HeartbeatNumbers | undefined;
 
@@ -123,7 +126,7 @@ export class QuiescenceTable {
     this.#outbox = outbox;
     this.#heartbeatTicks = heartbeatTicks;
     this.#electionTicks = electionTicks;
-    this.#startsMax = Math.ceil(electionTicks / heartbeatTicks) + 3;
+    this.#leaseEndsMax = electionTicks + 3;
   }
 
   /**
@@ -150,7 +153,7 @@ export class QuiescenceTable {
     this.#free.push(slot);
   }
 
-  /** The first tick at or after `tick` on which rounds start. */
+  /** The first tick at or after `tick` on which rounds start at the ordinary interval. */
   roundTickFrom(tick: number): number {
     return Math.ceil(tick / this.#heartbeatTicks) * this.#heartbeatTicks;
   }
@@ -175,7 +178,7 @@ export class QuiescenceTable {
     this.#rows[row + COUNT] = followers.length;
     this.#rows[row + CHECK_TICK] = -1;
     this.#rows[row + LEASE_BEFORE] = lease.leaseExpiresAtMs;
-    this.#rows[row + LEASE_MS] = lease.leaseMs;
+    this.#rows[row + LEASE_PENDING] = lease.pendingLeaseEndMs;
     let voters = 1;
     let at = slot * FOLLOWERS;
     for (const { id, node, recentActive, wasActive, votes } of followers) {
@@ -199,6 +202,7 @@ export class QuiescenceTable {
     this.#rows[row + NODE] = this.#numberOf(node);
     this.#rows[row + HEARD_TICK] = tick;
     this.#rows[row + HEARD_MS] = -1;
+    this.#rows[row + PROMISED_UNTIL] = 0;
     this.#states[slot] = FOLLOWS;
   }
 
@@ -209,13 +213,16 @@ export class QuiescenceTable {
 
   /**
    * Wakes a follower.
-   * @returns when it last heard from its leader while quiesced, if at all
+   * @returns when it last heard from its leader while quiesced, if at all, and the promise from then on
    */
-  wakeFollower(slot: number): { readonly tick: number; readonly nowMs: number } | undefined {
+  wakeFollower(
+    slot: number,
+  ): { readonly tick: number; readonly nowMs: number; readonly promiseMs: number } | undefined {
     const row = slot * COLUMNS;
     this.#states[slot] = AWAKE;
     const nowMs = this.#rows[row + HEARD_MS]!;
-    return nowMs < 0 ? undefined : { tick: whole(this.#rows[row + HEARD_TICK]!), nowMs };
+    if (nowMs < 0) return undefined;
+    return { tick: whole(this.#rows[row + HEARD_TICK]!), nowMs, promiseMs: this.#rows[row + PROMISED_UNTIL]! - nowMs };
   }
 
   /** Wakes a leader that was quiesced from `sinceTick` to `tick`. */
@@ -239,7 +246,8 @@ export class QuiescenceTable {
       ticksSinceCheck: checkTick < 0 ? undefined : tick - checkTick,
       ticksSinceRound: tick - this.#roundTick,
       rounds,
-      startsMs: rounds === 0 ? [] : this.#startsMs.slice(-rounds),
+      startsMs: none(),
+      leaseEndsMs: rounds === 0 ? none() : this.#leaseEndsMs.slice(-rounds),
       followers,
     };
   }
@@ -267,10 +275,7 @@ export class QuiescenceTable {
   /** A quiesced leader's lease expiry: from a round acknowledged since quiescing, or else its earlier lease. */
   leaseExpiresAtMs(slot: number): number {
     const before = this.#rows[slot * COLUMNS + LEASE_BEFORE]!;
-    const leaseMs = this.#rows[slot * COLUMNS + LEASE_MS]!;
-    if (leaseMs === 0 || before === Number.POSITIVE_INFINITY) return before;
-    const startMs = this.#confirmedStartMs(slot);
-    return startMs === undefined ? before : Math.max(before, startMs + leaseMs);
+    return Math.max(before, this.#confirmedEndMs(slot));
   }
 
   /** The replica has all writes acknowledged before this time on the lease clock. -Infinity: unknown. */
@@ -284,8 +289,8 @@ export class QuiescenceTable {
     if (ms > this.#rows[at]!) this.#rows[at] = ms;
   }
 
-  /** Start time of the latest round since quiescing that a majority has acknowledged, if any. */
-  #confirmedStartMs(slot: number): number | undefined {
+  /** Lease end of the latest round that a majority has acknowledged since quiescing; 0: none. */
+  #confirmedEndMs(slot: number): number {
     const row = slot * COLUMNS;
     const last = this.#rows[row + ROUND]!;
     const rounds = this.#rows[row + ROUNDS]!;
@@ -298,7 +303,9 @@ export class QuiescenceTable {
       if (this.#ackCount(slot, round) >= others) confirmed = round;
     }
     const ago = last - confirmed;
-    return ago < rounds ? this.#startsMs[this.#startsMs.length - 1 - ago] : undefined;
+    if (ago < rounds) return this.#leaseEndsMs[this.#leaseEndsMs.length - 1 - ago] ?? 0;
+    // A leader quiesces right after it has started a round. The lease before that one does not last until the next.
+    return ago === rounds ? this.#rows[row + LEASE_PENDING]! : 0;
   }
 
   /** Number of other voters that have acknowledged `round` or a later one. */
@@ -312,14 +319,13 @@ export class QuiescenceTable {
   }
 
   /**
-   * Starts the rounds that are due.
+   * Starts a round for each quiesced leader.
    * @param canSend false while the disk is stalled or full
    */
-  tick(tick: number, leaseNowMs: number, canSend: boolean): void {
-    if (tick % this.#heartbeatTicks !== 0) return;
+  startRounds(tick: number, leaseNowMs: number, leaseEndMs: number, canSend: boolean): void {
     this.#roundTick = tick;
-    this.#startsMs.push(leaseNowMs);
-    if (this.#startsMs.length > this.#startsMax) this.#startsMs.shift();
+    this.#leaseEndsMs.push(leaseEndMs);
+    if (this.#leaseEndsMs.length > this.#leaseEndsMax) this.#leaseEndsMs.shift();
     const rows = this.#rows;
     for (let slot = 0; slot < this.#end; slot++) {
       if (this.#states[slot] !== LEADS) continue;
@@ -363,6 +369,7 @@ export class QuiescenceTable {
     m: Readonly<HeartbeatNumbers>,
     tick: number,
     nowMs: number,
+    promiseMs: number,
     canSend: boolean,
     asOfMs: number | undefined,
   ): boolean {
@@ -377,6 +384,7 @@ export class QuiescenceTable {
     if (m.transfer !== rows[row + TRANSFER] || this.#nodes[rows[row + NODE]!] !== node) return false;
     rows[row + HEARD_TICK] = tick;
     rows[row + HEARD_MS] = nowMs;
+    rows[row + PROMISED_UNTIL] = Math.max(rows[row + PROMISED_UNTIL]!, nowMs + promiseMs);
     if (m.isCurrent && asOfMs !== undefined) this.setAsOf(slot, asOfMs);
     if (canSend) this.#respond(node, m);
     return true;

@@ -109,7 +109,7 @@ export class QuiescibleCore {
     } else {
       const heard = quiescenceTable.wakeFollower(this.#slot);
       if (heard !== undefined) {
-        core.resumeFollower(heard.nowMs);
+        core.resumeFollower(heard.nowMs, heard.promiseMs);
         this.#syncedTick = heard.tick;
       }
     }

@@ -115,8 +115,8 @@ export class FrameEncoder {
     return this.#current.count + this.#heartbeats.count + this.#responses.count + this.#others.messages.length;
   }
 
-  /** Sets the frame's timestamps, which must precede its first message. See `FrameVisitor.times`. */
-  setTimes(clock: number, echo: number): void {
+  /** Sets the frame's timestamps. The echo must precede its first message. See `FrameVisitor.times`. */
+  setTimes(clock: number, echo: number = this.#echo): void {
     this.#bytes += varintSize(clock) + varintSize(echo) - varintSize(this.#clock) - varintSize(this.#echo);
     this.#clock = clock;
     this.#echo = echo;

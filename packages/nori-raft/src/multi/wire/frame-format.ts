@@ -116,7 +116,7 @@ export const emptyHeartbeat = (): HeartbeatNumbers => ({
 
 /** Receives the contents of a frame, in order. */
 export interface FrameVisitor {
-  /** The sender's clock when it started the frame, and the last receiver clock it had seen (0: none). */
+  /** The sender's clock, and the last receiver clock it had seen when it started the frame (0: none). */
   times?(clock: number, echo: number): void;
   /** Handles a heartbeat or response without allocating a message. If absent or false, `message` is called. */
   heartbeat?(heartbeat: Readonly<HeartbeatNumbers>): boolean;

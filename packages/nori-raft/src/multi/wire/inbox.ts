@@ -1,7 +1,7 @@
 import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { GroupHost } from '../group-host.js';
-import type { EchoClock } from '../lease/echo-clock.js';
+import { type EchoClock, promiseOf } from '../lease/echo-clock.js';
 import type { Lane, NodeId } from '../ports.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
 import type { SnapshotSender } from '../snapshot/snapshot-sender.js';
@@ -45,30 +45,37 @@ export class Inbox {
   }
 
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
-    const { clock, disk, options, outbox, quiescenceTable, tick, scheduler } = this.#host;
+    const { clock, disk, options, outbox, pace, quiescenceTable, tick, scheduler } = this.#host;
     const { echoClock, receiver, sender } = this.#to;
     // Read the clocks once per frame: all its messages were sent before now.
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
     const canSend = disk.isAlive;
     let sentAfterMs: number | undefined;
+    let promiseMs = 0;
+    let hasResponse = false;
     const messages: Received[] = [];
     try {
       decodeFrame(frame, {
         times: (sentMs, echo) => {
           outbox.heard(from, sentMs);
           sentAfterMs = echoClock.timeOf(echo);
+          promiseMs = Math.ceil(promiseOf(sentMs) * options.electionTimeoutMs);
         },
-        heartbeat: (heartbeat) => quiescenceTable.take(from, heartbeat, tick, nowMs, canSend, sentAfterMs),
+        heartbeat: (heartbeat) => {
+          hasResponse ||= heartbeat.isResponse;
+          return quiescenceTable.take(from, heartbeat, tick, nowMs, promiseMs, canSend, sentAfterMs);
+        },
         message: (groupId, message, isCurrent) => {
           messages.push({ groupId, message, isCurrent });
         },
         snapshotChunk: (chunk) => receiver.receiveChunk(from, chunk),
         snapshotAck: (ack) => sender.receiveAck(from, ack),
       });
+      if (hasResponse && sentAfterMs !== undefined) pace.noteDelay(leaseNowMs - sentAfterMs);
       for (const { groupId, message, isCurrent } of messages) {
         const asOfMs = isCurrent ? sentAfterMs : undefined;
-        this.#receiveMessage(from, groupId, message, nowMs, leaseNowMs, asOfMs);
+        this.#receiveMessage(from, groupId, message, nowMs, leaseNowMs, asOfMs, promiseMs);
       }
     } catch (error) {
       this.framesRefused++;
@@ -96,7 +103,7 @@ export class Inbox {
     this.#parked.delete(groupId);
     if (group === undefined) return;
     for (const { from, message } of parked) {
-      this.#step(group, from, message, clock.nowMs(), clock.leaseNowMs(), undefined);
+      this.#step(group, from, message, clock.nowMs(), clock.leaseNowMs(), undefined, undefined);
     }
   }
 
@@ -112,10 +119,11 @@ export class Inbox {
     nowMs: number,
     leaseNowMs: number,
     asOfMs: number | undefined,
+    promiseMs: number,
   ): void {
     const group = this.#to.groups.get(groupId);
     if (group !== undefined) {
-      this.#step(group, from, message, nowMs, leaseNowMs, asOfMs);
+      this.#step(group, from, message, nowMs, leaseNowMs, asOfMs, promiseMs);
       return;
     }
     this.unknownGroupMessages++;
@@ -133,10 +141,11 @@ export class Inbox {
     nowMs: number,
     leaseNowMs: number,
     asOfMs: number | undefined,
+    promiseMs: number | undefined,
   ): void {
     const reason = NEVER_SENT.has(message.type)
       ? 'malformed'
-      : group.receive(from, message, this.#host.tick, nowMs, leaseNowMs, asOfMs);
+      : group.receive(from, message, this.#host.tick, nowMs, leaseNowMs, asOfMs, promiseMs);
     if (reason === undefined) return;
     this.messagesDropped++;
     if (reason !== 'stale-term' && reason !== 'leader-alive') {

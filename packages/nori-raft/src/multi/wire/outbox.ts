@@ -1,5 +1,5 @@
 import type { Message, MessageType } from '../../types.js';
-import type { EchoClock } from '../lease/echo-clock.js';
+import { type EchoClock, STAMP_MIN } from '../lease/echo-clock.js';
 import type { Lane, NodeId, PeerTransport } from '../ports.js';
 import { FrameEncoder } from './frame-encoder.js';
 import type { HeartbeatNumbers } from './frame-format.js';
@@ -62,9 +62,9 @@ export class Outbox {
     this.#open.add(to);
   }
 
-  /** A frame's timestamps must precede all its messages. */
+  /** A frame's echo must precede all its messages. Its own timestamp, of a fixed size, follows them. */
   #begin({ heardClock }: Peer, encoder: FrameEncoder): void {
-    if (encoder.messageCount === 0) encoder.setTimes(this.#clock.now(), heardClock);
+    if (encoder.messageCount === 0) encoder.setTimes(STAMP_MIN, heardClock);
   }
 
   #peer(to: NodeId): Peer {
@@ -91,6 +91,7 @@ export class Outbox {
   }
 
   #send(to: NodeId, lane: Lane, encoder: FrameEncoder): void {
+    encoder.setTimes(this.#clock.now());
     const frame = encoder.finish();
     let isSent = false;
     try {

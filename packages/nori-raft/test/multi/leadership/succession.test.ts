@@ -69,7 +69,7 @@ test('a longer log outranks, and a follower that gave up earlier waits for it', 
   await cluster.settled(cluster.node(1).group(0).propose(bytes('a')));
   await cluster.run(400);
   expect(await silenceFirst()).toBeLessThan(1060);
-  expect(ALL.map((groupId) => successorOf(groupId)!.id)).toEqual(['n2', ...Array(GROUPS - 1).fill('n3')]);
+  expect(ALL.map((groupId) => successorOf(groupId)!.id)).toEqual(['n2', ...new Array(GROUPS - 1).fill('n3')]);
 });
 
 test('random timeouts take over if the best replica cannot reach a quorum', async () => {

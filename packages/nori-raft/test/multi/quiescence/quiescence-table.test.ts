@@ -7,7 +7,7 @@ import type { FollowerRest } from '../../../src/types.js';
 
 const GROUP = 7;
 
-const NO_LEASE = { leaseExpiresAtMs: 0, leaseMs: 0 };
+const NO_LEASE = { leaseExpiresAtMs: 0, pendingLeaseEndMs: 0 };
 /** The lease duration, from the start of a round. */
 const LEASE_MS = 900;
 
@@ -15,7 +15,7 @@ const LEASE_MS = 900;
  * A leader (replica 1) quiesced since round 10, with four followers, some of them learners. `answer` acknowledges a
  * round for one of them.
  */
-function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
+function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5], pendingLeaseEndMs = 0) {
   const outbox = { addHeartbeat: () => {} } as unknown as Outbox;
   const table = new QuiescenceTable(outbox, 3, 20);
   const slot = table.add(GROUP, 1);
@@ -28,7 +28,7 @@ function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
   }));
   table.quiesceLeader(slot, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
     leaseExpiresAtMs: 1,
-    leaseMs: LEASE_MS,
+    pendingLeaseEndMs,
   });
   const answer = (from: number, context: number) => {
     const m = {
@@ -42,7 +42,7 @@ function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
       context,
       transfer: 0,
     };
-    expect(table.take(`n${from}`, m, 0, 0, true, undefined)).toBe(true);
+    expect(table.take(`n${from}`, m, 0, 0, 1000, true, undefined)).toBe(true);
   };
   /** The start time of the round that a majority has acknowledged. */
   const since = () => {
@@ -54,8 +54,8 @@ function quiesced(voters: readonly number[] = [1, 2, 3, 4, 5]) {
 
 test('a round counts from its start, once a majority has acknowledged it or a later one', () => {
   const { table, answer, since } = quiesced();
-  table.tick(3, 1000, true);
-  table.tick(6, 1150, true);
+  table.startRounds(3, 1000, 1000 + LEASE_MS, true);
+  table.startRounds(6, 1150, 1150 + LEASE_MS, true);
   answer(2, 12);
   expect(since()).toBeUndefined();
   answer(3, 11);
@@ -64,9 +64,19 @@ test('a round counts from its start, once a majority has acknowledged it or a la
   expect(since()).toBe(1150);
 });
 
-test('acknowledgements of rounds before quiescing, and of learners, do not count', () => {
+test('the last round before quiescing counts once a majority has acknowledged it, and no earlier one does', () => {
+  const { table, answer, since } = quiesced(undefined, 850 + LEASE_MS);
+  table.startRounds(3, 1000, 1000 + LEASE_MS, true);
+  answer(2, 10);
+  answer(3, 9);
+  expect(since()).toBeUndefined();
+  answer(3, 10);
+  expect(since()).toBe(850);
+});
+
+test('acknowledgements of rounds that grant no lease, and of learners, do not count', () => {
   const { table, answer, since } = quiesced([1, 2, 3]);
-  table.tick(3, 1000, true);
+  table.startRounds(3, 1000, 1000 + LEASE_MS, true);
   answer(2, 10);
   answer(3, 10);
   expect(since()).toBeUndefined();
@@ -79,14 +89,14 @@ test('acknowledgements of rounds before quiescing, and of learners, do not count
 
 test('a leader stays quiesced while a majority responds, and is woken otherwise', () => {
   const { table, slot, answer } = quiesced();
-  table.tick(21, 1000, true);
+  table.startRounds(21, 1000, 1000 + LEASE_MS, true);
   answer(2, 11);
   expect(table.checkQuorum(slot, 21)).toBeUndefined();
   answer(4, 11);
   // At a round, so that it has just sent one when it is asked something.
   expect(table.checkQuorum(slot, 22)).toBe(42);
   expect(table.checkQuorum(slot, 42)).toBeUndefined();
-  table.tick(42, 1100, true);
+  table.startRounds(42, 1100, 1100 + LEASE_MS, true);
   answer(5, 12);
   expect(table.checkQuorum(slot, 42)).toBeUndefined();
   const { ticks, ticksSinceCheck, rounds, followers } = table.wakeLeader(slot, 20, 43);
@@ -103,7 +113,7 @@ test('a synchronous transport does not overwrite the heartbeat being sent', () =
   let table: QuiescenceTable;
   // Like the real outbox with a full frame, it sends before it copies the numbers. Sending may deliver a heartbeat.
   const addHeartbeat = (to: string, heartbeat: HeartbeatNumbers) => {
-    if (!heartbeat.isResponse) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, true, undefined);
+    if (!heartbeat.isResponse) table.take('n9', { ...heard, context: heartbeat.to }, 3, 0, 1000, true, undefined);
     told.push([to, { ...heartbeat }]);
   };
   const heard = {
@@ -121,7 +131,7 @@ test('a synchronous transport does not overwrite the heartbeat being sent', () =
   const followers = [2, 3].map((id) => ({ id, node: `n${id}`, recentActive: false, wasActive: false, votes: true }));
   table.quiesceLeader(table.add(GROUP, 1), 10, { term: 3, commit: 9, transfer: 0 }, followers, NO_LEASE);
   table.quiesceFollower(table.add(8, 1), 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
-  table.tick(3, 1000, true);
+  table.startRounds(3, 1000, 1000 + LEASE_MS, true);
   const beat = {
     isResponse: false,
     isCurrent: false,
@@ -150,17 +160,17 @@ test("a quiesced heartbeat is current while the lease holds, and updates both si
   const leader = other.add(GROUP, 1);
   other.quiesceLeader(leader, 10, { term: 3, commit: 9, transfer: 0 }, followers, {
     leaseExpiresAtMs: 1100,
-    leaseMs: 900,
+    pendingLeaseEndMs: 0,
   });
   expect(other.asOfMs(leader)).toBe(-Infinity);
-  for (const ms of [1000, 1150]) other.tick(3, ms, true);
+  for (const ms of [1000, 1150]) other.startRounds(3, ms, ms + LEASE_MS, true);
   expect(sent).toEqual([true, false]);
   expect(other.asOfMs(leader)).toBe(1000);
   const follower = table.add(8, 1);
   table.quiesceFollower(follower, 9, 'n9', { term: 5, commit: 4, transfer: 0 }, 0);
   const heard = { isResponse: false, groupId: 8, from: 9, to: 1, term: 5, commit: 4, context: 0, transfer: 0 };
   const take = (isCurrent: boolean, asOfMs: number | undefined) => {
-    expect(table.take('n9', { ...heard, isCurrent }, 3, 0, true, asOfMs)).toBe(true);
+    expect(table.take('n9', { ...heard, isCurrent }, 3, 0, 1000, true, asOfMs)).toBe(true);
     return table.asOfMs(follower);
   };
   expect([take(false, 500), take(true, undefined), take(true, 500), take(true, 400), take(false, 600)]).toEqual([

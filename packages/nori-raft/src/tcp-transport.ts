@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { RaftError } from './errors.js';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from './multi/ports.js';
 import { ConnectionRenewer } from './tcp/connection-renewer.js';
+import { CrashDetector } from './tcp/crash-detector.js';
 import { IncomingConnection } from './tcp/incoming-connection.js';
 import { type PeerCertificates, resolveTcpOptions, type TcpTransportOptions } from './tcp/options.js';
 import { OutgoingLink } from './tcp/outgoing-link.js';
@@ -42,6 +43,8 @@ interface Peer {
  * A frame is written at once; frames sent during a write are batched into the next. A received frame is a view of a
  * buffer that is never reused.
  *
+ * The {@link CrashDetector} tells the receiver when a peer's process seems to have ended.
+ *
  * With TLS, accepted connections first pass the {@link TlsGate}, and a change of CAs starts the
  * {@link ConnectionRenewer}.
  */
@@ -67,9 +70,13 @@ export class TcpTransport implements PeerTransport {
     this.#context = context;
     this.#gate = new TlsGate(context, (socket, tls) => this.#greet(socket, tls));
     this.#renewer = new ConnectionRenewer(context, () => [...this.#links(), ...this.#incoming]);
-    if (options.tls === undefined) return;
-    context.observer = (event) => this.#renewer.onEvent(event);
-    this.setCertificates(options.tls);
+    const crashes = new CrashDetector(context, (peer) => this.#peers.get(peer)?.links.control);
+    context.onAccepted = (peer) => crashes.onAccepted(peer);
+    context.observer = (event) => {
+      crashes.onEvent(event);
+      if (options.tls !== undefined) this.#renewer.onEvent(event);
+    };
+    if (options.tls !== undefined) this.setCertificates(options.tls);
   }
 
   get nodeId(): NodeId {

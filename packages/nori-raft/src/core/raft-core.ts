@@ -39,6 +39,7 @@ import { adoptConfig, applyConfChange, autoLeave, restoreConfig } from './reconf
 import { type Payload, Replica } from './replica.js';
 import { sendAppend, sendNewEntries } from './replicate.js';
 import { step, tick } from './step.js';
+import { beginSuccession } from './succession.js';
 
 /** A batch of entries that was emitted for applying. */
 interface Applying {
@@ -467,6 +468,17 @@ export class RaftCore {
   forgetLeader(): void {
     const r = this.#r;
     if (r.role === 'follower' && !r.behaviour.tickBasedReads) r.setLeader(0);
+  }
+
+  /**
+   * Makes a follower give up a leader that seems to have crashed. With `Candidacy.rank`, it asks for pre-votes as soon
+   * as its lease promise allows. Otherwise this is {@link RaftCore.forgetLeader}.
+   */
+  suspectLeader(nowMs: number): void {
+    const r = this.#r;
+    this.#setNow(nowMs, r.leaseNowMs);
+    if (r.isRanked && r.role === 'follower' && r.leader !== 0) beginSuccession(r);
+    else this.forgetLeader();
   }
 
   /** The transport could not deliver to `id`. */

@@ -440,6 +440,18 @@ export class GroupDriver implements RaftGroup, ScheduledGroup, ApplyListener, Qu
     );
   }
 
+  /** Gives up the leader if it is on this node. */
+  suspect(node: NodeId): void {
+    if (this.failure !== undefined || this.#core.role !== 'follower' || this.leaderNode !== node) return;
+    const { clock, scheduler, tick } = this.#host;
+    try {
+      this.quiescence.wakeAndAdvance(tick).suspectLeader(clock.nowMs());
+      scheduler.wake(this);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
   unreachable(node: NodeId): void {
     if (this.#core.role !== 'leader') return;
     if (this.#peers.get(this.preferredLeader) === node) this.preferredSinceMs = undefined;

@@ -9,6 +9,7 @@ import type { GroupHost } from './group-host.js';
 import { LeaderBalance } from './leadership/leader-balance.js';
 import { handOver, LeaderTransfers, transferLeaderships } from './leadership/leader-transfers.js';
 import { ReplicaEvacuation } from './leadership/replica-evacuation.js';
+import { SuspectedLeaders } from './leadership/suspected-leaders.js';
 import { EchoClock } from './lease/echo-clock.js';
 import { HeartbeatPace } from './lease/heartbeat-pace.js';
 import { LeaseClock } from './lease/lease-clock.js';
@@ -89,6 +90,7 @@ export class MultiRaft {
   readonly #lags = new PeerLags(this.#groups);
   readonly #transfers: LeaderTransfers;
   readonly #evacuation: ReplicaEvacuation;
+  readonly #suspected: SuspectedLeaders;
   readonly #candidacy = { declinesTransfers: false, avoidsElections: false, penalty: 0 };
   #isHandingOver = false;
   #declinesForPenalty = false;
@@ -123,9 +125,13 @@ export class MultiRaft {
     this.#host = this.#makeHost(clock, horizon, new Outbox(options.transport, echoClock));
     this.#sender = new SnapshotSender(options);
     this.#receiver = new SnapshotReceiver(options, (groupId) => this.#groups.get(groupId));
+    this.#suspected = new SuspectedLeaders(options.clock, clock, (node) => {
+      for (const group of this.#groups.values()) group.suspect(node);
+    });
     this.#inbox = new Inbox(this.#host, {
       groups: this.#groups,
       echoClock,
+      suspected: this.#suspected,
       sender: this.#sender,
       receiver: this.#receiver,
     });
@@ -190,6 +196,9 @@ export class MultiRaft {
       },
       onUnreachable: (peer) => {
         for (const group of multi.#groups.values()) group.unreachable(peer);
+      },
+      onSuspect: (peer, isSuspected) => {
+        if (!multi.#hasEnded) multi.#suspected.set(peer, isSuspected);
       },
     });
     multi.#nextTickMs = multi.#host.clock.nowMs();
@@ -471,6 +480,7 @@ export class MultiRaft {
 
   #endAll(error: RaftError): void {
     this.#timer?.cancel();
+    this.#suspected.end();
     this.#host.scheduler.end();
     for (const group of this.#groups.values()) group.end(error);
     this.#groups.clear();

@@ -136,6 +136,11 @@ export interface PeerReceiver {
   onFrame(from: NodeId, lane: Lane, frame: Uint8Array): void;
   /** A connection to the peer broke or could not be established. */
   onUnreachable(peer: NodeId): void;
+  /**
+   * The peer's process seems to have ended, or seems to run after all. This hint shortens a failover from the election
+   * timeout to the rest of the peer's leases. A false one is safe, and a frame on the control lane withdraws it.
+   */
+  onSuspect?(peer: NodeId, isSuspected: boolean): void;
 }
 
 /** Carries frames between nodes, in order per peer and lane. Delivery is not guaranteed. */

@@ -45,6 +45,7 @@ export class OutgoingLink implements Renewable {
   /** The reconnect timer or the handshake timeout. */
   #timer: { cancel(): void } | undefined;
   #keepalive: Keepalive | undefined;
+  #isAccepted = false;
   #failures = 0;
   #openedMs = 0;
   #lastError = '';
@@ -66,6 +67,11 @@ export class OutgoingLink implements Renewable {
 
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  /** Whether the peer's host has accepted the current connection. The handshake may be incomplete. */
+  get isAccepted(): boolean {
+    return this.#isAccepted || this.isOpen;
   }
 
   get queuedBytes(): number {
@@ -109,6 +115,11 @@ export class OutgoingLink implements Renewable {
     });
     const handshake = new HandshakeReader();
     let keepalives: FrameStreamReader | undefined;
+    socket.once('connect', () => {
+      if (this.#socket !== socket) return;
+      this.#isAccepted = true;
+      this.#context.onAccepted?.(this.peer);
+    });
     socket.on('error', (error) => {
       if (this.#socket !== socket || this.#lastError !== '') return;
       this.#lastError = describeError(error);
@@ -374,6 +385,7 @@ export class OutgoingLink implements Renewable {
     this.#keepalive?.stop();
     this.#keepalive = undefined;
     this.#socket = undefined;
+    this.#isAccepted = false;
     this.#context.counters.framesLost += this.#queue.length;
     this.#queue = [];
     this.#queuedBytes = 0;

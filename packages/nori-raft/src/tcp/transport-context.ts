@@ -13,6 +13,8 @@ export class TransportContext {
   tls: PeerTls | undefined;
   /** Sees each event after `options.onEvent`. */
   observer: ((event: PeerEvent) => void) | undefined;
+  /** Called when a peer's host accepts a connection, before any handshake. */
+  onAccepted: ((peer: NodeId) => void) | undefined;
   /** Set by `close`. Suppresses all further callbacks. */
   closing = false;
   readonly counters: TransportCounters = {

@@ -415,7 +415,7 @@ export class SimulatedNode {
         const start = transport.start.bind(transport);
         transport.start = (receiver) =>
           start({
-            onUnreachable: (peer) => receiver.onUnreachable(peer),
+            ...receiver,
             onFrame: (from, lane, frame) => {
               this.onFrame?.(frame);
               receiver.onFrame(from, lane, frame);

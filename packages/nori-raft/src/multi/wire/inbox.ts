@@ -1,6 +1,7 @@
 import type { Message } from '../../types.js';
 import type { GroupDriver } from '../group-driver.js';
 import type { GroupHost } from '../group-host.js';
+import type { SuspectedLeaders } from '../leadership/suspected-leaders.js';
 import { type EchoClock, promiseOf } from '../lease/echo-clock.js';
 import type { Lane, NodeId } from '../ports.js';
 import type { SnapshotReceiver } from '../snapshot/snapshot-receiver.js';
@@ -25,6 +26,7 @@ interface Received {
 export interface Receivers {
   readonly groups: ReadonlyMap<number, GroupDriver>;
   readonly echoClock: EchoClock;
+  readonly suspected: SuspectedLeaders;
   readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
 }
@@ -46,7 +48,7 @@ export class Inbox {
 
   receive(from: NodeId, lane: Lane, frame: Uint8Array): void {
     const { clock, disk, options, outbox, pace, quiescenceTable, tick, scheduler } = this.#host;
-    const { echoClock, receiver, sender } = this.#to;
+    const { echoClock, receiver, sender, suspected } = this.#to;
     // Read the clocks once per frame: all its messages were sent before now.
     const nowMs = clock.nowMs();
     const leaseNowMs = clock.leaseNowMs();
@@ -61,6 +63,7 @@ export class Inbox {
           outbox.heard(from, sentMs);
           sentAfterMs = echoClock.timeOf(echo);
           promiseMs = Math.ceil(promiseOf(sentMs) * options.electionTimeoutMs);
+          suspected.heard(from, lane, nowMs, promiseMs);
         },
         heartbeat: (heartbeat) => {
           hasResponse ||= heartbeat.isResponse;

@@ -33,7 +33,7 @@ export class MemoryNodeNetwork {
     this.#queueBytesMax = options.queueBytesMax ?? 64 * 1024 * 1024;
   }
 
-  /** Creates a node's transport. A closed transport cannot be restarted; create another. */
+  /** Creates a node's transport. Closing it looks like a crash to its peers. It cannot be restarted; create another. */
   transport(nodeId: NodeId): PeerTransport {
     let receiver: PeerReceiver | undefined;
     return {
@@ -52,7 +52,11 @@ export class MemoryNodeNetwork {
       close: async () => {
         if (receiver === undefined || this.#receivers.get(nodeId) !== receiver) return;
         this.#receivers.delete(nodeId);
-        for (const peer of this.#receivers.keys()) this.#breakConnections(peer, nodeId);
+        for (const [peer, other] of this.#receivers) {
+          this.#breakConnections(peer, nodeId);
+          if (this.#cut.has(pairKey(nodeId, peer))) continue;
+          this.#schedule(() => this.#receivers.get(peer) === other && other.onSuspect?.(nodeId, true));
+        }
       },
     };
   }

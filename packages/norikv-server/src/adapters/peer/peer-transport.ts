@@ -269,6 +269,7 @@ export class NodeTransport implements PeerTransport, PeerCalls, PeerLinks {
           else if (!this.#excludes(from)) receiver.onFrame(from, lane, frame);
         },
         onUnreachable: (peer) => receiver.onUnreachable(peer),
+        onSuspect: (peer, isSuspected) => receiver.onSuspect?.(peer, isSuspected),
       });
     } catch (error) {
       throw asStartupError(error, this.#listen);

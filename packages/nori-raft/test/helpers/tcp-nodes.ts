@@ -81,6 +81,7 @@ export class TestNode {
   readonly events = new Journal<PeerEvent>();
   readonly frames = new Journal<ReceivedFrame>();
   readonly unreachable = new Journal<NodeId>();
+  readonly suspicions = new Journal<[peer: NodeId, isSuspected: boolean]>();
   readonly transport: TcpTransport;
   onFrame: ((frame: ReceivedFrame) => void) | undefined;
 
@@ -107,6 +108,7 @@ export class TestNode {
         this.onFrame?.({ from, lane, frame });
       },
       onUnreachable: (peer) => this.unreachable.add(peer),
+      onSuspect: (...hint) => this.suspicions.add(hint),
     });
     return this;
   }

@@ -9,7 +9,7 @@ import { shrinkMulti, shrunkMultiText } from './shrink.js';
  * Short runs that together meet {@link expectCoverage} with a margin. If a change to the simulation breaks that, add
  * seeds that have what is missing.
  */
-const DEFAULT_SEEDS = [13, 19, 21, 23, 25, 26, 31, 36, 37, 39, 47, 48, 49, 59];
+const DEFAULT_SEEDS = [4, 13, 15, 19, 21, 23, 25, 26, 31, 36, 37, 39, 47, 48, 49, 59];
 /** Seeds per test. A small number lets a long run show its progress. */
 const SEEDS_EACH = 20;
 /** A generous timeout: these tests do not measure speed. */
@@ -42,6 +42,7 @@ const LEAST: Readonly<Record<string, number>> = {
   committed: 60,
   frames: 1500,
   framesLost: 20,
+  hints: 100,
   write: 30,
   lease: 10,
   freshFollowers: 500,

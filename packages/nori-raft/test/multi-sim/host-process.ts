@@ -111,6 +111,7 @@ export class HostProcess {
       onEvent: (event) => this.#onEvent(event),
     });
     this.multi = multi;
+    sim.hints.varyLeases(multi);
     void multi.failed.then(() => this.#failed());
     this.settle();
   }
@@ -264,6 +265,7 @@ export class HostProcess {
     for (const hosted of this.#hosted.values()) {
       hosted.observe();
       hosted.checkStaleness();
+      hosted.checkLeaseCover();
       if (this.machine.sim.config.historyBytes > 0) hosted.followLog();
       trace.add(hosted.core.term);
       trace.add(hosted.core.commitIndex);

@@ -1,7 +1,7 @@
 // A running replica as the invariants see it. Each call of its core is observed.
-import type { Entry, LogPin, RaftCore, RaftGroup, Ready } from '../../src/index.js';
+import type { ConfState, Entry, LogPin, RaftCore, RaftGroup, Ready } from '../../src/index.js';
 import type { GroupDriver } from '../../src/multi/group-driver.js';
-import type { LeaseClock } from '../../src/multi/lease/lease-clock.js';
+import { type LeaseClock, WALL_STEP_MS } from '../../src/multi/lease/lease-clock.js';
 import type { GroupLog } from '../../src/multi/ports.js';
 import type { Invariants } from '../sim/invariants.js';
 import { LogImage } from '../sim/log-image.js';
@@ -26,6 +26,8 @@ export class HostedReplica implements ObservedReplica {
   readonly #lease: LeaseClock;
   #pin: LogPin | undefined;
   #nextFollowMs = 0;
+  /** The configuration, and when it was first seen. */
+  #config: { readonly config: ConfState; readonly sinceMs: number } | undefined;
 
   constructor(
     replica: SimReplica,
@@ -56,7 +58,33 @@ export class HostedReplica implements ObservedReplica {
   }
 
   get hasLease(): boolean {
-    return this.core.role === 'leader' && this.#lease.leaseNowMs() < this.core.leaseExpiresAtMs;
+    return this.#leaseLeftMs > 0;
+  }
+
+  /** Also of a quiesced leader. */
+  get #leaseLeftMs(): number {
+    if (this.core.role !== 'leader') return 0;
+    return (this.group as GroupDriver).quiescence.leaseExpiresAtMs - this.#lease.leaseNowMs();
+  }
+
+  /** Checks that a quorum's promises outlast this replica's lease, even if their clocks are the fastest from now on. */
+  checkLeaseCover(): void {
+    const { group, machine, id: own } = this.#replica;
+    const { sim } = machine;
+    const { config } = this.core;
+    if (this.#config?.config !== config) this.#config = { config, sinceMs: sim.nowMs };
+    // The lease may rest on a quorum of an earlier configuration.
+    if (sim.nowMs - this.#config.sinceMs < 1.5 * sim.config.electionTimeoutMs) return;
+    const leftMs = this.#leaseLeftMs - WALL_STEP_MS;
+    if (leftMs <= 0 || this.#replica.isLost) return;
+    const covers = (id: number): boolean => {
+      const voter = group.replicas.get(id)!;
+      const promisedMs = group.promises.heardUntilMs(voter) - voter.ownMs;
+      return id === own || promisedMs * (1 - sim.config.maxClockDrift) >= leftMs;
+    };
+    if (config.voters.filter(covers).length * 2 > config.voters.length) return;
+    const problem = `has ${Math.round(leftMs)} ms of lease left, which the promises of no quorum cover`;
+    sim.fail('lease-uncovered', `Group ${group.id}: replica ${own} ${problem}.`, machine.number);
   }
 
   /** Checks the invariants after the replica may have changed. */
@@ -135,7 +163,7 @@ export class HostedReplica implements ObservedReplica {
       promises.onDelivered(core, message);
       const reason = step(message, ...times);
       const { step: event } = replica.machine.sim;
-      this.#check(() => promises.onTaken(replica, this, message, event, replica.ownMs));
+      this.#check(() => promises.onTaken(replica, this, message, event, replica.ownMs, times[2]));
       this.observe();
       return reason;
     };

@@ -67,7 +67,7 @@ export class SimMachine {
   /** Draws a clock rate within the permitted drift. */
   drawRate(degree: number): number {
     const slowest = slowestRate(this.sim.config.maxClockDrift);
-    return slowest * (1 / slowest / slowest) ** degree;
+    return slowest * (1 / slowest / slowest) ** (this.sim.config.hasExtremeClocks ? Math.round(degree) : degree);
   }
 
   get isUp(): boolean {
@@ -165,6 +165,7 @@ export class SimMachine {
     const { sim } = this;
     sim.line(this.number, kind === 'power' ? 'loses power' : 'is killed');
     sim.stats.crashes++;
+    if (kind === 'kill') sim.hints.killed(this);
     this.process?.die();
     this.process = undefined;
     this.epoch++;

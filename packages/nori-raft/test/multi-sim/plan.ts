@@ -43,6 +43,12 @@ export interface MultiConfig {
   readonly paddingMax: number;
   /** How far the rates of two clocks may be apart, as a fraction. */
   readonly maxClockDrift: number;
+  /** Whether each clock is the slowest or the fastest that the drift allows. */
+  readonly hasExtremeClocks: boolean;
+  /** Fraction of frames after which the receiver suspects their sender. */
+  readonly falseHintRate: number;
+  /** Whether the length of leases changes on every tick. */
+  readonly variesLeases: boolean;
   /** Fraction of client requests that are delayed until after the client has dropped its connection. */
   readonly heldRate: number;
   /** The number of client sessions in a group's deduplication table. */
@@ -141,7 +147,13 @@ export function makeMultiPlan(seed: number): MultiPlan {
   // Only the mutants of these features have recorded seeds that end in 9 or exceed 1,000.
   const historyBytes = seed % 10 === 9 ? 16_384 : 0;
   const hasRepairs = seed % 10 === 9 || (seed > 1000 && seed % 2 === 1);
-  const config = { ...makeConfig(rng.fork()), ...makeKeeping(new Rng(seed + 2 ** 40)), historyBytes, hasRepairs };
+  const config = {
+    ...makeConfig(rng.fork()),
+    ...makeKeeping(new Rng(seed + 2 ** 40)),
+    ...makeLeasing(new Rng(seed + 2 ** 42)),
+    historyBytes,
+    hasRepairs,
+  };
   const repairFaults = hasRepairs ? makeRepairFaults(new Rng(seed + 2 ** 41), config) : [];
   return {
     noise: seed,
@@ -163,7 +175,13 @@ function makeKeeping(rng: Rng): Pick<MultiConfig, Keeping> {
   };
 }
 
-function makeConfig(rng: Rng): Omit<MultiConfig, Keeping | 'historyBytes' | 'hasRepairs'> {
+type Leasing = 'hasExtremeClocks' | 'falseHintRate' | 'variesLeases';
+
+function makeLeasing(rng: Rng): Pick<MultiConfig, Leasing> {
+  return { hasExtremeClocks: rng.chance(0.5), falseHintRate: rng.pick([0, 0.1, 1]), variesLeases: rng.chance(0.5) };
+}
+
+function makeConfig(rng: Rng): Omit<MultiConfig, Keeping | Leasing | 'historyBytes' | 'hasRepairs'> {
   const isSmall = rng.chance(0.4);
   const segmentBytesMax = rng.pick([4096, 8192, 8192, 16_384]);
   const electionTimeoutMs = rng.pick([500, 500, 1000]);

@@ -10,6 +10,7 @@ import { MultiAftermath } from './aftermath.js';
 import { MultiClient } from './clients.js';
 import { MultiNemesis } from './faults.js';
 import type { SimGroup } from './groups.js';
+import { Hints } from './hints.js';
 import { SimMachine } from './machine.js';
 import { Operator } from './operator.js';
 import type { MultiConfig, MultiPlan } from './plan.js';
@@ -39,6 +40,7 @@ export class MultiSimulation {
   readonly rng: Rng;
   readonly trace: Trace;
   readonly wires: Wires;
+  readonly hints: Hints;
   readonly machines: readonly SimMachine[];
   readonly groups = new Map<number, SimGroup>();
   readonly operator: Operator;
@@ -56,6 +58,7 @@ export class MultiSimulation {
     this.rng = new Rng(plan.noise).fork();
     this.trace = new Trace(options.recording === true);
     this.wires = new Wires(this);
+    this.hints = new Hints(this, new Rng(plan.noise + 2 ** 43));
     this.machines = Array.from({ length: plan.config.nodes }, (_, i) => new SimMachine(i + 1, this));
     this.operator = new Operator(this);
     this.nemesis = new MultiNemesis(this);

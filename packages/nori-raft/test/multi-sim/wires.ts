@@ -5,6 +5,7 @@
 // by incarnation, as in the real transport.
 import { CALM_LINK, type Link, type LinkQuality, SimulatedNetwork } from 'nori-testkit';
 import type { Lane, NodeId, PeerReceiver, PeerTransport } from '../../src/index.js';
+import { promiseOf } from '../../src/multi/lease/echo-clock.js';
 import { decodeFrame } from '../../src/multi/wire/frame-decoder.js';
 import { resolveTcpOptions } from '../../src/tcp/options.js';
 import { TransportContext } from '../../src/tcp/transport-context.js';
@@ -178,6 +179,8 @@ export class SimTransport implements PeerTransport {
     if (from.process.lost.size > 0) from.#look(frame, false);
     this.#hear(frame);
     this.receiver?.onFrame(from.nodeId, lane, frame);
+    const { machine } = this.process;
+    machine.sim.hints.delivered(machine, from.nodeId);
   }
 
   queuedBytes(): number {
@@ -195,13 +198,17 @@ export class SimTransport implements PeerTransport {
   /** Heartbeats of quiesced replicas do not reach their cores. */
   #hear(frame: Uint8Array): void {
     const { machine } = this.process;
+    let promiseMs = 0;
     decodeFrame(frame, {
+      times: (stamp) => {
+        promiseMs = promiseOf(stamp) * machine.sim.config.electionTimeoutMs;
+      },
       message: (groupId, message) => {
         const replica = machine.sim.groups.get(groupId)?.replicas.get(message.to);
         const core = replica?.driver?.core;
         if (message.type !== 'heartbeat' || replica?.machine !== machine || core === undefined) return;
         if (core.term !== message.term || core.leader !== message.from) return;
-        replica.group.promises.onHeard(replica, message, replica.ownMs);
+        replica.group.promises.onHeard(replica, message, replica.ownMs, promiseMs);
       },
       snapshotChunk: () => undefined,
       snapshotAck: () => undefined,

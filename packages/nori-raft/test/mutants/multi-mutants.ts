@@ -628,6 +628,52 @@ const REPAIR_MUTANTS: readonly Mutant[] = [
   ),
 ];
 
+const PROMISE_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'hint-ends-the-promise',
+    [8, 28],
+    'A closed connection counts as proof that the leader has crashed.',
+    multi('leadership/suspected-leaders', 'Math.max(peer.promisedUntilMs, nowMs + promiseMs)', 'nowMs'),
+    patch('core/vote-guard', 'return !consented && nowMs <', 'return !consented && !this.isSuspected && nowMs <'),
+    patch(
+      'core/vote-guard',
+      'this.promise(nowMs, promiseMs);',
+      'this.promise(nowMs, promiseMs); this.isSuspected = false;',
+    ),
+    patch('core/raft-core', 'if (r.isRanked && r.role', 'r.guard.isSuspected = true; if (r.isRanked && r.role'),
+  ),
+  mutant(
+    'lease-outlasts-the-promise',
+    [8, 28],
+    'The promises are short, but the lease keeps its full length.',
+    patch('core/vote-guard', 'this.#leaseEndMs = lease?.leaseEndMs;', ''),
+  ),
+  mutant(
+    'lease-end-falls',
+    [8, 28],
+    "A round's lease may end before that of an earlier round, for which its acknowledgement counts too.",
+    multi('lease/lease-horizon', 'Math.max(this.#endMs, startMs + this.#leaseMs)', 'startMs + this.#leaseMs'),
+  ),
+  mutant(
+    'promise-ignores-drift',
+    [8, 28],
+    'A promise is only as long as the lease, whatever the rates of the two clocks.',
+    multi('lease/lease-horizon', '/ this.#maxMs) * PROMISE_PARTS', '/ (this.#maxMs / 0.9)) * PROMISE_PARTS'),
+  ),
+  mutant(
+    'quiesced-follower-promises-nothing',
+    [8, 27, 28],
+    'A quiesced follower does not record the promise that a frame asks for.',
+    multi('quiescence/quiescence-table', 'PROMISED_UNTIL]!, nowMs + promiseMs)', 'PROMISED_UNTIL]!, nowMs)'),
+  ),
+  mutant(
+    'restart-forgets-promises',
+    [8, 28],
+    'A restarted replica votes at once, as if short promises had all ended.',
+    patch('core/vote-guard', 'if (nowMs < this.#closedUntilMs) return true;', ''),
+  ),
+];
+
 export const MULTI_MUTANTS: readonly Mutant[] = [
   ...REST_MUTANTS,
   ...STALENESS_MUTANTS,
@@ -637,4 +683,5 @@ export const MULTI_MUTANTS: readonly Mutant[] = [
   ...CALL_MUTANTS,
   ...NODE_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...PROMISE_MUTANTS,
 ];

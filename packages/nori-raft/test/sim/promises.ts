@@ -8,7 +8,7 @@ import { SimViolation } from './violation.js';
 interface Promised {
   readonly term: number;
   /** Measured on the node's own clock. */
-  readonly atMs: number;
+  readonly untilMs: number;
 }
 
 const TERMS_MAX = 2 ** 20;
@@ -16,15 +16,19 @@ const TERMS_MAX = 2 ** 20;
 const TOLD_IF_BEHIND: ReadonlySet<string> = new Set(['append', 'heartbeat', 'pre-vote']);
 /** The limit on tracked heartbeats whose responses wait for the disk. */
 const HEARD_MAX = 256;
+/** Replicas count time from another origin. */
+const ROUNDING_MS = 1e-6;
 
 export class Promises {
   readonly #nodes: ReadonlyMap<number, SimNode>;
-  /** How long a promise holds; 0 without leases. */
+  /** How long a promise holds unless its message says otherwise; 0 without leases. */
   readonly #promiseMs: number;
   /** The event in which each node last received a message from a term's leader. */
   readonly #heardAt = new Map<number, number>();
-  /** Heartbeats received and not yet acknowledged, by node, term and round, with the node's clock at receipt. */
+  /** Heartbeats received and not yet acknowledged, by node, term and round, with the end of their promise. */
   readonly #unanswered = new Map<string, number>();
+  /** The latest end of a promise that each node was asked for, acknowledged or not. */
+  readonly #heardUntil = new Map<number, number>();
   readonly #promised = new Map<number, Promised>();
   /** The highest index and the latest heartbeat round that each node has acknowledged in a term. */
   readonly #acked = new Map<number, number>();
@@ -45,7 +49,7 @@ export class Promises {
   }
 
   /** Called after a core has stepped a message. @param step the event number @param ownMs the node's clock */
-  onTaken(node: SimNode, driver: Driver, message: Message, step: number, ownMs: number): void {
+  onTaken(node: SimNode, driver: Driver, message: Message, step: number, ownMs: number, promiseMs?: number): void {
     const core = driver.core!;
     const { type, term, from } = message;
     if (this.#before !== undefined && this.#before !== stateText(core)) {
@@ -57,16 +61,22 @@ export class Promises {
     if (core.term !== term || core.leader !== from) return;
     if (type !== 'append' && type !== 'heartbeat' && type !== 'snapshot') return;
     this.#heardAt.set(node.id * TERMS_MAX + term, step);
-    if (type === 'heartbeat') this.onHeard(node, message, ownMs);
+    if (type === 'heartbeat') this.onHeard(node, message, ownMs, promiseMs);
   }
 
   /** Called when a node has received its leader's heartbeat, in its core or on behalf of a quiesced core. */
-  onHeard(node: SimNode, { term, context }: Message, ownMs: number): void {
+  onHeard(node: SimNode, { term, context }: Message, ownMs: number, promiseMs = this.#promiseMs): void {
     if (this.#promiseMs === 0) return;
+    raise(this.#heardUntil, node.id, ownMs + promiseMs);
     const key = `${node.id} ${term} ${context}`;
     if (this.#unanswered.has(key)) return;
     if (this.#unanswered.size >= HEARD_MAX) this.#unanswered.delete(this.#unanswered.keys().next().value!);
-    this.#unanswered.set(key, ownMs);
+    this.#unanswered.set(key, ownMs + promiseMs);
+  }
+
+  /** On the node's own clock. */
+  heardUntilMs(node: SimNode): number {
+    return this.#heardUntil.get(node.id) ?? 0;
   }
 
   onSend(node: SimNode, { type, term, to, context, index, reject }: Message): void {
@@ -75,11 +85,11 @@ export class Promises {
     if (type !== 'heartbeat-response') return;
     raise(this.#answered, node.id * TERMS_MAX + term, context);
     const key = `${node.id} ${term} ${context}`;
-    const atMs = this.#unanswered.get(key);
-    if (atMs === undefined) return;
+    const untilMs = this.#unanswered.get(key);
+    if (untilMs === undefined) return;
     this.#unanswered.delete(key);
     const last = this.#promised.get(node.id);
-    if (last === undefined || atMs > last.atMs) this.#promised.set(node.id, { term, atMs });
+    if (last === undefined || untilMs > last.untilMs) this.#promised.set(node.id, { term, untilMs });
   }
 
   /** @param ownMs the node's clock */
@@ -109,10 +119,9 @@ export class Promises {
   #checkVote(node: SimNode, vote: number, term: number, ownMs: number): void {
     const promised = this.#promised.get(node.id);
     if (promised === undefined || promised.term >= term || this.#consents.has(vote * TERMS_MAX + term)) return;
-    const sinceMs = ownMs - promised.atMs;
-    if (sinceMs >= this.#promiseMs) return;
-    const text =
-      `votes for ${vote} in term ${term}, ${Math.round(sinceMs)} ms after a heartbeat of term ` + `${promised.term}`;
+    const leftMs = promised.untilMs - ownMs;
+    if (leftMs <= ROUNDING_MS) return;
+    const text = `votes for ${vote} in term ${term}, ${Math.round(leftMs)} ms before its promise of term ${promised.term} ends`;
     fail('broken-promise', text, node);
   }
 

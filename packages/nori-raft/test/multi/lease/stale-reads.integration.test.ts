@@ -53,7 +53,7 @@ test('a leader whose lease expired serves lease reads again only after a round',
   const group = c.node(1).group(0);
   expect(group.leaseRead(() => 1)).toEqual({ value: 1 });
   for (const peer of ['n2', 'n3']) c.network.disconnect('n1', peer);
-  await c.run(901);
+  await c.run(300);
   expect(group.role).toBe('leader');
   expect(group.leaseRead(() => 1)).toBeUndefined();
   for (const peer of ['n2', 'n3']) c.network.reconnect('n1', peer);
@@ -117,8 +117,9 @@ test('a follower tracks its staleness from heartbeats, also while quiesced', asy
   }
   c.network.disconnect('n1', 'n2');
   c.network.disconnect('n1', 'n3');
-  await c.run(700);
+  await c.run(90);
   expect(staleness()[0]).toBe(0);
+  await c.run(610);
   for (const ms of staleness().slice(1)) expect(ms).toBeGreaterThan(690);
   // Its lease has expired, so another replica may lead.
   await c.run(800);
@@ -184,8 +185,8 @@ test('a high-latency follower tracks its staleness under steady writes', async (
     await c.run(2);
     expect(c.node(3).group(0).stalenessMs).toBeLessThan(620);
   }
-  // The number of heartbeat rounds stays bounded.
-  expect(leader.status().heartbeatRounds - rounds).toBeLessThan(35);
+  // The number of heartbeat rounds stays bounded: one per tick, and a few for read indexes.
+  expect(leader.status().heartbeatRounds - rounds).toBeLessThan(75);
   await c.close();
 });
 

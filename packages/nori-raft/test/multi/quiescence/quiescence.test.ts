@@ -13,7 +13,8 @@ async function quiesced(): Promise<MultiCluster> {
   const c = await MultiCluster.start({ groups: GROUPS });
   await c.run(500);
   for (let g = 0; g < GROUPS; g++) void c.leader(g)!.group(g).propose(bytes('a'));
-  await c.run(1000);
+  // Heartbeats are more frequent for two seconds after a request.
+  await c.run(2500);
   for (const { events } of c.nodes) events.length = 0;
   return c;
 }

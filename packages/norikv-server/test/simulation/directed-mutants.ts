@@ -29,6 +29,12 @@ const LEASE_MUTANTS: readonly DirectedMutant[] = [
     raft('core/quiescence', 'r.guard.promise(r.nowMs, promiseMs);', ''),
   ),
   directed(
+    'staleness-known-from-the-start',
+    testsOf('../../nori-raft/test/multi/lease/stale-after-failure')('never heard from a leader'),
+    'A replica without any contact counts as current at the start of its clock.',
+    raft('multi/lease/freshness', 'this.#dueIndex === 0 || ', ''),
+  ),
+  directed(
     'scan-without-a-lease',
     leaseReads('until its lease ends'),
     'A leader serves a scan without its lease.',
@@ -112,6 +118,12 @@ const EXPIRY_MUTANTS: readonly DirectedMutant[] = [
 ];
 
 const LOCK_MUTANTS: readonly DirectedMutant[] = [
+  directed(
+    'put-counts-as-a-release',
+    locks('is no release'),
+    'A put of a lock uses up the poll of its first waiter.',
+    patch('core/locks/lock-service', "if (kind === 'delete') this", 'this'),
+  ),
   directed(
     'claim-trusts-the-queue',
     locks('no second holder'),
@@ -202,6 +214,18 @@ const CUT_MUTANTS: readonly DirectedMutant[] = [
     cuts('its last entry is not committed'),
     'A leader confirms a position that is not committed.',
     patch('core/cut/cut-participant', 'current.filter((end) => this.#isApplied(end))', 'current'),
+  ),
+  directed(
+    'cut-delays-a-shutdown',
+    cuts('ends the wait for a commit'),
+    'A node that shuts down goes on waiting for the commit of a cut.',
+    patch('core/cut/cut-participant', '!this.#isClosed && ', ''),
+  ),
+  directed(
+    'cut-of-groups-not-led',
+    cuts('only with the groups that it leads'),
+    'A node takes part in a cut with the groups of other leaders.',
+    patch('core/cut/cut-participant', 'if (this.#log.mayLead(groupIdAt(at))) ', ''),
   ),
   directed(
     'cut-of-a-replaced-entry',

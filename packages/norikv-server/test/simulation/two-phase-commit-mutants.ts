@@ -9,6 +9,12 @@ const restore = testsOf('backup/restore/prepared-txns');
 
 export const TWO_PHASE_COMMIT_MUTANTS: readonly DirectedMutant[] = [
   directed(
+    'unreadable-prepare-throws',
+    testsOf('core/store/unreadable')('an unreadable key fails'),
+    'A prepare that meets an unreadable key stops a sole replica.',
+    patch('core/state-machine/entry-steps', 'if (outcome instanceof NodeError) return outcome;', ''),
+  ),
+  directed(
     'inquiry-without-a-barrier',
     failover('reports an acknowledged commit'),
     'A new leader responds with abort before it has applied an acknowledged decision.',

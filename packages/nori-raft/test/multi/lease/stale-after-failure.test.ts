@@ -19,3 +19,12 @@ test('a failed replica does not report the staleness of a later group', async ()
   expect(node.group(0).stalenessMs).toBeGreaterThan(5000);
   await c.close();
 });
+
+test('a replica that has never heard from a leader has no bound on its staleness', async () => {
+  const c = await MultiCluster.start({ groups: 1 });
+  for (const other of ['n1', 'n2']) c.network.disconnect('n3', other);
+  for (const { number } of c.nodes) await c.settled(c.node(number).create(1, { preferredLeader: 1 }));
+  await c.run(500);
+  expect(c.node(3).group(1).stalenessMs).toBe(Number.POSITIVE_INFINITY);
+  await c.close();
+});

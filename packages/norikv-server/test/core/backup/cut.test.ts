@@ -277,3 +277,24 @@ test('closing ends the pauses and the retries', async () => {
   await cluster.pass(20);
   expect(write.outcome).toBe('written');
 });
+
+test('closing ends the wait for a commit', async () => {
+  await cluster.pass(300);
+  for (const other of ['b', 'c']) cluster.network.disconnect('a', other);
+  cluster.put(A, VALUE);
+  await cluster.pass(1);
+  const participant = participants.get('a')!;
+  const ends = await complete(participant.run({ kind: 'pause', attempt: 'x' }));
+  const confirmed = participant.run({ kind: 'resume', attempt: 'x', ends });
+  participant.close();
+  expect(await complete(within(cluster.clock, 20, confirmed))).toEqual([]);
+});
+
+test('a node takes part only with the groups that it leads', () => {
+  expect(NODES.map((id) => participants.get(id)!.ledGroups())).toEqual([[A], [B], []]);
+});
+
+test('the leaders for a snapshot are never incomplete', async () => {
+  onStep = (nodeId) => (nodeId === 'b' ? NEVER : undefined);
+  await expect(complete(coordinatorOn('a').leaders())).rejects.toThrow('Raft group 2 has no leader');
+});

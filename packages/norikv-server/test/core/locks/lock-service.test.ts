@@ -163,6 +163,15 @@ test('the first waiter gets a lock that expires, or that a transaction deletes',
   expect(await holder()).toBe('b');
 });
 
+test('a put of the key is no release, and leaves the polls open', async () => {
+  const { cluster, join, leader, release, done } = await start();
+  const poll = (await join('a'))();
+  await cluster.pass(10);
+  await done(put(leader(), 'lock', 'holder', { ttlMs: 60_000 }));
+  await release();
+  expect((await done(poll)).ok).toBe(true);
+});
+
 test('a poll notices that a put has shortened the TTL', async () => {
   const { join, leader, done } = await start();
   const poll = await join('a');

@@ -81,6 +81,23 @@ test('a transaction that needs unreadable data stores no result, so its retry is
   expect(apply(3)).toMatchObject([{ verdict: { ok: true } }]);
 });
 
+test.each([
+  ['writes', { writes: [touchOf('old')] }],
+  // The failed check ends the evaluation before the read, so only the expiry of the shared key needs the disk.
+  ['shares', { checks: [check('none', 'present')], reads: ['old'] }],
+])('a prepare that %s an unreadable key fails, and locks nothing', async (_, parts) => {
+  const { fs, machine, storage } = await prepared([1], true);
+  const step = { kind: 'prepare', attempt: { home: 2, term: 1, counter: 1 }, shares: true };
+  const commands = [{ operations: [], txn: txnOf(parts), step }];
+  const apply = (index: number) => machine.apply({ group: GROUP, term: 1, index }, index, 6, commands, storage);
+  const fault = fs.inject({ on: 'read', path: /\.sst$/ });
+  await expect(Promise.resolve(2).then(apply)).resolves.toMatchObject([{ name: 'NodeError' }]);
+  fault.remove();
+  expect(machine.txns.isEmpty).toBe(true);
+  apply(3);
+  expect(machine.txns.hasLocks).toBe(true);
+});
+
 test('a leader refuses a transaction that would read a corrupt key, but not one that only puts it', async () => {
   fixture = await openFixture();
   const { storage, damage } = fixture.store;

@@ -1,6 +1,7 @@
 // The workload, the faults and the oracle of the profiles `zones` and `thirtyNodes`.
 import type { Rng } from 'nori-testkit';
 import { type GroupId, META_GROUP } from '../../src/domain/cluster/groups.js';
+import { canGather } from '../../src/domain/cluster/leader-plan.js';
 import { dataGroups, keyIn, metaState, placementProblem, plannedNodes, raftStatus } from './replicas.js';
 import type { SimulatedNode } from './simulated-node.js';
 import type { Simulation } from './simulation.js';
@@ -52,8 +53,10 @@ const spreadProblem = (sim: Simulation): string | undefined => {
 const leaderProblem = (sim: Simulation): string | undefined => {
   const leads = sim.nodes.map((node) => dataGroups(sim).filter((group) => raftStatus(node, group)?.role === 'leader'));
   const counts = leads.map(({ length }) => length);
-  const isBalanced = leads.flat().length === sim.groups && Math.max(...counts) - Math.min(...counts) <= 1;
-  return isBalanced ? undefined : `The nodes lead ${counts.join(', ')} groups`;
+  const { leaderPlacement } = sim.shared;
+  const mayGather = leaderPlacement === 'gather' || (leaderPlacement === 'auto' && canGather(metaState(sim)!));
+  const isBalanced = mayGather || Math.max(...counts) - Math.min(...counts) <= 1;
+  return leads.flat().length === sim.groups && isBalanced ? undefined : `The nodes lead ${counts.join(', ')} groups`;
 };
 
 /** All nodes of a zone lose power. If the replicas were spread, every group must accept writes meanwhile. */
@@ -119,6 +122,6 @@ export const twoNodesDead = async (sim: Simulation, rng: Rng): Promise<void> => 
   await Promise.all(dead.map((node) => sim.restart(node)));
 };
 
-/** @throws Error unless every group survives the loss of any zone, and the leaders are balanced to within one */
+/** @throws Error unless every group survives the loss of any zone, and spread leaders are balanced to within one */
 export const checkZones = (sim: Simulation): Promise<void> =>
   sim.eventually(BALANCING_MS, () => spreadProblem(sim) ?? leaderProblem(sim));
